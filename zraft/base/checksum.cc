@@ -58,8 +58,6 @@ constexpr std::array<std::uint32_t, 64> make_powers() {
 constexpr auto powers = make_powers();
 
 #if defined(__x86_64__)
-constexpr std::size_t stream_size = 256;
-
 // x^n modulo the polynomial.
 constexpr std::uint32_t power_of_x(std::size_t n) {
   std::uint32_t power = std::uint32_t{1} << 31;
@@ -83,10 +81,9 @@ __attribute__((target("sse4.2,pclmul"))) std::uint64_t after_zeros(std::uint64_t
   return _mm_crc32_u64(0, static_cast<std::uint64_t>(_mm_cvtsi128_si64(product)));
 }
 
-__attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView data, std::uint32_t previous) {
-  std::uint64_t crc = ~previous;
-  const char* at = data.data();
-  std::size_t left = data.size();
+// Takes as many blocks of three streams as there are.
+template <std::size_t stream_size>
+__attribute__((target("sse4.2,pclmul"))) void take_blocks(const char*& at, std::size_t& left, std::uint64_t& crc) {
   for (; left >= 3 * stream_size; at += 2 * stream_size, left -= 3 * stream_size) {
     std::uint64_t second = 0;
     std::uint64_t third = 0;
@@ -97,6 +94,14 @@ __attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView 
     }
     crc = after_zeros<2 * stream_size>(crc) ^ after_zeros<stream_size>(second) ^ third;
   }
+}
+
+__attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView data, std::uint32_t previous) {
+  std::uint64_t crc = ~previous;
+  const char* at = data.data();
+  std::size_t left = data.size();
+  take_blocks<256>(at, left, crc);
+  take_blocks<40>(at, left, crc);
   for (; left >= 8; at += 8, left -= 8) crc = _mm_crc32_u64(crc, word_at(at));
   auto crc32 = static_cast<std::uint32_t>(crc);
   for (; left > 0; ++at, --left) crc32 = _mm_crc32_u8(crc32, static_cast<unsigned char>(*at));

@@ -5,14 +5,25 @@
 // or empty, so it is enough to check `ok()` once, at the end.
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <type_traits>
 #include <variant>
 
 #include "zraft/base/bytes.h"
 
 namespace zraft {
+
+// Converts an integer from the byte order of this machine to that of the encoding, or back.
+template <class T>
+constexpr T little_endian(T v) {
+  if constexpr (std::endian::native == std::endian::little) return v;
+  T swapped = 0;
+  for (std::size_t i = 0; i < sizeof(T); ++i) swapped = static_cast<T>(swapped << 8 | (v >> (8 * i) & 0xff));
+  return swapped;
+}
 
 class Encoder {
  public:
@@ -40,9 +51,8 @@ class Encoder {
  private:
   template <class T>
   void number(T v) {
-    char text[sizeof(T)];
-    for (std::size_t i = 0; i < sizeof(T); ++i) text[i] = static_cast<char>((v >> (8 * i)) & 0xff);
-    out_.append(text, sizeof(T));
+    v = little_endian(v);
+    out_.append(reinterpret_cast<const char*>(&v), sizeof v);
   }
 
   Bytes& out_;
@@ -111,11 +121,9 @@ class Decoder {
   T number() {
     const BytesView text = raw(sizeof(T));
     if (text.size() != sizeof(T)) return 0;
-    std::uint64_t v = 0;
-    for (std::size_t i = 0; i < sizeof(T); ++i) {
-      v |= static_cast<std::uint64_t>(static_cast<unsigned char>(text[i])) << (8 * i);
-    }
-    return static_cast<T>(v);
+    T v = 0;
+    std::memcpy(&v, text.data(), sizeof v);
+    return little_endian(v);
   }
 
   BytesView in_;

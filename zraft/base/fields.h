@@ -17,6 +17,7 @@
 // text. A decoded message encodes to the same bytes again.
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <optional>
 #include <type_traits>
@@ -50,10 +51,11 @@ struct OwnFields {
   static void list(auto& message, auto& fields) { message.list(message, fields); }
 };
 
-template <class Lists = OwnFields>
+// `Out` takes the bytes, like Encoder::raw.
+template <class Lists = OwnFields, class Out = Encoder>
 class FieldWriter {
  public:
-  explicit FieldWriter(Encoder& out) : out_(out) {}
+  explicit FieldWriter(Out& out) : out_(out) {}
 
   template <class... Field>
   void operator()(const Field&... fields) {
@@ -70,37 +72,34 @@ class FieldWriter {
   void check(bool /*holds*/) {}
 
  private:
-  void put(BytesView value) { out_.bytes(value); }
+  void put(BytesView value) {
+    put(static_cast<std::uint32_t>(value.size()));
+    out_.raw(value);
+  }
   void put(const Error& error) { (*this)(error.code, error.text); }
   template <class Number>
     requires(std::integral<Number> || std::is_enum_v<Number>)
   void put(Number value) {
-    if constexpr (std::same_as<Number, bool>) {
-      out_.boolean(value);
-    } else if constexpr (std::is_enum_v<Number>) {
-      out_.u8(static_cast<std::uint8_t>(value));
-    } else if constexpr (sizeof(Number) == sizeof(std::uint16_t)) {
-      out_.u16(static_cast<std::uint16_t>(value));
-    } else if constexpr (sizeof(Number) == sizeof(std::uint32_t)) {
-      out_.u32(static_cast<std::uint32_t>(value));
+    if constexpr (std::same_as<Number, bool> || std::is_enum_v<Number>) {
+      put(static_cast<std::uint8_t>(value));
     } else {
-      static_assert(sizeof(Number) == sizeof(std::uint64_t));
-      out_.u64(static_cast<std::uint64_t>(value));
+      const auto encoded = little_endian(static_cast<std::make_unsigned_t<Number>>(value));
+      out_.raw({reinterpret_cast<const char*>(&encoded), sizeof encoded});
     }
   }
   template <class Value>
   void put(const std::optional<Value>& value) {
-    out_.boolean(value.has_value());
+    put(value.has_value());
     if (value) put(*value);
   }
   template <class Value>
   void put(const std::vector<Value>& values) {
-    out_.u32(static_cast<std::uint32_t>(values.size()));
+    put(static_cast<std::uint32_t>(values.size()));
     for (const Value& value : values) put(value);
   }
   template <class... Alternatives>
   void put(const std::variant<Alternatives...>& value) {
-    out_.u8(static_cast<std::uint8_t>(value.index() + 1));
+    put(static_cast<std::uint8_t>(value.index() + 1));
     std::visit([this](const auto& alternative) { this->put(alternative); }, value);
   }
   template <class Message>
@@ -113,7 +112,7 @@ class FieldWriter {
     }
   }
 
-  Encoder& out_;
+  Out& out_;
 };
 
 template <class Lists = OwnFields>
@@ -203,13 +202,35 @@ class FieldReader {
   int depth_ = 0;
 };
 
+// Outputs of a FieldWriter.
+struct ByteCounter {
+  std::size_t size = 0;
+  void raw(BytesView bytes) { size += bytes.size(); }
+};
+struct ByteCursor {
+  char* next;  // Requires: the memory has room for all bytes
+  void raw(BytesView bytes) { next = std::copy_n(bytes.data(), bytes.size(), next); }
+};
+
+// Encodes the fields that `list` passes to its argument. It is called twice, and must pass the same ones: they are
+// measured first, because a string that grows copies a large value again for the fields after it.
+template <class Lists, class List>
+[[nodiscard]] Bytes encode_listed(List list) {
+  ByteCounter counter;
+  list(FieldWriter<Lists, ByteCounter>(counter));
+  Bytes out;
+  out.resize_and_overwrite(counter.size, [&](char* memory, std::size_t /*room*/) {
+    ByteCursor cursor{memory};
+    list(FieldWriter<Lists, ByteCursor>(cursor));
+    return counter.size;
+  });
+  return out;
+}
+
 // Encodes these fields, one after the other.
 template <class Lists, class... Field>
 [[nodiscard]] Bytes encode_fields(const Field&... fields) {
-  Bytes out;
-  Encoder to(out);
-  FieldWriter<Lists>{to}(fields...);
-  return out;
+  return encode_listed<Lists>([&](auto to) { to(fields...); });
 }
 
 // Returns false unless every field is valid and nothing follows.

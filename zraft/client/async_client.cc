@@ -175,8 +175,12 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
   request.is_out = true;
   request.sent = loop_.now();
   if (!request.is_in_doubt) request.first_sent = request.sent;
-  to.send({.id = id, .timeout_ms = milliseconds_until(request.deadline, loop_.now()), .body = request.body},
-          Connection::expects_of(request));
+  // The body is lent, because it may be large.
+  const Connection::Expects expects = Connection::expects_of(request);
+  net::Request sent{
+      .id = id, .timeout_ms = milliseconds_until(request.deadline, request.sent), .body = std::move(request.body)};
+  to.send(sent, expects);
+  request.body = std::move(sent.body);
 }
 
 void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause) {

@@ -25,7 +25,7 @@ static_assert(is_alternative<1, Outcome, Done> && is_alternative<2, Outcome, Con
 static_assert(is_alternative<1, Query, Get> && is_alternative<2, Query, Scan> && is_alternative<3, Query, Count>);
 static_assert(is_alternative<1, Answer, Absent> && is_alternative<2, Answer, Found> &&
               is_alternative<3, Answer, Page> && is_alternative<4, Answer, Counted>);
-static_assert(is_alternative<1, Event, PutEvent> && is_alternative<2, Event, DeletedEvent>);
+static_assert(is_alternative<put_number, Event, PutEvent> && is_alternative<2, Event, DeletedEvent>);
 
 struct MessageFields {
   static void list(Is<Put> auto& self, auto& fields) { fields(self.key, self.value); }
@@ -109,6 +109,9 @@ Bytes encode(const Outcome& outcome) { return encode_fields<MessageFields>(outco
 Bytes encode(const Query& query) { return encode_fields<MessageFields>(query); }
 Bytes encode(const Answer& answer) { return encode_fields<MessageFields>(answer); }
 Bytes encode(const Event& event) { return encode_fields<MessageFields>(event); }
+Bytes encode_put_event(std::uint64_t version, std::uint64_t owner, BytesView value) {
+  return encode_fields<MessageFields>(put_number, version, owner, value);
+}
 
 Result<Command> decode_command(BytesView bytes) { return decode<Command>(bytes, "command", Code::bad_request); }
 std::optional<PutView> view_put(BytesView bytes) {

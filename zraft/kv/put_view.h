@@ -3,6 +3,7 @@
 // A Put (messages.h) without copies of its parts, because values can be large.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "zraft/base/bytes.h"
@@ -16,5 +17,8 @@ struct PutView {
 
 // No value: the bytes are not exactly a Put.
 [[nodiscard]] std::optional<PutView> view_put(BytesView bytes);
+
+// The bytes of the Event with this PutEvent.
+[[nodiscard]] Bytes encode_put_event(std::uint64_t version, std::uint64_t owner, BytesView value);
 
 }  // namespace zraft::kv

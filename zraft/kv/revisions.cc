@@ -17,10 +17,7 @@ constexpr char result_tag = 4;
 
 template <class Message>
 Bytes encode_as(char tag, const Message& message) {
-  Bytes out(1, tag);
-  Encoder to(out);
-  FieldWriter<>{to}(message);
-  return out;
+  return encode_fields<OwnFields>(tag, message);
 }
 
 template <class Message>

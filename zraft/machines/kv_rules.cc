@@ -82,28 +82,24 @@ struct Entry {
   std::vector<node::Change> changes = {};
 };
 
-void add_change(Entry& entry, Bytes key, const kv::Event& event) {
-  entry.changes.push_back({.key = std::move(key), .event = encode(event)});
-}
-
-Result<kv::Outcome> put(Entry& entry, Bytes key, Bytes value) {
+Result<kv::Outcome> put(Entry& entry, Bytes key, BytesView value) {
   const Result<bool> existed =
       entry.store.put({.version = entry.version, .key = key, .value = value, .owner = entry.owner});
   if (!existed) return fail(existed);
-  add_change(entry, std::move(key),
-             PutEvent{.version = entry.version, .value = std::move(value), .owner = entry.owner});
+  entry.changes.push_back({.key = std::move(key), .event = encode_put_event(entry.version, entry.owner, value)});
   return Done{.version = entry.version, .existed = *existed};
 }
 
 Result<kv::Outcome> erase(Entry& entry, Bytes key, bool expired) {
   const Result<bool> existed = entry.store.erase(key);
   if (!existed) return fail(existed);
-  if (*existed) add_change(entry, std::move(key), DeletedEvent{.version = entry.version, .expired = expired});
+  const kv::Event event = DeletedEvent{.version = entry.version, .expired = expired};
+  if (*existed) entry.changes.push_back({.key = std::move(key), .event = encode(event)});
   return Done{.version = entry.version, .existed = *existed};
 }
 
 Result<kv::Outcome> carry_out(Entry& entry, Put&& command) {
-  return put(entry, std::move(command.key), std::move(command.value));
+  return put(entry, std::move(command.key), command.value);
 }
 
 Result<kv::Outcome> carry_out(Entry& entry, Delete&& command) { return erase(entry, std::move(command.key), false); }
@@ -114,7 +110,7 @@ Result<kv::Outcome> carry_out(Entry& entry, CompareAndPut&& command) {
   std::optional<Bytes> actual;
   if (*found) actual = std::move((*found)->value);
   if (command.expected != actual) return Conflict{.actual = std::move(actual)};
-  return put(entry, std::move(command.key), std::move(command.value));
+  return put(entry, std::move(command.key), command.value);
 }
 
 Result<kv::Outcome> carry_out(Entry& entry, CompareAndDelete&& command) {
@@ -148,11 +144,20 @@ Result<kv::Outcome> carry_out(Entry& entry, Transaction&& command) {
   bool existed = false;
   for (Write& one : command.writes) {
     const Result<kv::Outcome> written =
-        one.value ? put(entry, std::move(one.key), std::move(*one.value)) : erase(entry, std::move(one.key), false);
+        one.value ? put(entry, std::move(one.key), *one.value) : erase(entry, std::move(one.key), false);
     if (!written) return written;
     existed |= std::get<Done>(*written).existed;
   }
   return Done{.version = entry.version, .existed = existed};
+}
+
+Result<kv::Outcome> decode_and_carry_out(Entry& entry, BytesView command) {
+  const auto view = view_put(command);
+  if (view && !view->key.empty()) return put(entry, Bytes(view->key), view->value);
+  Result<kv::Command> decoded = decode_command(command);
+  if (!decoded) return Refused{decoded.error()};
+  if (const auto ok = kv::check(*decoded); !ok) return Refused{ok.error()};
+  return std::visit([&entry](auto& alternative) { return carry_out(entry, std::move(alternative)); }, *decoded);
 }
 
 // --- queries ---
@@ -217,14 +222,10 @@ Result<> admit_command(BytesView command, const KvLimits& limits) {
 }
 
 Result<node::Applied> apply_command(KvStore& store, const node::Command& command) {
-  Result<kv::Command> decoded = decode_command(command.data);
-  if (!decoded) return node::Applied{encode(kv::Outcome(Refused{decoded.error()}))};
-  if (const auto ok = kv::check(*decoded); !ok) return node::Applied{encode(kv::Outcome(Refused{ok.error()}))};
   Entry entry{.store = store,
               .version = command.index.value,
               .owner = command.is_ephemeral ? command.session.value : 0};
-  const auto outcome = std::visit(
-      [&entry](auto&& alternative) { return carry_out(entry, std::move(alternative)); }, std::move(*decoded));
+  const auto outcome = decode_and_carry_out(entry, command.data);
   if (!outcome) return fail(outcome);
   return node::Applied{.result = encode(*outcome), .changes = std::move(entry.changes)};
 }

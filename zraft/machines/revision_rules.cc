@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "zraft/base/digest.h"
+#include "zraft/kv/put_view.h"
 
 namespace zraft::machines {
 
@@ -236,7 +237,7 @@ RangeResult run(Entry& entry, const RangeOperation& range) { return read(entry.s
 
 PutResult run(Entry& entry, const PutOperation& put) {
   PutResult result;
-  Bytes value = put.value;
+  BytesView value = put.value;
   std::uint64_t owner = owner_of_lease(put.lease);
   if (put.keeps_value || put.keeps_owner || put.wants_previous) {
     const CowMap::Item* item = entry.store.values().now().find(put.key);
@@ -246,10 +247,9 @@ PutResult run(Entry& entry, const PutOperation& put) {
       if (put.wants_previous) result.previous = stored_of(*item);
     }
   }
+  // The event comes first, because `value` may be that of the item which is replaced.
+  entry.changes.push_back({.key = put.key, .event = encode_put_event(entry.version, owner, value)});
   static_cast<void>(entry.store.put({.version = entry.version, .key = put.key, .value = value, .owner = owner}));
-  entry.changes.push_back(
-      {.key = put.key,
-       .event = encode(Event(PutEvent{.version = entry.version, .value = std::move(value), .owner = owner}))});
   result.revision = entry.store.values().revision();
   return result;
 }

@@ -10,7 +10,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
-#include "zraft/base/codec.h"
+#include "zraft/base/fields.h"
 
 namespace zraft::net {
 namespace {
@@ -25,16 +25,11 @@ constexpr std::size_t reserve_max = (std::size_t{1} << 20) + 64;
 
 FrameHeader make_header(node::FrameKind kind, std::size_t size, std::uint32_t checksum) {
   CHECK(size <= std::numeric_limits<std::uint32_t>::max(), "the caller must limit the size of a frame");
-  Bytes bytes;
-  Encoder to(bytes);
-  to.u16(magic);
-  to.u8(version);
-  to.u8(static_cast<std::uint8_t>(kind));
-  to.u32(static_cast<std::uint32_t>(size));
-  to.u32(checksum);
-  to.u32(crc32c(bytes));
   FrameHeader header;
-  std::ranges::copy(bytes, header.begin());
+  ByteCursor cursor{header.data()};
+  FieldWriter<OwnFields, ByteCursor> fields(cursor);
+  fields(magic, version, kind, static_cast<std::uint32_t>(size), checksum);
+  fields(crc32c({header.data(), checksummed_header}));
   return header;
 }
 

@@ -16,7 +16,6 @@ namespace {
 
 constexpr std::size_t hello_name_max = 256;
 constexpr std::size_t why_max = 1024;
-constexpr std::size_t peer_header_max = 128;  // size of a message without its records
 
 // The message types must not change if the variant is reordered.
 static_assert(is_alternative<1, raft::Body, raft::RequestPreVote> && is_alternative<2, raft::Body, raft::PreVote> &&
@@ -159,13 +158,12 @@ Result<> check_identity(const Hello& theirs, const node::Principal* principal) {
 }
 
 Pieces encode(const PeerFrame& frame) {
-  Bytes header;
-  header.reserve(peer_header_max);
-  Encoder to(header);
   const raft::Message& message = frame.message;
-  FieldWriter<PeerFields>{to}(frame.group, message.from, message.to, message.term, message.body);
   const auto* append = std::get_if<raft::Append>(&message.body);
-  if (append != nullptr) to.u32(static_cast<std::uint32_t>(append->entries.size()));
+  Bytes header = encode_listed<PeerFields>([&](auto fields) {
+    fields(frame.group, message.from, message.to, message.term, message.body);
+    if (append != nullptr) fields(static_cast<std::uint32_t>(append->entries.size()));
+  });
   Pieces pieces;
   pieces.reserve(1 + (append != nullptr ? append->entries.size() : 0));
   pieces.push_back(piece_of(std::move(header)));

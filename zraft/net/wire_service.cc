@@ -171,12 +171,10 @@ Result<Request> decode_request(BytesView bytes) {
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {
-  Bytes out;
-  Encoder to(out);
-  FieldWriter<ServiceFields> fields(to);
-  fields(reply.id, reply.error, reply.leader, reply.body);
-  std::visit([&](const auto& body) { add_to(body, fields, version); }, reply.body);
-  return out;
+  return encode_listed<ServiceFields>([&](auto fields) {
+    fields(reply.id, reply.error, reply.leader, reply.body);
+    std::visit([&](const auto& body) { add_to(body, fields, version); }, reply.body);
+  });
 }
 
 Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {

@@ -31,13 +31,7 @@ struct EntryFields {
 
 }  // namespace
 
-Bytes encode(const Entry& entry) {
-  Bytes bytes;
-  if (const auto* write = std::get_if<Write>(&entry)) bytes.reserve(write->command.size() + 26);
-  Encoder to(bytes);
-  FieldWriter<EntryFields>{to}(entry);
-  return bytes;
-}
+Bytes encode(const Entry& entry) { return encode_fields<EntryFields>(entry); }
 
 Result<Entry> decode_entry(BytesView bytes) {
   Entry entry;
@@ -46,12 +40,7 @@ Result<Entry> decode_entry(BytesView bytes) {
 }
 
 Bytes encode(const Entry& entry, BytesView client) {
-  if (client.empty()) return encode(entry);
-  Bytes bytes(1, of_a_client);
-  Encoder to(bytes);
-  to.bytes(client);
-  to.raw(encode(entry));
-  return bytes;
+  return client.empty() ? encode(entry) : encode_fields<EntryFields>(of_a_client, client, entry);
 }
 
 Sent split(BytesView bytes) {
