@@ -223,8 +223,18 @@ TEST(SendQueue, ReturnsFilesAndBytesInTheOrderOfTheirAddition) {
   }
 }
 
-TEST(SendQueue, SharesThePiecesAndReleasesEachWhenItIsWritten) {
-  const auto owner = std::make_shared<const Bytes>("a record");
+TEST(SendQueue, JoinsSmallFramesAlsoWhileTheyAreWritten) {
+  SendQueue queue;
+  queue.push(FrameKind::peer, {piece_of("head"), piece_of("record")});
+  queue.consume(frame_header_size + 2);
+  queue.push(FrameKind::reply, {piece_of("next")});
+  std::vector<BytesView> parts(4);
+  ASSERT_EQ(queue.gather(parts), 1u);
+  EXPECT_EQ(parts[0], "adrecord" + encode_frame(FrameKind::reply, "next"));
+}
+
+TEST(SendQueue, SharesLargePiecesAndReleasesEachWhenItIsWritten) {
+  const auto owner = std::make_shared<const Bytes>(SendQueue::copied_max + 1, 'r');
   SendQueue queue;
   queue.push(FrameKind::peer, {{owner, *owner}, piece_of("more")});
   std::vector<BytesView> parts(4);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See send_queue.h. A frame is removed with its last byte, so the first frame always has bytes left.
+// See send_queue.h. A part is removed with its last byte, so the first part always has bytes left.
 #include "zraft/net/send_queue.h"
 
 #include <utility>
@@ -8,16 +8,45 @@
 #include "zraft/base/check.h"
 
 namespace zraft::net {
+namespace {
+
+constexpr std::size_t buffer_min = 256;
+constexpr std::size_t buffer_max = std::size_t{32} << 10;
+
+}  // namespace
+
+void SendQueue::copy(BytesView bytes) {
+  Bytes* buffer = parts_.empty() ? nullptr : std::get_if<Bytes>(&parts_.back());
+  if (bytes.empty()) return;
+  if (buffer == nullptr || buffer->size() + bytes.size() > buffer_max) {
+    buffer = &std::get<Bytes>(parts_.emplace_back());
+    buffer->reserve(buffer_min);
+  }
+  buffer->append(bytes);
+}
+
+BytesView SendQueue::bytes_of(const Part& part) {
+  if (const auto* piece = std::get_if<Piece>(&part)) return piece->bytes;
+  const auto* buffer = std::get_if<Bytes>(&part);
+  return buffer == nullptr ? BytesView() : *buffer;
+}
 
 void SendQueue::push(node::FrameKind kind, Pieces body) {
   const FrameHeader header = frame_header(kind, body);
   bytes_ += header.size() + size_of(body);
-  frames_.push_back({header, std::move(body), {}});
+  copy({header.data(), header.size()});
+  for (Piece& piece : body) {
+    if (piece.bytes.size() <= copied_max) {
+      copy(piece.bytes);
+    } else {
+      parts_.emplace_back(std::move(piece));
+    }
+  }
 }
 
 void SendQueue::push(Bytes bytes) {
   bytes_ += bytes.size();
-  frames_.push_back({.header = {}, .body = {piece_of(std::move(bytes))}, .file = {}, .has_header = false});
+  parts_.emplace_back(std::move(bytes));
 }
 
 void SendQueue::push_file(node::FrameKind kind, Bytes head, node::FilePart part) {
@@ -26,46 +55,35 @@ void SendQueue::push_file(node::FrameKind kind, Bytes head, node::FilePart part)
         "a part must lie within its file and must not be empty");
   const FrameHeader header = frame_header(kind, head, part);
   bytes_ += header.size() + head.size() + part.length;
-  frames_.push_back({header, {piece_of(std::move(head))}, std::move(part)});
+  copy({header.data(), header.size()});
+  copy(head);
+  parts_.emplace_back(std::move(part));
 }
 
 std::size_t SendQueue::gather(std::span<BytesView> out) const {
   std::size_t filled = 0;
-  std::size_t part = part_;
-  std::size_t offset = offset_;
-  for (const Outgoing& frame : frames_) {
-    for (; part < frame.parts(); ++part, offset = 0) {
-      if (filled == out.size() || frame.is_file(part)) return filled;
-      const BytesView bytes = frame.part(part).substr(offset);
-      if (!bytes.empty()) out[filled++] = bytes;
-    }
-    part = 0;
+  for (const Part& part : parts_) {
+    if (filled == out.size() || std::holds_alternative<node::FilePart>(part)) break;
+    out[filled] = bytes_of(part).substr(filled == 0 ? offset_ : 0);
+    ++filled;
   }
   return filled;
 }
 
 std::optional<SendQueue::FileBytes> SendQueue::next_file() const {
-  if (frames_.empty() || !frames_.front().is_file(part_)) return std::nullopt;
-  const node::FilePart& file = frames_.front().file;
-  return FileBytes{file.file.get(), file.offset + offset_, file.length - offset_};
+  const auto* file = parts_.empty() ? nullptr : std::get_if<node::FilePart>(&parts_.front());
+  if (file == nullptr) return std::nullopt;
+  return FileBytes{file->file.get(), file->offset + offset_, file->length - offset_};
 }
 
 void SendQueue::consume(std::size_t size) {
   CHECK(size <= bytes_, "more bytes were written than queued");
   bytes_ -= size;
-  while (!frames_.empty()) {
-    Outgoing& frame = frames_.front();
-    const std::size_t left = frame.size_of_part(part_) - offset_;
-    if (size < left) {
-      offset_ += size;
-      return;
-    }
-    size -= left;
-    offset_ = 0;
-    if (part_ > 0 && !frame.is_file(part_)) frame.body[part_ - 1].owner.reset();
-    if (++part_ < frame.parts()) continue;
-    frames_.pop_front();
-    part_ = 0;
+  for (offset_ += size; !parts_.empty(); parts_.pop_front()) {
+    const auto* file = std::get_if<node::FilePart>(&parts_.front());
+    const std::size_t whole = file == nullptr ? bytes_of(parts_.front()).size() : file->length;
+    if (offset_ < whole) return;
+    offset_ -= whole;
   }
 }
 

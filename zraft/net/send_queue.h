@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The data that a connection still has to write: frames in memory, parts of files, which are always at the end of their
-// frame, and bytes without a frame. Nothing is copied. Buffers and files are released when their last byte is written.
-// Independent of sockets.
+// frame, and bytes without a frame. Small pieces are copied into one buffer, because the kernel takes longer for each
+// piece than a copy does. Large ones and files are shared, and released when their last byte is written.
 #pragma once
 
 #include <cstddef>
 #include <deque>
 #include <optional>
 #include <span>
+#include <variant>
 
 #include "zraft/net/frame.h"
 
@@ -16,6 +17,8 @@ namespace zraft::net {
 
 class SendQueue {
  public:
+  static constexpr std::size_t copied_max = 1024;  // of a piece
+
   // The rest of a file that must be sent next.
   struct FileBytes {
     node::SendableFile* file = nullptr;
@@ -40,24 +43,13 @@ class SendQueue {
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
-  // A frame consists of its header, the pieces, and a part of a file if there is one.
-  struct Outgoing {
-    FrameHeader header;
-    Pieces body;
-    node::FilePart file;         // null: none
-    bool has_header = true;      // false: only the pieces
-    [[nodiscard]] bool is_file(std::size_t at) const { return at > body.size(); }
-    // Requires: part `at` is not a file.
-    [[nodiscard]] BytesView part(std::size_t at) const {
-      return at == 0 ? BytesView(header.data(), has_header ? header.size() : 0) : body[at - 1].bytes;
-    }
-    [[nodiscard]] std::size_t size_of_part(std::size_t at) const { return is_file(at) ? file.length : part(at).size(); }
-    [[nodiscard]] std::size_t parts() const { return body.size() + (file.file != nullptr ? 2 : 1); }
-  };
+  using Part = std::variant<Bytes, Piece, node::FilePart>;  // none is empty
 
-  std::deque<Outgoing> frames_;
-  std::size_t part_ = 0;    // part of the first frame that contains the next byte
-  std::size_t offset_ = 0;  // position of the next byte in that part
+  void copy(BytesView bytes);
+  [[nodiscard]] static BytesView bytes_of(const Part& part);  // empty: it is a file
+
+  std::deque<Part> parts_;
+  std::size_t offset_ = 0;  // of the next byte in the first part
   std::size_t bytes_ = 0;
 };
 

@@ -35,11 +35,13 @@ class TcpCalls::Ring {
   void add(const Call& call, std::size_t number) {
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);
     CHECK(entry != nullptr, "more than calls_max calls were added");
-    if (call.is_send) {
-      io_uring_prep_sendmsg(entry, call.socket, &call.message, static_cast<unsigned>(call.flags));
+    const iovec* const first = call.message.msg_iov;
+    if (!call.is_send) {
+      io_uring_prep_recv(entry, call.socket, first->iov_base, first->iov_len, call.flags);
+    } else if (call.message.msg_iovlen == 1) {  // the kernel need not copy a list
+      io_uring_prep_send(entry, call.socket, first->iov_base, first->iov_len, call.flags);
     } else {
-      const iovec& to = *call.message.msg_iov;
-      io_uring_prep_recv(entry, call.socket, to.iov_base, to.iov_len, call.flags);
+      io_uring_prep_sendmsg(entry, call.socket, &call.message, static_cast<unsigned>(call.flags));
     }
     io_uring_sqe_set_data64(entry, number);
   }
