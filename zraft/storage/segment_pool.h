@@ -28,7 +28,8 @@ class SegmentPool {
     std::string directory;
     std::uint64_t directory_id = 0;
     std::uint64_t segment_size = 0;
-    std::size_t spares_max = 8;  // 2 if the disk is nearly full
+    // With the default settings, the log fills 17 segments between two snapshots.
+    std::size_t spares_max = 18;  // 2 if the disk is nearly full
     Duration retry_min = Duration::milliseconds(100);
     Duration retry_max = Duration::seconds(1);
   };
