@@ -82,6 +82,7 @@ void PagedReads::end(std::uint64_t number, std::expected<kv::Revision, Status> o
   auto read = reads_.extract(number);
   bytes_ -= read.mapped().bytes;
   read.mapped().then(std::move(outcome));
+  if (bytes_ == 0) return;  // only reads that have collected pages wait
   for (auto& [other, waiting] : reads_) {
     const bool is_oldest = other == reads_.begin()->first;
     if (!waiting.is_waiting || (bytes_ > collected_bytes_max && !is_oldest)) continue;

@@ -143,7 +143,7 @@ node::Done Shard::reply_later(const Group& group, Answer answer) {
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
   return [this, key, life = lifetime_.watch(), answer = std::move(answer)](node::Reply reply) mutable {
     if (life.is_over()) return;
-    const auto found = peers_.find(key);
+    const auto found = reply.error.code == Code::ok ? peers_.end() : peers_.find(key);  // to name the leader
     answer(reply_of(std::move(reply), found == peers_.end() ? nullptr : found->second.get()));
   };
 }

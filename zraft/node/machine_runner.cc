@@ -30,15 +30,15 @@ Result<Outcome> apply_one(Machine& machine, const raft::Record& record) {
     return fail(Code::corrupt, "entry " + std::to_string(record.index().value) +
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
-  const auto where = "at index " + std::to_string(record.index().value) + " ";
+  const auto where = [&record] { return "at index " + std::to_string(record.index().value) + " "; };
   std::optional<Error> failure;  // returned, not thrown
   Result<Outcome> applied = guarded([&]() -> Result<Outcome> {
     Result<Outcome> outcome = machine.apply(record);
     if (!outcome) failure = outcome.error();
     return outcome;
   });
-  if (failure) return fail(failure->code, where + failure->text);
-  if (!applied) return fail(Code::stopped, where + applied.error().text + "; fix it, then restart the node");
+  if (failure) return fail(failure->code, where() + failure->text);
+  if (!applied) return fail(Code::stopped, where() + applied.error().text + "; fix it, then restart the node");
   return applied;
 }
 
@@ -199,11 +199,13 @@ void MachineRunner::on_machine(std::move_only_function<T(Machine&)> work, std::m
 void MachineRunner::apply_batch() {
   while (!queue_.empty() && queue_.front().index() <= applied_) queue_.pop_front();
   Batch batch;
+  batch.records.reserve(std::min(queue_.size(), batch_max));
   for (std::size_t at = 0; at < std::min(queue_.size(), batch_max); ++at) {
     batch.records.push_back(queue_[at]);
     if (may_take() && is_due(queue_[at].index())) break;
   }
   if (batch.records.empty()) return;
+  batch.outcomes.reserve(batch.records.size());
   last_batch_.begun = seams_.loop.now();
   const Instant end = last_batch_.begun + (may_block_ ? batch_time_on_worker : batch_time_on_loop);
   on_machine<Batch>(

@@ -43,9 +43,9 @@ Node::~Node() { seams_.loop.cancel(timer_); }
 void Node::receive(raft::Message message) {
   if (stopped_) return;
   // Heartbeats may stop only if the process of the other side is monitored from then on.
-  const bool is_watched = seams_.transport.heard(message.from).has_value();
-  if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) heartbeat->may_quiesce &= is_watched;
-  if (auto* reply = std::get_if<raft::HeartbeatReply>(&message.body)) reply->quiesces &= is_watched;
+  const auto only_if_watched = [&](bool& stops) { stops = stops && seams_.transport.heard(message.from).has_value(); };
+  if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) only_if_watched(heartbeat->may_quiesce);
+  if (auto* reply = std::get_if<raft::HeartbeatReply>(&message.body)) only_if_watched(reply->quiesces);
   inputs_.emplace_back(raft::Receive{std::move(message)});
   want_turn();
 }
@@ -139,7 +139,7 @@ void Node::keep(Place place, Request request) {
 // --- the turn ---
 
 // The turn follows at once. A short wait for more requests makes writes 4 % faster with 64 clients, but 16 % slower
-// with 256.
+// with 256. Holding requests back until the earlier ones are committed saves a quarter of the disk writes, and no time.
 void Node::want_turn() {
   if (turn_is_wanted_ || stopped_) return;
   turn_is_wanted_ = true;
@@ -399,6 +399,7 @@ void Node::take(const raft::Answer& answer) {
 }
 
 void Node::answer_reads() {
+  if (requests_.empty()) return;
   const Instant end = seams_.loop.now() + reads_in_turn;
   while (auto request = take_up_to(Stage::read, core_.applied())) {
     answer_query(std::move(request));

@@ -10,7 +10,7 @@
 
 namespace zraft::raft {
 
-LogWindow::LogWindow(SnapshotMeta base) : base_(std::move(base)) {
+LogWindow::LogWindow(SnapshotMeta base) : base_(std::move(base)), last_(base_.last) {
   memberships_.push_back({.index = base_.membership_index, .membership = base_.membership});
 }
 
@@ -20,6 +20,7 @@ std::size_t LogWindow::bytes_after(Index index) const {
 }
 
 std::optional<Term> LogWindow::term_at(Index index) const {
+  if (index == last_.index) return last_.term;
   if (index == base_.last.index) return base_.last.term;
   if (index < base_.last.index || last().index < index) return std::nullopt;
   return records_[index - first()].term();
@@ -44,6 +45,7 @@ void LogWindow::append(Record record) {
     CHECK(membership.has_value(), "an invalid membership is appended");
     memberships_.push_back({.index = record.index(), .membership = std::move(*membership)});
   }
+  last_ = record.position();
   end_ += record.size();
   ends_.push_back(end_);
   records_.push_back(std::move(record));
@@ -56,6 +58,7 @@ void LogWindow::truncate_from(Index index) {
     records_.pop_back();
     ends_.pop_back();
   }
+  last_ = records_.empty() ? base_.last : records_.back().position();
   while (memberships_.size() > 1 && index <= memberships_.back().index) memberships_.pop_back();
 }
 

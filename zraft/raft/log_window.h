@@ -24,7 +24,7 @@ class LogWindow {
 
   [[nodiscard]] const SnapshotMeta& base() const { return base_; }
   [[nodiscard]] Index first() const { return next(base_.last.index); }  // of the first record, if any
-  [[nodiscard]] Position last() const { return records_.empty() ? base_.last : records_.back().position(); }
+  [[nodiscard]] Position last() const { return last_; }
   [[nodiscard]] std::size_t bytes() const { return end_ - start_; }
   // Size of the entries after `index`. Requires: base <= index <= last.
   [[nodiscard]] std::size_t bytes_after(Index index) const;
@@ -65,6 +65,7 @@ class LogWindow {
 
  private:
   SnapshotMeta base_;
+  Position last_;  // nearly every step asks for it, and with many groups the last record is not in the cache
   LongQueue<Record> records_;
   Queue<std::size_t> ends_;  // the offset at which each record ends; offset 0 is the first append
   std::vector<Placed> memberships_;

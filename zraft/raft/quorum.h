@@ -5,7 +5,9 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "zraft/base/check.h"
@@ -17,9 +19,11 @@ namespace zraft::raft {
 template <class ValueOf>
 [[nodiscard]] auto majority_value(const std::vector<NodeId>& voters, ValueOf value_of) {
   CHECK(!voters.empty(), "there are no voters");
-  std::vector<decltype(value_of(voters.front()))> values;
-  values.reserve(voters.size());
-  for (const NodeId id : voters) values.push_back(value_of(id));
+  using Value = decltype(value_of(voters.front()));
+  std::array<Value, 9> few{};  // spares usual groups an allocation for each message
+  std::vector<Value> many(voters.size() > few.size() ? voters.size() : 0);
+  const std::span<Value> values(many.empty() ? few.data() : many.data(), voters.size());
+  std::ranges::transform(voters, values.begin(), value_of);
   const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);
   std::nth_element(values.begin(), middle, values.end(), [](const auto& a, const auto& b) { return b < a; });
   return *middle;

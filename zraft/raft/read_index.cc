@@ -38,6 +38,7 @@ void Core::on(Leader& role, const ReadBarrier& input) {
 }
 
 void Core::settle_reads(Leader& role) {
+  if (role.reads.size() == 0) return;
   const Round confirmed = quorum_value(membership(), [&](NodeId id) {
     if (id == config_.self) return role.reads.newest();
     const Progress* progress = role.progresses.find(id);
