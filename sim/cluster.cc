@@ -18,6 +18,8 @@ namespace {
 constexpr std::uint64_t search_steps_max = 3'000'000;   // for each key; takes about a second
 constexpr std::uint64_t safety_events_max = 150'000;    // more short runs find more bugs than fewer long ones
 constexpr Duration glance = Duration::milliseconds(5);  // interval between checks of a cluster-wide condition
+// Written to all disks. Snapshots contain the history, so a few runs would write gigabytes and take half of all time.
+constexpr std::uint64_t safety_bytes_max = std::uint64_t{256} << 20;
 
 constexpr const char* extra_group = "extra";  // created while faults are injected
 
@@ -56,8 +58,7 @@ Cluster::Cluster(const Scenario& scenario, World::Narrator narrator)
   world_.set_onlooker([this](HostId host) { on_event(host); });
   fabric_.set_tap([this](Process from, const SharedBytes& body) {
     const auto frame = net::decode_peer_frame(body);
-    expect(frame.has_value(), "I49", "a host sent an invalid peer frame");
-    if (!frame) return;
+    if (!frame) return expect(false, "I49", "a host sent an invalid peer frame");
     if (from.host.value > hosts_.size()) return;  // the forger
     const auto checker = checkers_.find(frame->group);
     const SimHost& sender = *hosts_[from.host.value - 1];
@@ -322,7 +323,11 @@ RunResult Cluster::run() {
       run_until(*scenario_.creation_at, [] { return false; });
       try_creation();
     }
-    run_until(scenario_.safety_phase, [this] { return world_.events() > safety_events_max; });
+    run_until(scenario_.safety_phase, [this] {
+      std::uint64_t bytes = 0;
+      for (const auto& host : hosts_) bytes += host->disk().counts().all_bytes;
+      return world_.events() > safety_events_max || bytes > safety_bytes_max;
+    });
   }
   if (broken_.empty()) live();
   if (broken_.empty()) check_histories();

@@ -69,6 +69,7 @@ void Disk::set_fuse(std::uint64_t calls, Task burn) {
 
 void Disk::write(Inode& inode, std::uint64_t offset, BytesView bytes) {
   if (bytes.empty()) return;
+  counts_.all_bytes += bytes.size();
   for (std::uint64_t sector = offset / sector_size; sector * sector_size < offset + bytes.size(); ++sector) {
     touch(inode, sector);
   }
@@ -78,12 +79,18 @@ void Disk::write(Inode& inode, std::uint64_t offset, BytesView bytes) {
 
 // To be called before a sector changes.
 void Disk::touch(Inode& inode, std::uint64_t sector) {
-  const auto found = inode.dirty.lower_bound(sector);
-  if (found == inode.dirty.end() || found->first != sector) {
-    inode.dirty.emplace_hint(found, sector, std::vector<Bytes>());
+  if (inode.dirty.empty() || inode.dirty.back() < sector) return inode.dirty.push_back(sector);
+  const auto found = std::ranges::lower_bound(inode.dirty, sector);
+  if (*found != sector) {
+    inode.dirty.insert(found, sector);
   } else {
-    found->second.push_back(inode.seen.substr(sector * sector_size, sector_size));
+    inode.overwritten[sector].push_back(inode.seen.substr(sector * sector_size, sector_size));
   }
+}
+
+void Disk::Inode::clean_from(std::uint64_t sector) {
+  dirty.erase(std::ranges::lower_bound(dirty, sector), dirty.end());
+  overwritten.erase(overwritten.lower_bound(sector), overwritten.end());
 }
 
 void Disk::write_async(InodePtr inode, Process process, std::uint64_t offset, Bytes bytes, bool is_durable,
@@ -137,19 +144,23 @@ Result<> Disk::finish(std::uint64_t id, bool is_durable) {
   return {};
 }
 
-void Disk::keep_sector(Inode& inode, std::uint64_t sector) {
-  const std::uint64_t offset = sector * sector_size;
+void Disk::keep_sectors(Inode& inode, std::uint64_t first, std::uint64_t count) {
+  const std::uint64_t offset = first * sector_size;
   if (inode.seen.size() <= offset) return;
-  const std::uint64_t size = std::min<std::uint64_t>(sector_size, inode.seen.size() - offset);
-  if (inode.durable.size() < offset + size) inode.durable.resize(offset + size);
-  inode.durable.replace(offset, size, inode.seen, offset, size);
-  if (inode.was_durable.size() <= sector) inode.was_durable.resize(sector + 1);
-  inode.was_durable[sector] = true;
+  const BytesView kept = BytesView(inode.seen).substr(offset, count * sector_size);
+  if (inode.durable.size() < offset) inode.durable.resize(offset);
+  inode.durable.replace(offset, kept.size(), kept);  // also extends it
+  if (inode.was_durable.size() < first + count) inode.was_durable.resize(first + count);
+  std::fill_n(inode.was_durable.begin() + static_cast<std::ptrdiff_t>(first), count, true);
 }
 
 void Disk::flush(Inode& inode) {
-  for (const auto& [sector, contents] : inode.dirty) keep_sector(inode, sector);
-  inode.dirty.clear();
+  const std::vector<std::uint64_t>& dirty = inode.dirty;
+  for (std::size_t at = 0, count = 1; at < dirty.size(); at += std::exchange(count, 1)) {
+    while (at + count < dirty.size() && dirty[at + count] == dirty[at] + count) ++count;
+    keep_sectors(inode, dirty[at], count);
+  }
+  inode.clean_from(0);
   inode.durable.resize(inode.seen.size());
 }
 
@@ -159,10 +170,10 @@ void Disk::sync(Inode& inode) {
 }
 
 void Disk::flush_badly(Inode& inode) {
-  for (const auto& [sector, contents] : inode.dirty) {
-    if (random_.chance(settings_.keep_ppm)) keep_sector(inode, sector);
+  for (const std::uint64_t sector : inode.dirty) {
+    if (random_.chance(settings_.keep_ppm)) keep_sectors(inode, sector, 1);
   }
-  inode.dirty.clear();
+  inode.clean_from(0);
   inode.durable.resize(inode.seen.size());
   inode.is_stale = true;
 }
@@ -170,7 +181,7 @@ void Disk::flush_badly(Inode& inode) {
 void Disk::truncate(Inode& inode, std::uint64_t size) {
   if (size < inode.seen.size() && size % sector_size != 0) touch(inode, size / sector_size);
   inode.seen.resize(size);
-  inode.dirty.erase(inode.dirty.lower_bound((size + sector_size - 1) / sector_size), inode.dirty.end());
+  inode.clean_from((size + sector_size - 1) / sector_size);
   inode.is_stale = true;
 }
 
@@ -315,9 +326,10 @@ void Disk::lose_power_of(Inode& inode) {
   if (!inode.dirty.empty()) ++counts_.torn;
   Bytes left = inode.durable;
   if (left.size() != inode.seen.size() && random_.chance(settings_.keep_ppm)) left.resize(inode.seen.size());
-  for (auto& [sector, contents] : inode.dirty) {
+  for (const std::uint64_t sector : inode.dirty) {
     const std::uint64_t offset = sector * sector_size;
     if (left.size() <= offset) continue;
+    std::vector<Bytes>& contents = inode.overwritten[sector];
     contents.push_back(inode.seen.substr(offset, sector_size));
     const std::uint64_t room = std::min<std::uint64_t>(sector_size, left.size() - offset);
     const bool was_durable = sector < inode.was_durable.size() && inode.was_durable[sector];
@@ -330,7 +342,7 @@ void Disk::lose_power_of(Inode& inode) {
       if (!was_durable && random_.chance(settings_.zero_ppm)) left.replace(offset, room, room, '\0');
     }
   }
-  inode.dirty.clear();
+  inode.clean_from(0);
   inode.durable = std::move(left);
   inode.seen = inode.durable;
   inode.is_stale = false;
@@ -368,7 +380,7 @@ void Disk::forget_from(const std::string& path, std::uint64_t offset) {
   };
   clear(inode->seen);
   clear(inode->durable);
-  inode->dirty.erase(inode->dirty.lower_bound(offset / sector_size), inode->dirty.end());
+  inode->clean_from(offset / sector_size);
 }
 
 }  // namespace zraft::sim

@@ -46,6 +46,7 @@ struct DiskSettings {
 struct DiskCounts {
   std::uint64_t writes = 0;
   std::uint64_t bytes = 0;
+  std::uint64_t all_bytes = 0;  // with those of blocking writes
   std::uint64_t stalls = 0;
   std::uint64_t failures = 0;
   std::uint64_t torn = 0;  // power failures that found unsynced sectors
@@ -60,10 +61,13 @@ class Disk {
     bool is_directory = false;
     Bytes seen;                                         // as read by processes
     Bytes durable;                                      // certain to survive a power failure
-    // By sector: all contents since the last sync, oldest first, without the newest, which are in `seen`.
-    std::map<std::uint64_t, std::vector<Bytes>> dirty;
+    std::vector<std::uint64_t> dirty;                   // the sectors that were written since the last sync, sorted
+    // Of dirty sectors: their earlier contents since the last sync, oldest first. The newest are in `seen`.
+    std::map<std::uint64_t, std::vector<Bytes>> overwritten;
     std::vector<bool> was_durable;  // by sector: it was synced under this name
     bool is_stale = false;          // `seen` may differ from `durable` in sectors that are not dirty
+
+    void clean_from(std::uint64_t sector);  // it and the later ones are no longer dirty
   };
   using InodePtr = std::shared_ptr<Inode>;
 
@@ -139,7 +143,7 @@ class Disk {
   std::vector<NameChange> perform_durably(std::vector<NameChange> changes, IsKept is_kept);
   void forget_below(const std::string& directory, std::vector<NameChange>& changes);
   static void touch(Inode& inode, std::uint64_t sector);
-  void keep_sector(Inode& inode, std::uint64_t sector);
+  static void keep_sectors(Inode& inode, std::uint64_t first, std::uint64_t count);
   void lose_power_of(Inode& inode);
   void lose_power_of_names();
   static void perform(const NameChange& change, Names& names);

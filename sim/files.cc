@@ -40,6 +40,7 @@ class SimFile : public File {
   void write(std::uint64_t offset, Pieces pieces, bool durable,
              std::move_only_function<void(Result<>)> done) override {
     Bytes joined;
+    joined.reserve(size_of(pieces));
     for (const Piece& piece : pieces) joined.append(piece.bytes);
     if (disk_.world().is_alive(process_)) {
       disk_.write_async(inode_, process_, offset, std::move(joined), durable, std::move(done));

@@ -32,10 +32,7 @@ SharedBytes join(const Pieces& pieces) {
 
 }  // namespace
 
-Fabric::Wire* Fabric::find(WireId id) {
-  const auto found = wires_.find(id);
-  return found == wires_.end() ? nullptr : found->second.get();
-}
+Fabric::Wire* Fabric::find(WireId id) { return by_id_[id]; }
 
 Duration Fabric::draw_delay() {
   Duration delay = settings_.delay_min + draw_exponential(random_, settings_.delay_mean);
@@ -121,10 +118,11 @@ bool is_at(std::string_view peer, std::string_view address) {
 Fabric::WireId Fabric::connect(Process process, const std::string& name, SimLink* link) {
   ++dialled_[name];
   const std::string address = name.starts_with(second_name) ? name.substr(second_name.size()) : name;
-  const WireId id = ++last_wire_;
+  const WireId id = by_id_.size();
   auto wire = std::make_unique<Wire>();
   wire->ends[0].process = process;
   wire->ends[0].link = link;
+  by_id_.push_back(wire.get());
   wires_.emplace(id, std::move(wire));
   world_.after(draw_delay(), the_world, EventKind::frame, id << 32,
                [this, id, address] { try_connect(id, address, 1); });
@@ -395,20 +393,20 @@ void Fabric::drop_if_over(WireId id) {
   const bool is_over = std::all_of(wire->ends.begin(), wire->ends.end(), [this](const End& end) {
     return end.link == nullptr && (end.is_told || end.process == the_world || !world_.is_alive(end.process));
   });
-  if (is_over) wires_.erase(id);
+  if (!is_over) return;
+  by_id_[id] = nullptr;
+  wires_.erase(id);
 }
 
 std::size_t Fabric::queued(WireId id, std::size_t side) const {
-  const auto found = wires_.find(id);
-  if (found == wires_.end()) return 0;
-  const std::size_t queued = found->second->ends[side].queued;
+  if (by_id_[id] == nullptr) return 0;
+  const std::size_t queued = by_id_[id]->ends[side].queued;
   return queued > settings_.kernel_buffer ? queued - settings_.kernel_buffer : 0;
 }
 
 const node::Principal* Fabric::principal_at(WireId id, std::size_t side) const {
-  const auto wire = wires_.find(id);
-  if (wire == wires_.end()) return nullptr;
-  const auto found = principals_.find(wire->second->ends[side].process.host);
+  if (by_id_[id] == nullptr) return nullptr;
+  const auto found = principals_.find(by_id_[id]->ends[side].process.host);
   return found == principals_.end() ? nullptr : &found->second;
 }
 

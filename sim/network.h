@@ -174,7 +174,7 @@ class Fabric {
   Tap tap_;
   std::set<Blocked> blocked_;
   std::map<WireId, std::unique_ptr<Wire>> wires_;
-  WireId last_wire_ = 0;
+  std::vector<Wire*> by_id_ = {nullptr};  // the same, for each frame; null: it is gone
   std::uint64_t era_ = 0;
   std::map<std::string, Listening> listening_;
   std::map<std::string, std::uint64_t> dialled_;

@@ -22,7 +22,7 @@ __extension__ using Wide = __int128;
 constexpr Duration far_future = Duration::seconds(std::int64_t{10} * 365 * 86'400);
 
 Instant shown_after(Instant local_start, Duration passed, std::int64_t drift_ppm) {
-  const auto gained = static_cast<std::int64_t>((static_cast<Wide>(passed.ns) * drift_ppm) / 1'000'000);
+  const std::int64_t gained = passed.ns / 1'000'000 * drift_ppm + passed.ns % 1'000'000 * drift_ppm / 1'000'000;
   return local_start + passed + Duration::nanoseconds(gained);
 }
 
@@ -195,25 +195,29 @@ Task World::release(Slot& slot) {
   return std::exchange(slot.task, {});
 }
 
-bool World::runs_later(const Entry& a, const Entry& b) {
-  return a.when != b.when ? b.when < a.when : b.order < a.order;
-}
-
 void World::push(Instant when, std::uint64_t id) {
+  if (when == now_) return at_once_.push_back({when, next_order_++, id});
   queue_.push_back({when, next_order_++, id});
-  std::push_heap(queue_.begin(), queue_.end(), runs_later);
+  std::push_heap(queue_.begin(), queue_.end(), std::greater());
 }
 
-World::Entry World::pop() {
-  std::pop_heap(queue_.begin(), queue_.end(), runs_later);
+std::optional<World::Entry> World::pop(Instant end) {
+  if (!at_once_.empty() && (queue_.empty() || queue_.front() > at_once_.front())) {
+    const Entry entry = at_once_.front();
+    if (end < entry.when) return std::nullopt;
+    at_once_.pop_front();
+    return entry;
+  }
+  if (queue_.empty() || end < queue_.front().when) return std::nullopt;
+  std::pop_heap(queue_.begin(), queue_.end(), std::greater());
   const Entry entry = queue_.back();
   queue_.pop_back();
   return entry;
 }
 
 bool World::run_one(Instant end) {
-  while (!queue_.empty() && !(end < queue_.front().when)) {
-    const Entry entry = pop();
+  while (const std::optional<Entry> next = pop(end)) {
+    const Entry entry = *next;
     Slot* slot = slot_of(entry.id);
     if (slot == nullptr) continue;  // cancelled, or its owner was killed
     now_ = entry.when;

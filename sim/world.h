@@ -9,7 +9,9 @@
 
 #include <compare>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -120,6 +122,9 @@ class World {
     Instant when;
     std::uint64_t order;
     std::uint64_t id;
+    friend bool operator>(const Entry& a, const Entry& b) {  // runs later
+      return a.when != b.when ? b.when < a.when : b.order < a.order;
+    }
   };
   struct Host {
     std::string name;
@@ -134,12 +139,11 @@ class World {
   };
 
   static constexpr std::uint64_t slot_bits = 24;
-  [[nodiscard]] static bool runs_later(const Entry& a, const Entry& b);
   [[nodiscard]] Host& host(HostId id);
   [[nodiscard]] const Host& host(HostId id) const;
   [[nodiscard]] Slot* slot_of(std::uint64_t id);
   void push(Instant when, std::uint64_t id);
-  [[nodiscard]] Entry pop();
+  [[nodiscard]] std::optional<Entry> pop(Instant end);  // the next one, if it is due by then
   Task release(Slot& slot);
   void perform(Slot& slot);
   void catch_up(HostId host);
@@ -149,6 +153,7 @@ class World {
   Random random_;
   Instant now_;
   std::vector<Entry> queue_;  // a heap
+  std::deque<Entry> at_once_;  // those that were due when they were added: about half of all, and in order already
   std::vector<Slot> slots_;
   std::vector<std::size_t> free_slots_;
   std::vector<Host> hosts_;

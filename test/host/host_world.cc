@@ -151,7 +151,7 @@ void HostWorld::overwrite(const std::string& path, const Bytes& bytes) {
   ASSERT_NE(inode, nullptr) << path;
   inode->seen = bytes;
   inode->durable = bytes;
-  inode->dirty.clear();
+  inode->clean_from(0);
 }
 
 Bytes HostWorld::content(const std::string& path) {
