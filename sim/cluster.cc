@@ -19,7 +19,7 @@ constexpr std::uint64_t search_steps_max = 3'000'000;   // for each key; takes a
 constexpr std::uint64_t safety_events_max = 150'000;    // more short runs find more bugs than fewer long ones
 constexpr Duration glance = Duration::milliseconds(5);  // interval between checks of a cluster-wide condition
 // Written to all disks. Snapshots contain the history, so a few runs would write gigabytes and take half of all time.
-constexpr std::uint64_t safety_bytes_max = std::uint64_t{256} << 20;
+constexpr std::uint64_t safety_bytes_max = std::uint64_t{128} << 20;
 
 constexpr const char* extra_group = "extra";  // created while faults are injected
 

@@ -32,5 +32,6 @@ build -fprofile-use
 
 for ((from = first; from <= last; from += portion)); do
   printf -- "--seeds $from..$((from + portion > last ? last : from + portion - 1))%s\n" "${modes[@]}"
-done | xargs -L 1 -P "$(nproc)" sh -c '"$0" "$@" || exit 1' "$sim" |
-  awk '/^[0-9]+ passed/ { passed += $1; print passed " of '$(($2 * 3))' passed"; fflush(); next } !/^[0-9]+ events/'
+done | xargs -L 1 -P "$(nproc)" sh -c '"$0" "$@" || exit 1' "$sim" | tee build/seeds/output || status=1
+awk '/^[0-9]+ passed/ { sum += $1 } END { print "in all: " sum + 0 " of '$(($2 * 3))' passed" }' build/seeds/output
+exit "${status:-0}"
