@@ -264,6 +264,10 @@ SessionChecker::Done SessionChecker::on(const session::Write& write, const raft:
   ++counts_["session writes"];
   const bool is_new = effects_.try_emplace({write.session, write.sequence}, index, std::move(effect.answer)).second;
   if (!is_new) broken("I27: a write of " + name_of(write.session) + " took effect twice");
+  const auto later = effects_.upper_bound({write.session, write.sequence});
+  if (expects_order_ && later != effects_.end() && later->first.first == write.session) {
+    broken("I59: a write of " + name_of(write.session) + " took effect after a later one");
+  }
   return {.ended = {}, .changes = std::move(effect.changes)};
 }
 

@@ -87,6 +87,8 @@ class SessionChecker {
   [[nodiscard]] const std::map<node::SessionId, Session>& alive() const { return alive_; }
   [[nodiscard]] bool is_over(node::SessionId session) const { return over_.contains(session); }
   [[nodiscard]] const Effect* effect_of(node::SessionId session, std::uint64_t sequence) const;
+  // All sessions that write have the option keeps_order (I59).
+  void expect_order() { expects_order_ = true; }
   [[nodiscard]] const KvModel& keys() const { return keys_; }
   // By index. No element is empty.
   [[nodiscard]] const std::map<std::uint64_t, std::vector<node::Change>>& changes() const { return changes_; }
@@ -128,6 +130,7 @@ class SessionChecker {
   std::map<node::SessionId, Session> alive_;
   std::set<node::SessionId> over_;
   std::map<std::pair<node::SessionId, std::uint64_t>, Effect> effects_;
+  bool expects_order_ = false;
   ByIndex<Step> steps_;
   std::map<std::uint64_t, std::vector<node::Change>> changes_;
   std::map<Bytes, std::uint64_t> versions_;  // the newest version of each key

@@ -38,6 +38,7 @@ struct SessionClientOptions {
   std::vector<Bytes> keys;
   std::size_t value_bytes_max = 64;
   std::uint64_t writes_max = 4;  // maximum number of requests in progress
+  bool keeps_order = false;
   // Shares of the actions, in parts per million. The rest are writes.
   std::uint64_t read_ppm = 200'000;
   std::uint64_t close_ppm = 5'000;

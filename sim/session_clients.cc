@@ -15,6 +15,7 @@ SessionClients::SessionClients(World& world, Fabric& fabric, History& history, S
                                Nemesis& nemesis, const SessionPlan& plan)
     : world_(world), history_(history), checker_(checker) {
   checker_.set_listener([this](const SessionChecker::News& news) { on_news(news); });
+  if (plan.client.keeps_order) checker_.expect_order();
   for (std::size_t i = 0; i < plan.clients; ++i) {
     const HostId id = world_.add_host("s" + std::to_string(world_.hosts() + 1));
     nemesis.add_client(id);

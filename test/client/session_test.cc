@@ -62,6 +62,23 @@ TEST_F(SessionTest, AWriteThatTimesOutBeforeTheOpeningWasNotApplied) {
 
 // --- writes ---
 
+// The second write acknowledges the first one, so the group does not apply that afterwards.
+TEST_F(SessionTest, InAFixedOrderAWriteIsSentWhenTheOneBeforeHasEnded) {
+  start({.keeps_order = true});
+  write("x", 100);
+  write("y", 5000);
+  write("z", 5000);
+  reply(only(), net::SessionOpened{{9}});
+  EXPECT_EQ(only().body<net::SessionWrite>().data, "x");
+  wait_ms(120);
+  EXPECT_EQ(told(0), "x: timeout_unknown_outcome");
+  const Ask second = only();
+  EXPECT_EQ(second.body<net::SessionWrite>().data, "y");
+  EXPECT_EQ(second.body<net::SessionWrite>().acknowledged, 1U);
+  reply(second, net::Data{"done"});
+  EXPECT_EQ(only().body<net::SessionWrite>().data, "z");
+}
+
 TEST_F(SessionTest, ManyWritesCanBeInFlight) {
   open();
   for (int i = 0; i < 50; ++i) write("x");

@@ -168,10 +168,10 @@ void Session::on_late(std::uint64_t sequence) {
 }
 
 // The group keeps the answers of all writes since the oldest one without an outcome, so it accepts only a limited
-// number.
+// number. In a fixed order, a write acknowledges all earlier ones: the group then refuses them, if they arrive late.
 void Session::send_waiting() {
   if (state_ == SessionState::opening || is_over() || was_closed_) return;
-  const std::uint64_t last = acknowledged() + session_window;
+  const std::uint64_t last = acknowledged() + (options_.keeps_order ? 1 : session_window);
   for (auto next = writes_.lower_bound(next_to_send_); next != writes_.end() && next->first <= last; ++next) {
     next_to_send_ = next->first + 1;
     if (!next->second.is_sent && next->second.done) send(next->first);

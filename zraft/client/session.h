@@ -9,7 +9,7 @@
 //     effect until a later request of the session is answered and all earlier writes have ended.
 //   - A session that has ended is never reopened silently: its requests fail with session_expired.
 //   - Each callback runs exactly once, at most 10 ms after the timeout.
-// Concurrent writes may take effect in any order. For a fixed order, wait for each answer.
+// Concurrent writes may take effect in any order. For a fixed order, wait for each answer, or set `keeps_order`.
 #pragma once
 
 #include <cstddef>
@@ -43,6 +43,10 @@ struct SessionOptions {
     std::vector<std::uint64_t> unanswered = {};
   };
   std::optional<Known> resume = std::nullopt;  // none: open a new session
+
+  // Writes take effect in the order of their sequence numbers, or not at all. Each is sent when the one before it has
+  // ended, so use a session for each caller.
+  bool keeps_order = false;
 };
 
 // The state of a session, as its client knows it.
