@@ -7,6 +7,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/backup/backup.h
   zraft/base/bytes.h
   zraft/base/codec.h
+  zraft/base/key_access.h
   zraft/base/log_sink.h
   zraft/base/result.h
   zraft/base/time.h

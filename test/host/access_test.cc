@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <stdexcept>
 
 #include "test/host/caller.h"
 #include "zraft/kv/messages.h"
@@ -14,10 +15,23 @@
 namespace zraft::host::test {
 namespace {
 
+// A command is the name of an account.
+class Accounts final : public node::StateMachine {
+  node::Applied apply(const node::Command&) override { return {}; }
+  Result<node::Queried> query(BytesView) const override { return {}; }
+  KeyFinder key_finder() const noexcept override {
+    return {.of_command = [](BytesView command) {
+      if (command.ends_with("!")) throw std::invalid_argument("no account");
+      return std::vector<KeyAccess>{{Bytes(command), true}};
+    }};
+  }
+};
+
 class AccessToHost : public ::testing::Test {
  protected:
   AccessToHost() {
     world_.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
+    world_.backends["accounts"] = [] { return std::make_unique<Accounts>(); };
     world_.must_start();
     create("kv", 77);
     world_.fabric.set_principal(world_.other, {.names = {"alice"}});
@@ -75,6 +89,44 @@ TEST_F(AccessToHost, FollowsTheRolesAtOnce) {
   EXPECT_EQ(world_.told(destroy).error.code, Code::ok);
   alice.request(7, get("app/x"));
   EXPECT_EQ(alice.reply_to(7).error.code, Code::ok) << "there are no roles any more";
+}
+
+// The bytes of its commands may happen to be a put below the prefix, or a message of the store that has no key.
+TEST_F(AccessToHost, ByAPrefixIsRefusedIfTheStateMachineNamesNoKeys) {
+  create_locks();
+  create(roles::roles_group, 78);
+  set_roles("ops admin\nalice write:locks/app/\n");
+  Caller alice(world_);
+  alice.greet();
+  const std::vector<net::RequestBody> requests = {
+      net::Propose{"locks", put("app/x").data}, net::Propose{"locks", kv::encode(kv::Command(kv::Transaction()))},
+      net::Query{.group = "locks", .data = get("app/x").data}, net::Query{.group = "locks", .data = get("").data},
+      net::Watch{.group = "locks", .after = raft::Index{1}, .watchable = {{"app/x"}}}};
+  for (std::uint64_t id = 1; id <= requests.size(); ++id) {
+    alice.request(id, requests[id - 1]);
+    EXPECT_EQ(alice.reply_to(id).error.code, Code::denied) << id;
+  }
+}
+
+TEST_F(AccessToHost, ByAPrefixFollowsTheKeysThatTheStateMachineNames) {
+  create(roles::roles_group, 78);
+  set_roles("ops admin\nalice write:bank/alice/\n");
+  Caller alice(world_);
+  alice.greet();
+  std::uint64_t id = 0;
+  const auto code_of = [&](const Bytes& command) {
+    alice.request(++id, net::Propose{"bank", command});
+    return alice.reply_to(id).error.code;
+  };
+  EXPECT_EQ(code_of("alice/savings"), Code::not_found) << "another node may have the group";
+  net::StartPeer start = lone_peer("bank", 80);
+  start.backend = "accounts";
+  ASSERT_EQ(world_.told(start).error.code, Code::ok);
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(code_of("alice/savings"), Code::ok);
+  EXPECT_EQ(code_of("bob/savings"), Code::denied);
+  EXPECT_TRUE(was_said("alice may not write \"bob/savings\" in the group bank"));
+  EXPECT_EQ(code_of("alice/!"), Code::denied) << "an exception";
 }
 
 // A node that moved had a member at its former address.

@@ -150,6 +150,11 @@ Result<> Host::open_shards() {
     around.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
       at_home(number, life, [this, roles = std::move(roles)]() mutable { set_roles(std::move(roles)); });
     };
+    around.member_runs = [this, number, life = lifetime_.watch()](const std::string& group, KeyFinder keys) {
+      at_home(number, life, [this, group, keys] {
+        if (const auto place = places_.find(group); place != places_.end()) place->second.keys = keys;
+      });
+    };
     auto opened = Shard::open(seams_[number], around, random_.fork(), failed, turned_away, tell_watch);
     if (!opened) return fail(opened);
     shards_.push_back(std::move(*opened));

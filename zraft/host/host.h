@@ -80,6 +80,7 @@ class Host {
     std::size_t shard = 0;
     std::set<raft::GroupId> ids;  // of the group; also of those that are being created or destroyed
     std::size_t under_way = 0;  // requests in progress that may create or remove the group
+    std::optional<KeyFinder> keys = {};  // of its state machine, once a member has run
   };
 
   Host(std::vector<Seams> seams, Options options, Backends backends, LogSink log_sink, Watcher* watcher);
@@ -116,6 +117,7 @@ class Host {
   using Task = std::move_only_function<void(Shard&)>;
   void at(std::size_t shard, Task task);
   void at_home(std::size_t from, const node::Lifetime::Watch& life, node::Task task);
+  [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;
   [[nodiscard]] Answer to_here(std::size_t shard, Answer answer);

@@ -43,9 +43,18 @@ void Host::drop(std::uint64_t inbound) {
   });
 }
 
+// With these errors, a client asks another node.
+Result<KeyFinder> Host::keys_of(const net::RequestBody& request) const {
+  const std::string& group = roles::group_of(request);
+  const auto place = places_.find(group);
+  if (place == places_.end()) return fail(Code::not_found, "node " + options_.name + " has no group " + group);
+  if (place->second.keys) return *place->second.keys;
+  return fail(Code::loading, "the group " + group + " does not run on node " + options_.name + "; try again");
+}
+
 Result<> Host::check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
                      const net::RequestBody& request) {
-  if (Result<> allowed = roles::check_access(rights, client, request); !allowed) {
+  if (Result<> allowed = roles::check_access(rights, client, request, keys_of(request)); !allowed) {
     audit_.add_refusal(from, allowed.error());
     return allowed;
   }
@@ -62,7 +71,7 @@ Result<Audited> Host::authorise(const node::Principal& client, const std::string
 
 Audited Host::audited(const node::Principal& client, const std::string& from, const net::RequestBody& request) {
   return [this, life = lifetime_.watch(), client = text_of(client), from,
-          what = roles::describe(request)](const Error& outcome) {
+          what = roles::describe(request, keys_of(request))](const Error& outcome) {
     if (!life.is_over()) audit_.add(client, from, what, outcome);
   };
 }

@@ -80,6 +80,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
     if (found == peers_.end()) return;
     hand_over(*found->second, std::move(message), {.address = hello_.address, .bulk_address = hello_.bulk_address});
   };
+  around_.member_runs(entry.group, prepared.machine->machine().key_finder());
   Group::Parts parts{.machine = std::move(prepared.machine),
                      .snapshots = snapshots_of(entry, {std::move(prepared.snapshots), std::move(prepared.damaged)}),
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),

@@ -31,30 +31,6 @@ Result<Message> decode_as(char tag, BytesView bytes, const char* kind, Code code
                         " has a newer version");
 }
 
-void add_accesses(const Operations& operations, std::vector<KeyAccess>& to);
-
-void add_access(const RangeOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({Bytes(one.keys.common_start()), false});
-}
-void add_access(const PutOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({one.key, true});
-  if (one.wants_previous) to.push_back({one.key, false});
-}
-void add_access(const DeleteOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({Bytes(one.keys.common_start()), true});
-  if (one.wants_previous) to.push_back({Bytes(one.keys.common_start()), false});
-}
-void add_access(const Operations& inner, std::vector<KeyAccess>& to) { add_accesses(inner, to); }
-
-void add_accesses(const Operations& operations, std::vector<KeyAccess>& to) {
-  for (const Comparison& one : operations.comparisons) to.push_back({Bytes(one.keys.common_start()), false});
-  for (const auto* branch : {&operations.then, &operations.otherwise}) {
-    for (const Operation& one : *branch) {
-      std::visit([&to](const auto& any) { add_access(any, to); }, one.what);
-    }
-  }
-}
-
 }  // namespace
 
 BytesView KeyRange::common_start() const {
@@ -87,30 +63,6 @@ Result<RevisionQuery> decode_revision_query(BytesView bytes) {
 }
 Result<RevisionAnswer> decode_revision_answer(BytesView bytes) {
   return decode_as<RevisionAnswer>(result_tag, bytes, "answer", Code::corrupt);
-}
-
-// A lease can own any key, so revoking one is a write of the whole store.
-std::vector<KeyAccess> accesses_of(const RevisionCommand& command) {
-  std::vector<KeyAccess> accesses;
-  if (const auto* operations = std::get_if<Operations>(&command)) {
-    add_accesses(*operations, accesses);
-  } else if (std::holds_alternative<RevokeLease>(command) || std::holds_alternative<EndLeases>(command) ||
-             std::holds_alternative<Compact>(command)) {
-    accesses.push_back({{}, true});
-  }
-  return accesses;
-}
-
-std::vector<KeyAccess> accesses_of(const RevisionQuery& query) {
-  std::vector<KeyAccess> accesses;
-  if (const auto* operations = std::get_if<Operations>(&query)) {
-    add_accesses(*operations, accesses);
-  } else if (const auto* changes = std::get_if<ReadChanges>(&query)) {
-    accesses.push_back({Bytes(changes->keys.common_start()), false});
-  } else if (const auto* lease = std::get_if<ReadLease>(&query); lease != nullptr && lease->wants_keys) {
-    accesses.push_back({{}, false});
-  }
-  return accesses;
 }
 
 }  // namespace zraft::kv

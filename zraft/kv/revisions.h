@@ -346,12 +346,4 @@ using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, 
 [[nodiscard]] Result<RevisionQuery> decode_revision_query(BytesView bytes);
 [[nodiscard]] Result<RevisionAnswer> decode_revision_answer(BytesView bytes);
 
-// The parts of the store that a message reads and writes, for the rights of clients.
-struct KeyAccess {
-  Bytes start;  // the common start of the keys; empty: any key
-  bool is_write = false;
-};
-[[nodiscard]] std::vector<KeyAccess> accesses_of(const RevisionCommand& command);
-[[nodiscard]] std::vector<KeyAccess> accesses_of(const RevisionQuery& query);
-
 }  // namespace zraft::kv

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/kv/key_finder.h"
 #include "zraft/machines/history_file.h"
 #include "zraft/machines/kv_file.h"
 #include "zraft/machines/memory_store.h"
@@ -17,6 +18,8 @@ namespace zraft::machines {
 
 MemoryKv::MemoryKv(KvLimits limits) : limits_(limits), store_(std::make_unique<MemoryStore>()) {}
 MemoryKv::~MemoryKv() = default;
+
+KeyFinder MemoryKv::key_finder() const noexcept { return kv::key_finder(); }
 
 Result<> MemoryKv::admit(BytesView command) const {
   return kv::is_revision_command(command) ? admit_revision_command(command, limits_) : admit_command(command, limits_);

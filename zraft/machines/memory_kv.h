@@ -26,6 +26,7 @@ class MemoryKv : public node::StateMachine {
   ~MemoryKv() override;
 
   [[nodiscard]] Result<> admit(BytesView command) const override;
+  [[nodiscard]] KeyFinder key_finder() const noexcept override;
   [[nodiscard]] std::uint16_t version_needed(BytesView command) const override;
   node::Applied apply(const node::Command& command) override;
   node::Applied expire(raft::Index index, node::SessionId session) override;

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "zraft/base/codec.h"
+#include "zraft/kv/key_finder.h"
 #include "zraft/machines/kv_rules.h"
 #include "zraft/machines/rocksdb_files.h"
 
@@ -427,6 +428,8 @@ Result<std::unique_ptr<RocksKv>> RocksKv::open(const std::string& directory, KvL
   if (auto ok = state->remove_leftovers(); !ok) return fail(ok);  // only now, because opening the database locks it
   return std::unique_ptr<RocksKv>(new RocksKv(std::move(state)));
 }
+
+KeyFinder RocksKv::key_finder() const noexcept { return kv::key_finder(); }
 
 Result<> RocksKv::admit(BytesView command) const { return admit_command(command, state_->limits); }
 

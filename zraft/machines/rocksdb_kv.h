@@ -38,6 +38,7 @@ class RocksKv final : public node::StateMachine {
   ~RocksKv() override;  // flushes
 
   [[nodiscard]] Result<> admit(BytesView command) const override;
+  [[nodiscard]] KeyFinder key_finder() const noexcept override;
   // apply() and expire() read the state after the last commit(), and collect changes for the next one. An error is
   // reported as a failure, which stops the member. To continue without the changes would make it differ from the
   // others; the next start finds a consistent state on disk.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "zraft/base/bytes.h"
+#include "zraft/base/key_access.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/raft/numbers.h"
@@ -145,6 +146,10 @@ class StateMachine {
     static_cast<void>(command);
     return 0;
   }
+
+  // Says which keys a command or query touches. Called when the member starts. Without it, a role that is limited to a
+  // prefix allows no command, query or watch.
+  [[nodiscard]] virtual KeyFinder key_finder() const noexcept { return {}; }
 
   // Reads the state without changing it. Errors: bad_request (an invalid query). An exception counts as bad_request.
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;

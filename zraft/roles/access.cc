@@ -11,18 +11,14 @@
 #include <vector>
 
 #include "zraft/kv/messages.h"
-#include "zraft/kv/revisions.h"
+#include "zraft/node/guarded.h"
 
 namespace zraft::roles {
 namespace {
 
 constexpr std::size_t key_bytes_shown = 100;
 
-// The keys that begin with `start` need this role. An empty start: the whole group.
-struct Part {
-  Role role = Role::none;
-  Bytes start;
-};
+using Parts = std::vector<KeyAccess>;
 
 Role role_for(const net::RequestBody& request) {
   return std::visit(
@@ -38,62 +34,25 @@ Role role_for(const net::RequestBody& request) {
       static_cast<const net::AnyRequest&>(request));
 }
 
-template <class Message>
-std::vector<Part> parts_of_message(const Result<Message>& message, Role role) {
-  if (!message) return {{role, {}}};
-  std::vector<Part> parts;
-  for (kv::KeyAccess& access : kv::accesses_of(*message)) {
-    parts.push_back({access.is_write ? Role::write : Role::read, std::move(access.start)});
-  }
-  return parts;
-}
-
-std::vector<Part> parts_of_command(BytesView bytes) {
-  if (kv::is_revision_command(bytes)) return parts_of_message(kv::decode_revision_command(bytes), Role::write);
-  const auto command = kv::decode_command(bytes);
-  if (!command) return {{Role::write, {}}};
-  const auto* transaction = std::get_if<kv::Transaction>(&*command);
-  if (transaction == nullptr) {
-    return std::visit(
-        [](const auto& one) -> std::vector<Part> {
-          if constexpr (requires { one.key; }) {
-            return {{Role::write, one.key}};
-          } else {
-            return {};
-          }
-        },
-        *command);
-  }
-  std::vector<Part> parts;
-  for (const kv::Condition& condition : transaction->conditions) parts.push_back({Role::read, condition.key});
-  for (const kv::Write& write : transaction->writes) parts.push_back({Role::write, write.key});
-  return parts;
-}
-
-// No key is empty. Clients read the empty key to check that a group is a key-value store.
-std::vector<Part> parts_of_query(BytesView bytes) {
-  if (kv::is_revision_query(bytes)) return parts_of_message(kv::decode_revision_query(bytes), Role::read);
-  const auto query = kv::decode_query(bytes);
-  if (!query) return {{Role::read, {}}};
-  if (const auto* get = std::get_if<kv::Get>(&*query)) {
-    return get->key.empty() ? std::vector<Part>() : std::vector<Part>{{Role::read, get->key}};
-  }
-  if (const auto* scan = std::get_if<kv::Scan>(&*query)) return {{Role::read, scan->prefix}};
-  return {{Role::read, std::get<kv::Count>(*query).prefix}};
+Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<KeyFinder>& keys) {
+  if (!keys) return fail(keys);
+  const Parts whole{{.is_write = is_command}};
+  const auto find = is_command ? keys->of_command : keys->of_query;
+  return find == nullptr ? whole : node::guarded([&] { return Result<Parts>(find(message)); }).value_or(whole);
 }
 
 // Returns the parts of the group that the request uses.
-std::vector<Part> parts_of(const net::RequestBody& request) {
-  if (const auto* propose = std::get_if<net::Propose>(&request)) return parts_of_command(propose->data);
-  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return parts_of_command(write->data);
-  if (const auto* query = std::get_if<net::Query>(&request)) return parts_of_query(query->data);
-  if (const auto* query = std::get_if<net::QueryChanges>(&request)) return parts_of_query(query->data);
-  if (std::holds_alternative<net::SaveSnapshot>(request)) return {{Role::read, {}}};
+Result<Parts> parts_of(const net::RequestBody& request, const Result<KeyFinder>& keys) {
+  if (const auto* propose = std::get_if<net::Propose>(&request)) return parts_of_message(propose->data, true, keys);
+  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return parts_of_message(write->data, true, keys);
+  if (const auto* query = std::get_if<net::Query>(&request)) return parts_of_message(query->data, false, keys);
+  if (const auto* query = std::get_if<net::QueryChanges>(&request)) return parts_of_message(query->data, false, keys);
+  if (std::holds_alternative<net::SaveSnapshot>(request)) return Parts{KeyAccess{}};
   const auto* watch = std::get_if<net::Watch>(&request);
   if (watch == nullptr) return {};  // of a session
-  if (!watch->after) return parts_of_query(watch->query);
-  std::vector<Part> parts;
-  for (const node::Watchable& any : watch->watchable) parts.push_back({Role::read, any.key});
+  if (!watch->after || !keys || keys->of_query == nullptr) return parts_of_message(watch->query, false, keys);
+  Parts parts;
+  for (const node::Watchable& any : watch->watchable) parts.push_back({.start = any.key});
   return parts;
 }
 
@@ -182,7 +141,7 @@ std::string verb_of(const net::RequestBody& request) {
       static_cast<const net::AnyRequest&>(request));
 }
 
-std::string describe(const net::RequestBody& request, const std::vector<Part>& parts) {
+std::string describe_parts(const net::RequestBody& request, const Parts& parts) {
   std::string text = verb_of(request);
   if (!parts.empty() && !parts.back().start.empty()) text += " " + shown(parts.back().start);
   return text + " in the group " + group_of(request).substr(0, key_bytes_shown);
@@ -203,7 +162,8 @@ const std::string& group_of(const net::RequestBody& request) {
       static_cast<const net::AnyRequest&>(request));
 }
 
-Result<> check_access(const Rights& rights, const node::Principal* client, const net::RequestBody& request) {
+Result<> check_access(const Rights& rights, const node::Principal* client, const net::RequestBody& request,
+                      const Result<KeyFinder>& keys) {
   if (rights.kind == Rights::Kind::everything) return {};
   const Role role = role_for(request);
   if (role == Role::none) return {};
@@ -215,9 +175,12 @@ Result<> check_access(const Rights& rights, const node::Principal* client, const
   };
   if (has(role, {})) return {};
   const bool has_some = std::ranges::any_of(rights.rules, [&](const Rule& rule) { return covers(rule, role, group); });
-  if (!has_some) return std::unexpected(denial(rights, client, describe(request)));
-  for (const Part& part : parts_of(request)) {
-    if (!has(part.role, part.start)) return std::unexpected(denial(rights, client, describe(request, {part})));
+  if (!has_some) return std::unexpected(denial(rights, client, describe(request, keys)));
+  const Result<Parts> parts = parts_of(request, keys);
+  if (!parts) return fail(parts);
+  for (const KeyAccess& part : *parts) {
+    if (has(part.is_write ? Role::write : Role::read, part.start)) continue;
+    return std::unexpected(denial(rights, client, describe_parts(request, {part})));
   }
   return {};
 }
@@ -269,7 +232,9 @@ void sign(const Rights& rights, const node::Principal* client, net::RequestBody&
       static_cast<net::AnyRequest&>(request));
 }
 
-std::string describe(const net::RequestBody& request) { return describe(request, parts_of(request)); }
+std::string describe(const net::RequestBody& request, const Result<KeyFinder>& keys) {
+  return describe_parts(request, parts_of(request, keys).value_or(Parts()));
+}
 
 bool is_write(const net::RequestBody& request) {
   return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::SessionWrite>(request);

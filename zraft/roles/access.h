@@ -11,23 +11,23 @@
 //   read, for all groups               fetch a snapshot
 //   admin                              everything else, and all changes of the group `_roles`
 //
-// The keys are known only if the request is a message of the key-value store. Any other request needs the role for the
-// whole group.
+// The group's state machine names the keys. If it does not, a request needs the role for the whole group.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "zraft/base/result.h"
+#include "zraft/kv/key_finder.h"
 #include "zraft/net/wire.h"
 #include "zraft/roles/roles.h"
 
 namespace zraft::roles {
 
-// `client`: for the text of the error. Requires: it is not null if it has limited rights. Errors: denied, loading (the
-// roles are unknown).
+// `client`: for the text of the error. Requires: it is not null if it has limited rights. `keys`: of the group's state
+// machine, or why it is unknown here. Errors: denied, loading (the roles are unknown), that of `keys` if they matter.
 [[nodiscard]] Result<> check_access(const Rights& rights, const node::Principal* client,
-                                    const net::RequestBody& request);
+                                    const net::RequestBody& request, const Result<KeyFinder>& keys = kv::key_finder());
 [[nodiscard]] Result<> check_snapshot_access(const Rights& rights, const node::Principal* client);
 
 // Checks that apply to everyone:
@@ -50,7 +50,7 @@ void sign(const Rights& rights, const node::Principal* client, net::RequestBody&
 // The name of the group that the request is about; empty: none.
 [[nodiscard]] const std::string& group_of(const net::RequestBody& request);
 // The request for the audit log, for example: write "a" in the group kv.
-[[nodiscard]] std::string describe(const net::RequestBody& request);
+[[nodiscard]] std::string describe(const net::RequestBody& request, const Result<KeyFinder>& keys = kv::key_finder());
 // Whether the request writes keys.
 [[nodiscard]] bool is_write(const net::RequestBody& request);
 // Whether the request changes groups, members or roles.
