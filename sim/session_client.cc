@@ -99,6 +99,8 @@ void SessionClient::open(std::optional<client::SessionOptions::Known> known) {
   if (!known) session_timeout_ = draw_between(random_, options_.session_min, options_.session_max);
   if (known) ++counts_["sessions resumed"];
   client::SessionOptions options{.timeout = session_timeout_, .open_timeout = session_timeout_ * 2, .resume = known};
+  if (!known && options_.has_secrets) secret_ = {random_.next(), host_.value};
+  options.secret = secret_;
   options.keeps_order = options_.keeps_order;
   life_->session = std::make_unique<client::Session>(
       life_->loop, life_->light, options, random_.fork(),

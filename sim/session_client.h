@@ -39,6 +39,7 @@ struct SessionClientOptions {
   std::size_t value_bytes_max = 64;
   std::uint64_t writes_max = 4;  // maximum number of requests in progress
   bool keeps_order = false;
+  bool has_secrets = false;
   // Shares of the actions, in parts per million. The rest are writes.
   std::uint64_t read_ppm = 200'000;
   std::uint64_t close_ppm = 5'000;
@@ -122,6 +123,7 @@ class SessionClient {
   std::unique_ptr<Life> life_;
   std::optional<client::SessionOptions::Known> left_;  // the session of the previous process, to be resumed
   Duration session_timeout_{};
+  std::optional<std::array<std::uint64_t, 2>> secret_;
   struct Known {
     std::optional<Bytes> value;
     std::uint64_t version = 0;  // 0: unknown

@@ -60,6 +60,27 @@ TEST_F(SessionTest, AWriteThatTimesOutBeforeTheOpeningWasNotApplied) {
   EXPECT_EQ(next.body<net::SessionWrite>().acknowledged, 1U);
 }
 
+TEST_F(SessionTest, IsResumedWithItsSecret) {
+  start({.resume = SessionOptions::Known{.id = {9}, .last_sequence = 4}, .secret = {{5, 6}}});
+  const Ask proof = only();
+  EXPECT_EQ(proof.body<net::OpenSession>().nonce[0], 5U);
+  EXPECT_EQ(proof.body<net::OpenSession>().nonce[1], 6U);
+  reply(proof, net::SessionOpened{{9}});
+  const Ask resumed = only();
+  EXPECT_EQ(resumed.body<net::KeepAlive>().acknowledged, 4U);
+  reply(resumed, net::Nothing{});
+  EXPECT_EQ(states_, Words{"connected"});
+}
+
+TEST_F(SessionTest, IsLeftAloneWithAnotherSecret) {
+  start({.resume = SessionOptions::Known{.id = {9}}, .secret = {{5, 7}}});
+  write("x");
+  reply(only(), net::SessionOpened{{20}});
+  EXPECT_TRUE(fresh().empty());
+  EXPECT_EQ(states_, Words{"expired"});
+  EXPECT_EQ(told(0), "x: session_expired");
+}
+
 // --- writes ---
 
 // The second write acknowledges the first one, so the group does not apply that afterwards.

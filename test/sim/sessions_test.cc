@@ -19,6 +19,16 @@ TEST_P(Sessions, KeepTheirLawsUnderFaults) {
   EXPECT_GT(result.counts["session writes"], 0U);
 }
 
+TEST_P(Sessions, AreResumedWithTheirSecretsAndKeepTheirOrder) {
+  Scenario scenario = draw_session_scenario(GetParam());
+  scenario.sessions.client.has_secrets = scenario.sessions.client.keeps_order = true;
+  scenario.sessions.client.crash_ppm = 20'000;
+  scenario.sessions.client.resume_ppm = 1'000'000;
+  RunResult result = Cluster(scenario, {}).run();
+  EXPECT_EQ(result.broken, std::vector<std::string>{});
+  EXPECT_GT(result.counts["sessions resumed"], 0U);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, Sessions, testing::Values(1, 3, 6));
 
 TEST(KvModel, KnowsTheValueAtEachIndex) {

@@ -15,6 +15,7 @@ constexpr Duration timeout_least = Duration::milliseconds(3);
 constexpr Duration timeout_most = Duration::milliseconds(UINT32_MAX);
 constexpr Duration attempt_least = Duration::milliseconds(50);
 constexpr Duration keep_alive_pause = Duration::milliseconds(100);  // after a keep-alive that failed at once
+constexpr Duration proof_timeout = Duration::milliseconds(200);      // the least that a group accepts
 constexpr Duration farewell_timeout = Duration::seconds(5);
 
 }  // namespace
@@ -58,14 +59,17 @@ Session::~Session() {
 
 // --- opening ---
 
+// The secret is the nonce, so opening with it again names the session. A wrong one opens another, which expires soon.
 void Session::open() {
   net::RequestBody body;
-  if (options_.resume) {
+  if (options_.resume && !options_.secret) {
     body = net::KeepAlive{.group = light_.group(), .session = options_.resume->id, .acknowledged = acknowledged()};
   } else {
+    const Duration timeout = options_.resume ? proof_timeout : options_.timeout;
+    const auto nonce = options_.secret.value_or(std::array{random_.next(), random_.next()});
     body = net::OpenSession{.group = light_.group(),
-                            .nonce = {random_.next(), random_.next()},
-                            .session_timeout_ms = static_cast<std::uint32_t>(options_.timeout.to_milliseconds())};
+                            .nonce = {nonce[0], nonce[1]},
+                            .session_timeout_ms = static_cast<std::uint32_t>(timeout.to_milliseconds())};
   }
   opening_ = light_.repeat({.body = std::move(body),
                             .deadline = loop_.now() + options_.open_timeout,
@@ -80,6 +84,10 @@ void Session::on_opened(Repeated answer) {
   const auto* opened = std::get_if<net::SessionOpened>(&answer.reply.body);
   if (error.code == Code::ok && opened == nullptr && !options_.resume) {
     error = {Code::corrupt, answer.host + " sent an invalid answer to the opening of a session"};
+  }
+  if (error.code == Code::ok && options_.resume && std::exchange(options_.secret, std::nullopt)) {
+    if (opened != nullptr && opened->session == options_.resume->id) return open();
+    error = {Code::session_expired, "the session has ended, or has another secret; open a new session"};
   }
   if (error.code != Code::ok) {
     if (is_over()) return;

@@ -12,6 +12,7 @@
 // Concurrent writes may take effect in any order. For a fixed order, wait for each answer, or set `keeps_order`.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -47,6 +48,10 @@ struct SessionOptions {
   // Writes take effect in the order of their sequence numbers, or not at all. Each is sent when the one before it has
   // ended, so use a session for each caller.
   bool keeps_order = false;
+  // For a program that resumes sessions for others, who must prove that a session is theirs. A new session gets this
+  // secret: draw it at random, and never use it for another one. With `resume`, a session that has another secret
+  // counts as expired. Other clients need no secret: against them, only TLS protects a session (docs/security.md).
+  std::optional<std::array<std::uint64_t, 2>> secret = std::nullopt;
 };
 
 // The state of a session, as its client knows it.
