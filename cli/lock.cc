@@ -134,8 +134,8 @@ class Locked final : public Holding {
  private:
   void on_first() override {
     is_running_ = true;
+    watch_time();  // first, because this process may be suspended between the two
     job_.start({"ZRAFT_LOCK=" + name(), "ZRAFT_TOKEN=" + std::to_string(token())});
-    watch_time();
   }
 
   // If the session is confirmed in the meantime, the timer is set again. The supervisor has a timer too, because this
