@@ -3,6 +3,7 @@
 // See snapshot_upload.h.
 #include "zraft/backup/snapshot_upload.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "zraft/net/address.h"
@@ -11,6 +12,7 @@ namespace zraft::backup {
 namespace {
 
 constexpr Duration watch_pause = Duration::milliseconds(250);
+constexpr std::uint64_t probe_id = 2;
 
 net::Hello upload_hello() { return {.role = net::Hello::Role::client, .name = "zraft restore"}; }
 
@@ -23,7 +25,8 @@ SnapshotUpload::SnapshotUpload(node::Loop& loop, node::Network& network, Wanted 
       done_(std::move(done)),
       rate_(loop, wanted_.bytes_per_second),
       link_(network.connect(net::parse_peer(wanted_.peer.peer)->address, this)),
-      heard_at_(loop.now()) {
+      heard_at_(loop.now()),
+      moved_at_(heard_at_) {
   sender_ = std::make_unique<snapshots::SnapshotSender>(
       loop_, *link_, rate_,
       [this](const net::FetchSnapshot&, snapshots::SnapshotSender::Found found) { found(wanted_.snapshot); });
@@ -47,6 +50,7 @@ Result<> SnapshotUpload::take(node::FrameKind kind, BytesView body) {
   if (kind != node::FrameKind::reply) return fail(Code::corrupt, "an unexpected frame");
   const auto reply = net::decode_reply(body);
   if (!reply) return fail(reply);
+  if (reply->id == probe_id) return {};
   if (reply->error.code != Code::ok) return std::unexpected(reply->error);
   end({});
   return {};
@@ -61,17 +65,23 @@ Result<> SnapshotUpload::greet(BytesView body) {
   return {};
 }
 
+// A host says nothing while it loads a large state, so it is asked whether it lives.
 void SnapshotUpload::watch() {
   timer_ = loop_.wake_at(loop_.now() + watch_pause, [this] {
     if (done_ == nullptr) return;
     const auto progress = sender_->progress();
-    const bool is_all_sent = progress && progress->bytes >= progress->bytes_total;
-    // The host is silent while the rate limit holds back the chunks that it waits for.
-    if (progress && !is_all_sent && progress->idle < wanted_.silence_max) heard_at_ = loop_.now();
-    const Duration patience = is_all_sent ? wanted_.restore_timeout : wanted_.silence_max;
-    if (loop_.now() - heard_at_ >= patience) {
-      return end(
-          fail(Code::timeout, "no answer for " + std::to_string(patience.to_milliseconds() / 1000) + " seconds"));
+    const Instant now = loop_.now();
+    // Chunks that wait for the rate limit or the network count as progress.
+    if (progress) moved_at_ = std::max(moved_at_, now - progress->idle);
+    const bool is_silent = now - std::max(heard_at_, moved_at_) >= wanted_.silence_max;
+    if (is_silent || now - moved_at_ >= wanted_.restore_timeout) {
+      const Duration waited = is_silent ? wanted_.silence_max : wanted_.restore_timeout;
+      return end(fail(Code::timeout, "no answer for " + std::to_string(waited.to_milliseconds() / 1000) + " seconds"));
+    }
+    if (is_greeted_ && now - std::max(heard_at_, probed_at_) >= wanted_.silence_max / 3) {
+      probed_at_ = now;
+      const net::Request probe{.id = probe_id, .timeout_ms = 0, .body = net::CancelWatch{}};
+      link_->send(node::FrameKind::request, {piece_of(net::encode(probe))});
     }
     if (progress && wanted_.progress) show(*progress);
     watch();

@@ -22,8 +22,8 @@ class SnapshotUpload final : private node::LinkHandler {
     std::shared_ptr<snapshots::SharedSnapshot> snapshot;  // with the group and the membership of the peer
     std::uint64_t bytes_per_second = 0;                   // 0: unlimited
     client::Progress progress = nullptr;                  // may be null
-    Duration silence_max = Duration::seconds(60);         // until the host has fetched everything
-    Duration restore_timeout = Duration::seconds(3600);   // then, until it has verified and loaded the state
+    Duration silence_max = Duration::seconds(60);         // without any sign of life
+    Duration restore_timeout = Duration::seconds(3600);   // without progress, as while the host loads the state
   };
 
   // `done` is called once, never from within a call. Requires: peer.peer is a "name@host:port". Errors: corrupt,
@@ -50,6 +50,8 @@ class SnapshotUpload final : private node::LinkHandler {
   std::unique_ptr<snapshots::SnapshotSender> sender_;
   bool is_greeted_ = false;
   Instant heard_at_;
+  Instant moved_at_;   // when the transfer made progress last
+  Instant probed_at_;  // when the host was asked last whether it lives
   node::TimerId timer_;
   node::Lifetime lifetime_;
 };
