@@ -19,18 +19,23 @@ using host::test::make_snapshot;
 // Accepts any snapshot.
 class Taker final : public node::StateMachine {
  public:
+  explicit Taker(std::function<void()> load) : load_(std::move(load)) {}
   node::Applied apply(const node::Command& command) override { return {Bytes(command.data)}; }
   [[nodiscard]] Result<node::Queried> query(BytesView) const override { return node::Queried{}; }
   Result<> restore(node::SnapshotReader& reader) override {
+    load_();
     const auto size = reader.size("state");
     return size ? Result<>() : fail(size);
   }
+
+ private:
+  const std::function<void()> load_;
 };
 
 class SnapshotUploadTest : public testing::Test {
  protected:
   SnapshotUploadTest() {
-    host_.backends["echo"] = [] { return std::make_unique<Taker>(); };
+    host_.backends["echo"] = [this] { return std::make_unique<Taker>([this] { while_loading_(); }); };
     host_.must_start();
     wanted_.peer = {.group = "kv",
                     .group_id = {77},
@@ -61,6 +66,7 @@ class SnapshotUploadTest : public testing::Test {
     EXPECT_NE(ended->error().text.find(words), std::string::npos) << ended->error().text;
   }
 
+  std::function<void()> while_loading_ = [] {};
   HostWorld host_;
   sim::Process process_ = host_.world.start(host_.other, 0);
   sim::SimLoop loop_{host_.world, process_};
@@ -110,6 +116,20 @@ TEST_F(SnapshotUploadTest, FailsIfTheHostSendsNothing) {
   silent.is_silent = true;
   wanted_.peer.peer = "p1@" + silent.address;
   expect_failed(upload(), Code::timeout, "no answer for 60 seconds");
+}
+
+TEST_F(SnapshotUploadTest, WaitsWhileTheHostLoadsALargeState) {
+  while_loading_ = [this] { host_.run(Duration::seconds(90)); };
+  const auto ended = upload();
+  ASSERT_TRUE(ended && ended->has_value()) << (ended ? ended->error().text : "it did not end");
+}
+
+TEST_F(SnapshotUploadTest, FailsInTimeIfTheHostFreezes) {
+  const Instant begun = host_.world.now();
+  wanted_.silence_max = Duration::seconds(10);
+  while_loading_ = [this] { host_.world.pause(host_.id, Duration::seconds(300)); };
+  expect_failed(upload(), Code::timeout, "no answer for 10 seconds");
+  EXPECT_LT(host_.world.now() - begun, Duration::seconds(12));
 }
 
 }  // namespace
