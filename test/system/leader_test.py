@@ -16,6 +16,7 @@ TIMEOUTS = [0.5, 1, 10]  # seconds; the timeouts of the clients' writes
 
 class Leader(SystemTest):
     def start_clients(self, nodes):
+        self.wait_for_leader()  # the first election may take longer than the shortest timeout
         clients = [Client(nodes, f"c{timeout}", timeout) for timeout in TIMEOUTS]
         clients.append(Client(nodes, "session", 10, in_session=True))
         for client in clients:
