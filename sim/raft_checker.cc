@@ -352,7 +352,10 @@ void RaftChecker::on_sent(const raft::Message& message, const raft::Core& core, 
   } else if (std::holds_alternative<raft::RequestVote>(message.body)) {
     vote(message.from, message.term, message.from);
   } else if (const auto* appended = std::get_if<raft::Appended>(&message.body)) {
-    if (is_durable_ && core.durable() < appended->match) {
+    // Since it was made, in this same turn, a later leader may have truncated the log. It could as well have been sent
+    // before that.
+    const bool is_overtaken = member.term <= message.term && message.term < core.term();
+    if (is_durable_ && !is_overtaken && core.durable() < appended->match) {
       broken("I3: " + text(message.from) + " acknowledges " + text(appended->match) + " and has " +
              text(core.durable()) + " durable");
     }

@@ -155,6 +155,17 @@ TEST_F(RaftCheckerTest, DetectsAnAcknowledgementBeforeDurability_I3) {
   expect_broken("I3");
 }
 
+TEST_F(RaftCheckerTest, AcceptsAnAcknowledgementOnlyInTheTurnThatTruncatesItsEntries_I3) {
+  checker_.on_start({1}, core_of(1, 3, {entry(1, 1), entry(1, 2)}, 1));
+  const raft::Message old{.from = {1}, .to = {2}, .term = {1}, .body = raft::Appended{Index{2}}};
+  const Core truncated = core_of(1, 3, {entry(1, 1)}, 2);
+  checker_.on_sent(old, truncated, {});
+  checker_.on_step({1}, truncated, {});
+  expect_fine();
+  checker_.on_sent(old, truncated, {});
+  expect_broken("I3");
+}
+
 TEST_F(RaftCheckerTest, DetectsATermThatDecreasedInARestart_I4) {
   checker_.on_start({1}, core_of(1, 3, {}, 5));
   say({.from = {1}, .to = {2}, .term = {5}, .body = raft::StaleTerm{}});
