@@ -30,13 +30,15 @@ struct Stray {
 
 class Recovery {
  public:
-  // Reads the segments from `first` on as a complete log.
-  Recovery(Files& files, std::string directory, const Identity& identity, bool only_looks, std::uint64_t first)
+  // Reads the segments from `first` on as a complete log. `skips_unread`: an earlier one failed with an I/O error.
+  Recovery(Files& files, std::string directory, const Identity& identity, bool only_looks, std::uint64_t first,
+           bool skips_unread = false)
       : files_(files),
         directory_(std::move(directory)),
         identity_(identity),
         only_looks_(only_looks),
         first_(first),
+        skips_unread_(skips_unread),
         reader_(identity.id) {}
 
   Result<RecoveredLog> run();
@@ -67,6 +69,7 @@ class Recovery {
   const Identity identity_;
   const bool only_looks_;
   const std::uint64_t first_;
+  const bool skips_unread_;
   std::uint64_t oldest_ = 0;  // the oldest segment file, read or not
   std::optional<std::uint64_t> damaged_;
   LogReader reader_;
@@ -252,6 +255,11 @@ Result<> Recovery::read_all() {
 Result<std::map<raft::GroupId, raft::Recovered>> Recovery::take_groups(bool has_lost_batches) {
   auto groups = reader_.take_groups(has_lost_batches);
   if (!groups) return fail(groups.error().code, directory_ + ": " + groups.error().text + what_to_do);
+  // A member that lost entries can start with a gap. But an I/O error may pass, so it is no reason to give up more.
+  const auto has_gap = [](const auto& one) { return !one.second.later.empty() || one.second.lost_up_to.value != 0; };
+  if (skips_unread_ && std::ranges::any_of(*groups, has_gap)) {
+    return fail(Code::io, directory_ + ": a group needs a segment that cannot be read");
+  }
   return groups;
 }
 
@@ -343,9 +351,10 @@ template <class Log>
 Result<Log> read_log(Files& files, const std::string& directory, const Identity& identity, bool only_looks,
                      Result<Log> (Recovery::*read)()) {
   std::uint64_t first = 0;
+  bool skips_unread = false;
   std::optional<Error> refusal;  // the error of the first attempt, with all segments
   while (true) {
-    Recovery recovery(files, directory, identity, only_looks, first);
+    Recovery recovery(files, directory, identity, only_looks, first, skips_unread);
     Result<Log> log = (recovery.*read)();
     if (log && refusal) {
       log->story.insert(log->story.begin(), "no group needs the segments before " + segment_name(first) +
@@ -355,6 +364,7 @@ Result<Log> read_log(Files& files, const std::string& directory, const Identity&
     if (log) return log;
     if (!refusal) refusal = log.error();
     if (!recovery.damaged()) return std::unexpected(*refusal);
+    skips_unread |= log.error().code == Code::io;
     first = *recovery.damaged() + 1;
   }
 }
