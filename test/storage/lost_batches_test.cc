@@ -141,6 +141,35 @@ TEST(LostBatches, CanLeaveAGroupWithoutItsEntries) {
   EXPECT_EQ(again->at(group_a).entries.size(), 1U);
 }
 
+// Such a member could start without its older segments, but the next start may be able to read them.
+TEST(LostBatches, AreNoReasonToDropASegmentAfterAnErrorThatPasses) {
+  MemoryDisk disk;
+  {
+    LogLife life(disk);
+    life.start(group_a);
+    for (int i = 0; i < 20; ++i) {
+      life.append(group_a, 1, 1, 6000);
+      life.run();
+    }
+    life.write(group_a, {.id = {}, .hard_state = raft::HardState{.term = {2}, .is_incomplete = true}});
+    life.run();
+  }
+  std::size_t refused = 0;
+  for (std::uint64_t call = 1; call < 60; ++call) {
+    MemoryDisk copy(disk);
+    copy.fail_call(call, Code::io);
+    auto found = reopen(copy);
+    copy.fail_nothing();
+    if (!found) {
+      ++refused;
+      found = reopen(copy);
+    }
+    ASSERT_TRUE(found) << "call " << call << ": " << found.error().text;
+    EXPECT_EQ(found->at(group_a).entries.size(), 20U) << "call " << call;
+  }
+  EXPECT_GT(refused, 0U);
+}
+
 // The disk lost its newest blocks. The log ends earlier, but looks complete.
 TEST(LostBatches, AreDetectedAtTheStartAndRecorded) {
   MemoryDisk disk;
