@@ -4,6 +4,7 @@
 // hosts, or one host with several peers.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 
 #include "test/host/snapshot_world.h"
@@ -80,6 +81,48 @@ TEST(HostSnapshots, P69_AMemberWithADamagedOrMissingSnapshotFetchesOneAndContinu
       EXPECT_TRUE(world.agree({1, 2, 3})) << "it continues from the fetched snapshot";
     }
   }
+}
+
+// The group is idle, so no snapshot will be due.
+TEST(HostSnapshots, AreWrittenForAMemberThatHasLostTheNewestOfItsGroup) {
+  SnapshotWorld world(3);
+  world.start();
+  world.create({1, 2, 3});
+  world.write(50, 1'000);
+  ASSERT_TRUE(world.agree({1, 2, 3}));
+  HostWorld& host = world.host(3);
+  ASSERT_EQ(host.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  world.write(1);  // makes the new beginning of the log durable
+  world.run(Duration::seconds(1));
+  ASSERT_LT(world.newest(1), world.newest(3));
+  const std::string directory = world.directory(3);
+  host.end();
+  for (const std::string& path : host.paths(directory + "/")) {
+    if (path.ends_with("/shelf")) host.disk.flip(path, 40, 3);
+  }
+  host.must_start();
+  EXPECT_TRUE(world.agree({1, 2, 3}, Duration::seconds(5))) << ::testing::PrintToString(host.said);
+  const auto is_failure = [](const std::string& line) { return has(line, "cannot run"); };
+  EXPECT_EQ(std::ranges::count_if(host.said, is_failure), 1) << "it fetches none that is too old";
+}
+
+// Two members with different snapshots ask it for its vote all the time, because they are no majority.
+TEST(HostSnapshots, AMemberThatHasLostItsSnapshotStaysWithOneSender) {
+  SnapshotWorld world(5);
+  world.each([](HostWorld& host) { host.options.snapshot_rate = 1'000'000; });
+  world.start();
+  world.create({1, 2, 3, 4, 5});
+  world.write(50, 100'000);
+  ASSERT_TRUE(world.agree({1, 2, 3, 4, 5}));
+  ASSERT_EQ(world.host(1).told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  world.run(Duration::seconds(1));
+  ASSERT_NE(world.newest(1), world.newest(2));
+  const std::string directory = world.directory(3);
+  world.each([](HostWorld& host) { host.end(); });
+  for (const std::string& path : world.host(3).paths(directory + "/")) world.host(3).disk.unlink(path);
+  world.host(3).disk.sync_names(directory);
+  for (const std::uint64_t n : {1, 2, 3}) world.host(n).must_start();
+  EXPECT_TRUE(world.agree({1, 2, 3}, Duration::seconds(15)));
 }
 
 // The only remaining member cannot win an election.

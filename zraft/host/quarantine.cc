@@ -55,7 +55,7 @@ void Quarantine::add(const directories::CatalogueEntry& entry, PreparedPeer prep
 void Quarantine::ask(directories::PeerKey key) {
   Peer& peer = peers_.at(key);
   peer.timer = loop_.wake_at(loop_.now() + pause_min, [this, key] { ask(key); });
-  if (peer.snapshots != nullptr) return;
+  if (peer.snapshots != nullptr && peer.snapshots->is_served()) return;
   const raft::Term term = peer.recovered.hard_state.term;
   for (const raft::Member& member : members_of(peer.recovered).members) {
     if (member.id == key.second) continue;
@@ -93,7 +93,9 @@ void Quarantine::receive(directories::PeerKey key, const raft::Message& message,
   if (peer.is_writing) return;
   // A snapshot from a later term than that of the log would be refused, so the new term is written first.
   if (peer.snapshots == nullptr || term < message.term) return fetch(peer, message, address);
-  // The member that was asked before may be gone.
+  // Another member may have another snapshot, so that the transfer would begin again.
+  if (peer.snapshots->is_served()) return;
+  // The member that was asked before may be gone, or have no snapshot that reaches the log.
   peer.snapshots->learn(message.from, address);
   peer.snapshots->fetch({.from = message.from, .last = {}, .term = peer.recovered.hard_state.term}, {});
 }
@@ -122,8 +124,10 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
     if (!how || found == peers_.end()) return;  // if the log failed, the host stops
     Peer& ready = found->second;
     ready.is_writing = false;
-    if (ready.snapshots == nullptr)
-      ready.snapshots = owner_.snapshots_of(ready.entry, {.complete = {}, .damaged = ready.damaged});
+    if (ready.snapshots == nullptr) {
+      ready.snapshots = owner_.snapshots_of(
+          ready.entry, {.complete = {}, .damaged = ready.damaged, .index_min = ready.recovered.snapshot_min()});
+    }
     ready.snapshots->learn(from, address);
     ready.snapshots->fetch({.from = from, .last = {}, .term = ready.recovered.hard_state.term}, fetched);
   };

@@ -65,7 +65,10 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
 
 void Shard::open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
   const auto peer = peers_.find({asked.group, asked.from});
-  if (peer != peers_.end()) return peer->second->snapshots().open(asked, std::move(found));
+  if (peer != peers_.end()) {
+    if (asked.partial && asked.partial->term == raft::Term{}) peer->second->node().need_snapshot(asked.partial->index);
+    return peer->second->snapshots().open(asked, std::move(found));
+  }
   if (is_loading_) return found(fail(Code::loading, "node " + options_.name + " is loading its groups; try again"));
   found(fail(Code::not_found, "node " + options_.name + " has no member with this id"));
 }

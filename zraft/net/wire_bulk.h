@@ -31,6 +31,7 @@ struct FetchSnapshot {
   raft::NodeId from;  // the member that has the snapshot
   raft::NodeId to;    // the member that requests it; 0: a client
   // The snapshot of an interrupted transfer, to continue it. If the sender does not have it, it offers its newest one.
+  // With the term 0: the receiver can only use a snapshot that reaches this index.
   std::optional<raft::Position> partial;
   // A chunk of that snapshot that arrived damaged. The sender reads it again before it offers the snapshot once more.
   std::optional<WantChunk> damaged = {};

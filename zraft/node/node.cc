@@ -320,6 +320,11 @@ void Node::save_snapshot(MachineRunner::Saved done) {
   runner_.save_now(std::move(done));
 }
 
+void Node::need_snapshot(raft::Index index) {
+  if (stopped_ || index <= core_.snapshot().last.index || runner_.applied() < index || runner_.is_saving()) return;
+  runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
+}
+
 void Node::free_log(raft::Index index) {
   if (stopped_) return;
   give(seams_.loop.now(), raft::FreeLog{index});

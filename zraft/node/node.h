@@ -123,6 +123,8 @@ class Node final : private MachineRunner::Owner {
   void save_snapshot(MachineRunner::Saved done);
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since.
   void replace_snapshot();
+  // Another member needs a snapshot that reaches `index`. Writes one if there is none, and if that is possible now.
+  void need_snapshot(raft::Index index);
 
   // Drops the log up to `index` as soon as a snapshot covers it (raft::FreeLog). Writes this snapshot if necessary.
   void free_log(raft::Index index);

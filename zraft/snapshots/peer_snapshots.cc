@@ -18,6 +18,7 @@ PeerSnapshots::PeerSnapshots(Seams seams, Settings settings, Peer peer, Found fo
     : seams_(seams),
       settings_(std::move(settings)),
       peer_(std::move(peer)),
+      index_min_(found.index_min),
       complete_(std::move(found.complete)),
       random_(random),
       tell_(std::move(tell)),
@@ -78,7 +79,8 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
                               .target = std::make_shared<SnapshotDirectory>(seams_.files, peer_.directory),
                               .backend = peer_.backend,
                               .term_max = wanted.term,
-                              .damaged = damaged_},
+                              .damaged = damaged_,
+                              .index_min = index_min_},
       random_.fork(), tell_, std::move(fetched));
 }
 

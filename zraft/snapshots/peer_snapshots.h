@@ -62,6 +62,7 @@ class PeerSnapshots final : public node::Snapshots {
   struct Found {
     std::vector<storage::SnapshotManifest> complete;  // oldest first
     std::vector<raft::Position> damaged;              // corrupt ones that are still on disk
+    raft::Index index_min = {};                       // the log cannot continue from a snapshot that ends before it
   };
 
   // `tell` receives log lines.
@@ -87,6 +88,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] const std::shared_ptr<TaskQueue>& tasks() const { return tasks_; }
   [[nodiscard]] const std::vector<storage::SnapshotManifest>& complete() const { return complete_; }
   [[nodiscard]] std::optional<SnapshotFetcher::Progress> fetching() const;
+  [[nodiscard]] bool is_served() const { return fetcher_ != nullptr && fetcher_->is_served(); }
 
  private:
   void add(storage::SnapshotManifest manifest);
@@ -106,6 +108,7 @@ class PeerSnapshots final : public node::Snapshots {
   const Seams seams_;
   const Settings settings_;
   const Peer peer_;
+  const raft::Index index_min_;
   std::vector<storage::SnapshotManifest> complete_;  // oldest first
   Random random_;
   const LogSink tell_;

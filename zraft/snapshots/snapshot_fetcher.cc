@@ -190,6 +190,9 @@ Result<> SnapshotFetcher::take_offer(const net::SnapshotOffered& offered) {
   if (wanted_.term_max < manifest->meta.last.term) {
     return fail(Code::not_stable, "its snapshot has a later term than this member: try again");
   }
+  if (manifest->meta.last.index < wanted_.index_min) {
+    return fail(Code::not_stable, "its snapshot does not reach index " + std::to_string(wanted_.index_min.value));
+  }
   link_state_ = LinkState::offered;
   if (manifest_ == *manifest) {
     if (disk_state_ == DiskState::fetching) say_where("resumes fetching");
@@ -256,6 +259,8 @@ void SnapshotFetcher::find() {
         // again, and never the one that this member lacks.
         const raft::Index newest = complete_.empty() ? raft::Index{} : complete_.back().meta.last.index;
         if (found->partial && newest < found->partial->meta.last.index) begun_ = found->partial->meta.last;
+        // No snapshot has the term 0. So the sender offers its newest, and learns how far it has to reach.
+        if (begun_.value_or(raft::Position{}).index < wanted_.index_min) begun_ = {{}, wanted_.index_min};
         disk_state_ = DiskState::waiting;
         connect();
       });

@@ -63,6 +63,7 @@ class SnapshotFetcher final : private node::LinkHandler {
     std::string backend;
     raft::Term term_max{UINT64_MAX};           // snapshots with a later last term are refused
     std::vector<raft::Position> damaged = {};  // damaged snapshots in the directory; ignored
+    raft::Index index_min = {};                // snapshots that end before it are refused
   };
   struct Progress {
     raft::Position position;        // 0^0: not known yet
@@ -85,6 +86,8 @@ class SnapshotFetcher final : private node::LinkHandler {
   void go_to(raft::NodeId from, const std::string& address, raft::Term term_max = {UINT64_MAX});
 
   [[nodiscard]] Progress progress() const;
+  // Whether the sender has offered a snapshot that is accepted, and has not failed since.
+  [[nodiscard]] bool is_served() const { return link_state_ == LinkState::offered; }
 
  private:
   using Chunk = SnapshotTarget::Chunk;
@@ -151,7 +154,7 @@ class SnapshotFetcher final : private node::LinkHandler {
 
   DiskState disk_state_ = DiskState::finding;
   std::shared_ptr<Disk> disk_;
-  std::optional<raft::Position> begun_;              // a partial snapshot in the directory
+  std::optional<raft::Position> begun_;              // a partial snapshot in the directory, or 0^index_min
   std::vector<storage::SnapshotManifest> complete_;  // in the directory
   std::optional<storage::SnapshotManifest> manifest_;
   std::uint64_t begins_ = 0;                // calls of begin(); results of earlier ones are ignored
