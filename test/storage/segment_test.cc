@@ -37,5 +37,30 @@ TEST(Segment, ASpareWithAnotherSizeIsReplaced) {
   }
 }
 
+// Otherwise the log would reuse the file while it is a segment.
+TEST(Segment, IsNoSpareAfterAPowerFailure) {
+  const std::string spare = storage::spare_name(3);
+  Random random(1);
+  int segments = 0;
+  bool is_made = false;
+  for (std::uint64_t call = 1; !is_made; ++call) {
+    MemoryDisk disk;
+    ManualLoop loop;
+    MemoryFiles files(disk, loop);
+    ASSERT_TRUE(files.make_directory("log"));
+    ASSERT_TRUE(storage::replace_file(files, "log/" + spare, Bytes(small_size, 'x')));
+    disk.fail_call(call, Code::io, true);
+    is_made = storage::make_segment(files, "log", 7, 5, small_size, spare).has_value();
+    for (int attempt = 0; attempt < 32; ++attempt) {
+      MemoryDisk left(disk);
+      left.crash(random);
+      if (!left.has("log/" + storage::segment_name(5))) continue;
+      ++segments;
+      ASSERT_FALSE(left.has("log/" + spare)) << "at call " << call;
+    }
+  }
+  EXPECT_GT(segments, 32) << "also before the name is durable";
+}
+
 }  // namespace
 }  // namespace zraft::test

@@ -4,6 +4,7 @@
 #include "zraft/storage/segment.h"
 
 #include <charconv>
+#include <utility>
 
 #include "zraft/storage/directory.h"
 #include "zraft/storage/wal_format.h"
@@ -62,23 +63,19 @@ Result<Segment> make_segment(Files& files, const std::string& directory, std::ui
                              std::uint64_t number, std::uint64_t size, const std::optional<std::string>& spare) {
   const std::string temporary = join(directory, temporary_name);
   if (auto removed = remove_if_there(files, temporary); !removed) return fail(removed);
-  bool is_new = true;
-  if (spare) {
-    if (auto renamed = files.rename(join(directory, *spare), temporary); !renamed) return fail(renamed);
-    const auto fits = has_size(files, temporary, size);
-    if (!fits) return fail(fits);
-    is_new = !*fits;
-    if (is_new) {
-      if (auto removed = files.remove(temporary); !removed) return fail(removed);
-    }
+  // A spare is renamed only once. If a power failure kept only the second of two renames, the file would be a segment
+  // and still a spare, and be overwritten while it is in use.
+  std::string path = spare ? join(directory, *spare) : temporary;
+  if (spare && !has_size(files, path, size).value_or(false)) {
+    if (auto removed = files.remove(std::exchange(path, temporary)); !removed) return fail(removed);
   }
-  auto segment = fill(files, temporary, {.directory = directory_id, .segment = number, .size = size}, is_new);
+  auto segment = fill(files, path, {.directory = directory_id, .segment = number, .size = size}, path == temporary);
   if (!segment) {
-    // Removes the incomplete file, so that it does not fill the disk. If this fails, the next attempt removes it.
-    (void)remove_if_there(files, temporary);
+    // Removes the incomplete file, so that it does not fill the disk. Otherwise the next attempt or start finds it.
+    (void)remove_if_there(files, path);
     return segment;
   }
-  if (auto named = files.rename(temporary, join(directory, segment_name(number))); !named) return fail(named);
+  if (auto named = files.rename(path, join(directory, segment_name(number))); !named) return fail(named);
   if (auto synced = files.sync_directory(directory); !synced) return fail(synced);
   return segment;
 }
