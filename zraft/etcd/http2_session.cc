@@ -23,6 +23,11 @@ constexpr std::uint32_t stream_window = 1 << 20;
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
+// Go's gRPC measures the connection with a ping of this content, to enlarge its window. As soon as one is acknowledged,
+// the next answer causes another: up to two more packets for each request. So the acknowledgement waits for the next
+// check, unless the answers fill a quarter of the first window. Smaller ones would not enlarge it.
+constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
+constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
 BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
 
@@ -74,6 +79,8 @@ struct Http2Session::Callbacks {
       session.open_stream(frame->hd.stream_id, ends_request(*frame));
     } else if (frame->hd.type == NGHTTP2_SETTINGS) {
       session.has_settings_ = true;
+    } else if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
+      if (!session.take_ping(frame->ping.opaque_data)) return NGHTTP2_ERR_CALLBACK_FAILURE;
     } else if ((frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS) && ends_request(*frame)) {
       if (Http2Stream* const stream = session.find(frame->hd.stream_id)) stream->on_end();
     }
@@ -129,6 +136,8 @@ struct Http2Session::Callbacks {
     *session.output_ += stream.unsent().substr(0, size);
     stream.remove_sent(size);
     session.unsent_bytes_ -= size;
+    session.sent_since_probe_ += size;
+    if (session.sent_since_probe_ >= probe_bytes) session.answer_probe();
     if (stream.unsent().empty() && !stream.is_answered()) session.drained_.push_back(stream.weak_from_this());
     return 0;
   }
@@ -154,6 +163,7 @@ struct Http2Session::Callbacks {
       nghttp2_option* option = nullptr;
       CHECK(nghttp2_option_new(&option) == 0, "nghttp2 has no memory");
       nghttp2_option_set_no_closed_streams(option, 1);  // no memory for ended requests
+      nghttp2_option_set_no_auto_ping_ack(option, 1);
       // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
       nghttp2_option_set_no_http_messaging(option, 1);
       // The default ends connections on which many calls reach their deadline.
@@ -218,7 +228,25 @@ bool Http2Session::check(Instant now) {
     if (waited_ > service_.limits().request_time) return false;
   }
   for (const auto& stream : streams_) stream->on_check(now);
+  if (has_probe_) outlet_.want_flush();
+  answer_probe();
   return true;
+}
+
+// Returns false if the client sends pings and does not read their acknowledgements.
+bool Http2Session::take_ping(std::span<const std::uint8_t, 8> content) {
+  if (has_probe_ || !std::ranges::equal(content, probe_content)) {
+    return nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, content.data()) == 0;
+  }
+  has_probe_ = true;
+  if (sent_since_probe_ >= probe_bytes) answer_probe();
+  return true;
+}
+
+void Http2Session::answer_probe() {
+  if (!has_probe_ || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, probe_content.data()) != 0) return;
+  has_probe_ = false;
+  sent_since_probe_ = 0;
 }
 
 // Requests that are on their way are still served. If this named the last one that was served, a client would send a

@@ -46,6 +46,8 @@ class Http2Session final : public http::Protocol {
  private:
   struct Callbacks;
 
+  [[nodiscard]] bool take_ping(std::span<const std::uint8_t, 8> content);
+  void answer_probe();
   void open_stream(std::int32_t id, bool is_complete);
   void close_stream(Http2Stream& stream);
   [[nodiscard]] Http2Stream* find(std::int32_t id) const;
@@ -60,8 +62,10 @@ class Http2Session final : public http::Protocol {
   std::size_t output_max_ = 0;
   std::size_t received_bytes_ = 0;
   std::size_t unsent_bytes_ = 0;
-  bool has_settings_ = false;  // of the client
-  Duration waited_;            // for them
+  std::size_t sent_since_probe_ = 0;  // bytes of bodies, since a ping that measures was acknowledged
+  bool has_probe_ = false;            // such a ping waits
+  bool has_settings_ = false;         // of the client
+  Duration waited_;                   // for them
 };
 
 }  // namespace zraft::etcd

@@ -18,6 +18,7 @@ using test::watch_of;
 
 const std::string range = "/etcdserverpb.KV/Range";
 const std::string watch = "/etcdserverpb.Watch/Watch";
+constexpr std::array<std::uint8_t, 8> probe_of_go = {2, 4, 16, 16, 9, 14, 7, 7};
 
 Bytes range_of(const std::string& key, const std::string& range_end = "") {
   etcdserverpb::RangeRequest request;
@@ -288,6 +289,44 @@ TEST_F(GrpcTest, AnswersPings) {
   client_->ping();
   run();
   EXPECT_EQ(client_->pongs(), 1);
+}
+
+TEST_F(GrpcTest, APingThatMeasuresSmallAnswersWaitsForTheNextCheck) {
+  client_->ping(probe_of_go);
+  EXPECT_EQ(call(range, range_of("key", "value")).field("grpc-status"), "0");
+  EXPECT_EQ(client_->pongs(), 0);
+  client_->ping();
+  run();
+  EXPECT_EQ(client_->pongs(), 1) << "other pings do not wait behind it";
+  for (int check = 0; check < 2; ++check) {
+    EXPECT_TRUE(world_->session->check(world_->loop.now()));
+    run();
+    EXPECT_EQ(client_->pongs(), 2);
+  }
+}
+
+// Otherwise the window of the client would not grow.
+TEST_F(GrpcTest, APingThatMeasuresLargeAnswersDoesNotWait) {
+  const Bytes large = range_of("key", std::string(20'000, 'v'));
+  client_->ping(probe_of_go);
+  call(range, large);
+  EXPECT_EQ(client_->pongs(), 1) << "it came before the answer";
+  call(range, large);
+  client_->ping(probe_of_go);
+  run();
+  EXPECT_EQ(client_->pongs(), 2) << "it came after the answer";
+  client_->ping(probe_of_go);
+  call(range, range_of("key", "value"));
+  EXPECT_EQ(client_->pongs(), 2) << "the answers are small again";
+}
+
+TEST_F(GrpcTest, EndsAConnectionThatPingsAndDoesNotRead) {
+  for (const auto& content : {std::array<std::uint8_t, 8>{}, probe_of_go}) {
+    open();
+    run();
+    for (int count = 0; count < 2'000; ++count) client_->ping(content);
+    EXPECT_FALSE(world_->session->receive(client_->take_output()));
+  }
 }
 
 TEST_F(GrpcTest, EndsAConnectionThatIsNotHttp2) { EXPECT_FALSE(world_->receive("PRI * HTTP/9.9\r\n\r\nSM\r\n\r\n")); }

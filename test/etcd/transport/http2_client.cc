@@ -128,7 +128,9 @@ void Http2Client::cancel(std::int32_t stream) {
   nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
 }
 
-void Http2Client::ping() { nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr); }
+void Http2Client::ping(const std::array<std::uint8_t, 8>& content) {
+  nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, content.data());
+}
 
 Bytes Http2Client::take_output() {
   Bytes output;

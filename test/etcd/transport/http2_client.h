@@ -3,6 +3,7 @@
 // A client of HTTP/2 without a socket: the test moves its bytes. Each request has a number, which is its stream.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -49,7 +50,7 @@ class Http2Client {
   std::int32_t request(const Fields& fields, Bytes body, bool is_complete = true);
   void send(std::int32_t stream, BytesView body, bool is_complete);
   void cancel(std::int32_t stream);
-  void ping();
+  void ping(const std::array<std::uint8_t, 8>& content = {});
 
   [[nodiscard]] Bytes take_output();
   void receive(BytesView bytes);
