@@ -201,9 +201,12 @@ class ZraftByEtcd(Zraft):
             self.launch(port, [BIN / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
                                self.data / f"n{i}", "--etcd_listen", f"127.0.0.1:{port + 5}", *self.settings])
 
+    def endpoints(self):
+        return ",".join(f"127.0.0.1:{port + 5}" for port in self.ports)
+
     def load_command(self, load, seconds):
-        hosts = ",".join(f"127.0.0.1:{port + 5}" for port in self.ports)
-        return [BUILT / "etcd_load", hosts, load.clients, load.connections, load.value_bytes, KEYS, seconds, load.op]
+        return [BUILT / "etcd_load", self.endpoints(), load.clients, load.connections, load.value_bytes, KEYS, seconds,
+                load.op]
 
 
 class ZooKeeper(Cluster):

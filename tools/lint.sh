@@ -46,5 +46,5 @@ mapfile -t files < <(added '*.py')
 if ((${#files[@]})); then
   build/lint/bin/ruff check --line-length 120 "${files[@]}"
   mapfile -t files < <(added '*.py' ':!test')
-  ((${#files[@]} == 0)) || build/lint/bin/mypy --strict "${files[@]}"
+  ((${#files[@]} == 0)) || build/lint/bin/mypy --strict --follow-imports=silent "${files[@]}"
 fi

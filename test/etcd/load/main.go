@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Clients of etcd whose work can be watched from outside, for test/etcd/beside.py.
+// Clients of etcd whose work can be watched from outside, for test/etcd/beside.py and bench/etcd_client.py.
 //
 //	load KIND ENDPOINT...
 //
@@ -33,7 +33,7 @@ const (
 type steps map[string]func(number int) any
 
 var kinds = map[string]func(endpoints []string) steps{
-	"count": count, "renew": renew, "probe": probe, "list": list, "fill": fill, "deaf": deaf,
+	"count": count, "renew": renew, "probe": probe, "list": list, "fill": fill, "deaf": deaf, "rush": rush,
 }
 
 func main() {
