@@ -136,6 +136,18 @@ class RealFiles : public testing::TestWithParam<storage::RealFiles::Method> {
   std::unique_ptr<storage::RealFiles> files_;
 };
 
+// Only whole blocks can bypass the page cache.
+TEST_P(RealFiles, PreallocatesAnySizeAfterTheContent) {
+  for (const std::size_t present : {0, 100, 4096}) {
+    for (const std::size_t size : {8192, 10'000, (2 << 20) + 4096}) {
+      auto file = files_->open(std::to_string(present) + "-" + std::to_string(size), storage::OpenMode::create);
+      ASSERT_TRUE(file && (*file)->write_now(0, Bytes(present, 'x')));
+      ASSERT_TRUE((*file)->preallocate(size)) << size << " after " << present;
+      EXPECT_TRUE((*file)->read(0, size + 1).value() == Bytes(present, 'x') + Bytes(size - present, '\0'));
+    }
+  }
+}
+
 TEST_P(RealFiles, WritesPiecesOfAnySizeAtTheirOffset) {
   auto file = files_->open("f", storage::OpenMode::create);
   ASSERT_TRUE(file) << file.error().text;

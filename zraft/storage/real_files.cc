@@ -40,6 +40,10 @@ constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
 constexpr std::size_t fill_chunk = std::size_t{1} << 20;
 constexpr std::size_t read_piece = std::size_t{256} << 10;
 
+struct alignas(direct_alignment) Zeros {
+  char bytes[fill_chunk] = {};
+};
+
 std::unexpected<Error> failed(const std::string& what) { return std::unexpected(system_error(what, errno)); }
 
 // Repeats the call while it is interrupted by signals.
@@ -138,10 +142,13 @@ class RealFile final : public File {
     // Writes zeros, because the first write to a block that is only reserved needs a journal entry: a durable write of
     // 4 KiB took 5 ms there, and 0.2 ms on blocks with zeros (ext4). Each chunk is synced before the next, because the
     // log is written at the same time: 16 MiB at once delayed its writes by 90 ms, chunks delay them by 20 ms.
-    const Bytes zeros(fill_chunk, '\0');
+    // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
+    const Descriptor direct(*present % direct_alignment == 0 && size % direct_alignment == 0 ? open_direct() : -1);
+    const int fd = direct.get() >= 0 ? direct.get() : file_->get();
+    const auto zeros = std::make_unique<Zeros>();
     for (std::uint64_t at = *present; at < size; at += fill_chunk) {
       const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(fill_chunk, size - at));
-      if (auto ok = write_all(file_->get(), path_, at, BytesView(zeros).substr(0, chunk)); !ok) return ok;
+      if (auto ok = write_all(fd, path_, at, {zeros->bytes, chunk}); !ok) return ok;
       if (uninterrupted([&] { return ::fdatasync(file_->get()); }) != 0) return failed(path_ + ": fdatasync");
     }
     if (uninterrupted([&] { return ::fsync(file_->get()); }) != 0) return failed(path_ + ": fsync");
@@ -165,13 +172,19 @@ class RealFile final : public File {
   }
 
  private:
-  // Opens a second descriptor of the file with O_DIRECT, if this is faster and the file system supports it.
-  bool use_direct() {
-    if (!io_.wants_direct() || is_direct_refused_) return false;
-    if (direct_) return true;
+  // Opens another descriptor of the file with O_DIRECT, if this is faster and the file system supports it. Otherwise
+  // returns -1.
+  [[nodiscard]] int open_direct() const {
+    if (!io_.wants_direct()) return -1;
     const std::string self = "/proc/self/fd/" + std::to_string(file_->get());
     const int access = ::fcntl(file_->get(), F_GETFL) & O_ACCMODE;
-    const int fd = ::open(self.c_str(), access | O_DIRECT | O_CLOEXEC);
+    return ::open(self.c_str(), access | O_DIRECT | O_CLOEXEC);
+  }
+
+  bool use_direct() {
+    if (is_direct_refused_) return false;
+    if (direct_) return true;
+    const int fd = open_direct();
     if (fd < 0) {
       is_direct_refused_ = true;
       return false;
