@@ -4,10 +4,12 @@
 #include "zraft/etcd/lease_calls.h"
 
 #include <memory>
+#include <set>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "zraft/etcd/allowance.h"
 #include "zraft/etcd/rpc.pb.h"
 #include "zraft/etcd/statuses.h"
 #include "zraft/etcd/unary_call.h"
@@ -103,34 +105,45 @@ void time_to_live(Group& group, const LeaseClock& clock, const pb::LeaseTimeToLi
   });
 }
 
+struct LeaseList {
+  pb::LeaseLeasesResponse answer;
+  std::set<std::int64_t> listed;
+};
+
 // Reads the leases in pages, by their last renewal.
-void list(Group& group, std::shared_ptr<pb::LeaseLeasesResponse> answer, kv::Revision after,
+void list(Group& group, std::shared_ptr<LeaseList> all, kv::Revision after,
           const Reply<pb::LeaseLeasesResponse>& reply) {
-  group.read(reply.caller(), kv::ReadLeases{.after = after}, [&group, answer, reply](auto read) {
+  group.read(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto& page = std::get<kv::Leases>(*read);
-    for (const kv::LeaseState& lease : page.leases) answer->add_leases()->set_id(lease.lease);
-    if (!page.leases.empty()) return list(group, answer, page.leases.back().renewed, reply);
-    answer->mutable_header()->set_revision(page.revision);
-    group.complete(*answer->mutable_header());
-    reply(*answer);
+    for (const kv::LeaseState& lease : page.leases) {
+      if (all->listed.insert(lease.lease).second) all->answer.add_leases()->set_id(lease.lease);
+    }
+    if (!page.is_last_page()) return list(group, all, page.leases.back().renewed, reply);
+    all->answer.mutable_header()->set_revision(page.revision);
+    group.complete(*all->answer.mutable_header());
+    reply(all->answer);
   });
 }
 
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(Group& group, LeaseClock& clock, std::shared_ptr<Answers> answers)
-      : group_(group), clock_(clock), answers_(std::move(answers)) {}
+  KeepAliveCall(Group& group, LeaseClock& clock, Allowance renewals, std::shared_ptr<Answers> answers)
+      : group_(group), clock_(clock), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
     const std::int64_t id = static_cast<const pb::LeaseKeepAliveRequest&>(request).id();
+    const Allowance::Share share = renewals_.take(1);
+    if (share == nullptr) {
+      return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
+    }
     ++under_way_;
-    if (answers_->client() == nullptr) return renew(id);
+    if (answers_->client() == nullptr) return renew(id, share);
     const kv::RevisionCommand wanted = kv::RenewLeases{{id}};
     group_.check(answers_.get(), net::Propose{group_.options().name, encode(wanted)},
-                 [this, life = lifetime_.watch(), id](const Result<Group::Audited>& may) {
+                 [this, life = lifetime_.watch(), id, share](const Result<Group::Audited>& may) {
                    if (life.is_over()) return;
-                   may ? renew(id) : answers_->finish(status_of(may.error()));
+                   may ? renew(id, share) : answers_->finish(status_of(may.error()));
                  });
   }
   void on_last_message() override {
@@ -139,8 +152,8 @@ class KeepAliveCall final : public Call {
   }
 
  private:
-  void renew(std::int64_t id) {
-    clock_.renew(id, [this, life = lifetime_.watch(), id](auto seconds) {
+  void renew(std::int64_t id, const Allowance::Share& share) {
+    clock_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
       if (life.is_over()) return;
       --under_way_;
       if (!seconds) return answers_->finish(seconds.error());
@@ -156,6 +169,7 @@ class KeepAliveCall final : public Call {
 
   Group& group_;
   LeaseClock& clock_;
+  const Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
   std::size_t under_way_ = 0;
   bool is_last_ = false;
@@ -164,7 +178,7 @@ class KeepAliveCall final : public Call {
 
 }  // namespace
 
-void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock) {
+void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock, std::size_t renewals_max) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(
       methods, "/etcdserverpb.Lease/LeaseGrant",
       [&group](const auto& request, const auto& reply) { grant(group, request, reply); });
@@ -175,12 +189,13 @@ void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock) {
       methods, "/etcdserverpb.Lease/LeaseTimeToLive",
       [&group, &clock](const auto& request, const auto& reply) { time_to_live(group, clock, request, reply); });
   add<pb::LeaseLeasesRequest, pb::LeaseLeasesResponse>(
-      methods, "/etcdserverpb.Lease/LeaseLeases", [&group](const auto&, const auto& reply) {
-        list(group, std::make_shared<pb::LeaseLeasesResponse>(), -1, reply);
-      });
+      methods, "/etcdserverpb.Lease/LeaseLeases",
+      [&group](const auto&, const auto& reply) { list(group, std::make_shared<LeaseList>(), -1, reply); });
   add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
       methods, "/etcdserverpb.Lease/LeaseKeepAlive",
-      [&group, &clock](auto answers) { return std::make_unique<KeepAliveCall>(group, clock, std::move(answers)); });
+      [&group, &clock, renewals = Allowance(renewals_max)](auto answers) {
+        return std::make_unique<KeepAliveCall>(group, clock, renewals, std::move(answers));
+      });
 }
 
 }  // namespace zraft::etcd

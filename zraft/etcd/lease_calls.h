@@ -3,12 +3,15 @@
 // The methods of etcd's service Lease.
 #pragma once
 
+#include <cstddef>
+
 #include "zraft/etcd/call.h"
 #include "zraft/etcd/lease_clock.h"
 
 namespace zraft::etcd {
 
-// Requires: the group and the clock outlive the methods and their calls.
-void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock);
+// Requires: the group and the clock outlive the methods and their calls. `renewals_max`: of all clients together that
+// wait for their answer.
+void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock, std::size_t renewals_max = 1'000'000);
 
 }  // namespace zraft::etcd

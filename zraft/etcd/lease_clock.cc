@@ -17,6 +17,7 @@ constexpr Duration step_max = Duration::milliseconds(1'000);  // of the clock be
 constexpr Duration grace_of_others = Duration::seconds(5);    // for the node of the leader
 constexpr std::size_t ended_at_once = 500;
 constexpr std::size_t renewed_at_once = 10'000;
+constexpr std::size_t read_for_each_ended = 100;  // at most so many leases are read to find one that has ended
 
 }  // namespace
 
@@ -88,35 +89,37 @@ void LeaseClock::read_leases() {
   group_.read(nullptr, kv::ReadLeases{.after = newest_}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     const Instant now = group_.loop().now();
-    if (const auto* leases = answer ? std::get_if<kv::Leases>(&*answer) : nullptr; leases != nullptr) {
-      if (looked_ != Instant{}) clock_ = clock_ + std::min(now - looked_, step_max);
-      take(*leases);
-      end_overdue();
-    }
-    looked_ = now;
+    const Instant before = std::exchange(looked_, now);
+    const auto* leases = answer ? std::get_if<kv::Leases>(&*answer) : nullptr;
+    if (leases == nullptr) return look_later();
+    if (before != Instant{}) clock_ = clock_ + std::min(now - before, step_max);
+    take(*leases);
+    if (!leases->is_last_page()) return read_leases();
+    forget_ended(static_cast<std::size_t>(leases->count));
+    end_overdue();
     look_later();
   });
 }
 
 void LeaseClock::take(const kv::Leases& leases) {
   for (const kv::LeaseState& lease : leases.leases) {
-    Known known{.seconds = lease.seconds, .renewed = lease.renewed, .seen = clock_};
-    const auto before = leases_.find(lease.lease);
-    if (before != leases_.end() && before->second.renewed == lease.renewed) known.seen = before->second.seen;
-    (list_ ? *list_ : leases_)[lease.lease] = known;
+    const auto [place, is_new] = leases_.try_emplace(lease.lease);
+    const Duration seen = is_new || place->second.renewed != lease.renewed ? clock_ : place->second.seen;
+    place->second = {.seconds = lease.seconds, .renewed = lease.renewed, .seen = seen};
     newest_ = std::max(newest_, lease.renewed);
-  }
-  if (leases.leases.empty()) {
-    if (list_) leases_ = std::move(*list_);
-    list_.reset();
-    // Some have ended, and this node does not know which: it reads all again.
-    if (leases_.size() != static_cast<std::size_t>(leases.count)) {
-      list_.emplace();
-      newest_ = -1;
-    }
   }
   if (std::exchange(term_, group_.member().term) == group_.member().term) return;
   for (auto& [id, lease] : leases_) lease.seen = clock_;
+}
+
+// The group tells how many leases there are, but not which ones have ended. So the next look reads all again. Until
+// then, such a lease costs memory, and a write without an effect when it is overdue.
+void LeaseClock::forget_ended(std::size_t count) {
+  if (is_listing_) std::erase_if(leases_, [](const auto& one) { return !one.second.is_listed; });
+  is_listing_ = leases_.size() < count || (leases_.size() - count) * read_for_each_ended > count;
+  if (!is_listing_) return;
+  for (auto& [id, lease] : leases_) lease.is_listed = false;
+  newest_ = -1;
 }
 
 // Each lease ends with a revision of its own, as when a client revokes it.

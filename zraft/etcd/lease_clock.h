@@ -5,15 +5,13 @@
 //
 // A lease lives longer rather than shorter:
 //   - The clock runs only while the group answers, and at most one interval at a time. After a pause of the process,
-//   the
-//     renewals that wait come first.
+//     the renewals that wait come first.
 //   - A new leader gives each lease its whole time again.
 //   - The write that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include "zraft/etcd/group.h"
@@ -36,7 +34,8 @@ class LeaseClock {
   struct Known {
     std::int64_t seconds = 0;
     kv::Revision renewed = 0;
-    Duration seen;  // on the clock
+    Duration seen;          // on the clock
+    bool is_listed = true;  // false: the list of all leases that is being read has not had it yet
   };
   struct Waiting {
     std::int64_t lease = 0;
@@ -48,14 +47,15 @@ class LeaseClock {
   void look();
   void read_leases();
   void take(const kv::Leases& leases);
+  void forget_ended(std::size_t count);
   void end_overdue();
 
   Group& group_;
   std::vector<Waiting> waiting_;
   bool is_renewing_ = false;
-  std::map<std::int64_t, Known> leases_;
-  std::optional<std::map<std::int64_t, Known>> list_;  // replaces leases_ when it is complete
-  kv::Revision newest_ = -1;                           // the greatest index of a renewal that was read
+  std::map<std::int64_t, Known> leases_;  // also some that have ended
+  bool is_listing_ = false;               // all leases are read again
+  kv::Revision newest_ = -1;              // the greatest index of a renewal that was read
   Duration clock_;
   Instant looked_;
   raft::Term term_;

@@ -145,9 +145,8 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
 
 void SnapshotCall::read_leases(kv::Revision after) {
   read<kv::Leases>(answers_.get(), kv::ReadLeases{.after = after}, [this](const kv::Leases& page) {
-    if (page.leases.empty()) return read_keys(Bytes(kv::no_end));
     for (const kv::LeaseState& lease : page.leases) leases_[static_cast<std::uint64_t>(lease.lease)] = lease.seconds;
-    read_leases(page.leases.back().renewed);
+    page.is_last_page() ? read_keys(Bytes(kv::no_end)) : read_leases(page.leases.back().renewed);
   });
 }
 

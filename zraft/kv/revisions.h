@@ -274,9 +274,10 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// The leases that were granted or renewed after this revision, in this order. The answer may end earlier: continue
-// after its last one.
+// The leases that were granted or renewed after this revision, in this order. Continue after the last one of the
+// answer until Leases::is_last_page(). A lease that is renewed meanwhile comes again, so an empty page may never come.
 struct ReadLeases {
+  static constexpr std::size_t page_size = 10'000;  // and the rest of those with the same renewal
   Revision after = 0;
   static void list(auto& self, auto& fields) { fields(self.after); }
   friend bool operator==(const ReadLeases&, const ReadLeases&) = default;
@@ -314,6 +315,7 @@ struct Leases {
   std::int64_t count = 0;  // of all leases
   std::vector<LeaseState> leases = {};
   std::vector<Bytes> keys = {};  // of ReadLease
+  [[nodiscard]] bool is_last_page() const { return leases.size() < ReadLeases::page_size; }
   static void list(auto& self, auto& fields) { fields(self.revision, self.count, self.leases, self.keys); }
   friend bool operator==(const Leases&, const Leases&) = default;
 };

@@ -23,7 +23,6 @@ namespace {
 constexpr std::size_t item_overhead = 64;       // of an item in a result, besides its key and value
 constexpr std::size_t freed_at_once = 100'000;  // old versions; takes some 5 ms
 constexpr std::size_t changes_read = 20'000;    // by one query
-constexpr std::size_t leases_read = 10'000;     // by one query
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 constexpr std::size_t etcd_value_bytes_max = std::size_t{1536} << 10;
 
@@ -468,7 +467,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {
   result.count = static_cast<std::int64_t>(values.leases().size());
   values.leases().visit_after(query.after, [&](const LeaseState& lease) {
     // Leases with the same index stay together, because the next query continues after it.
-    if (result.leases.size() >= leases_read && lease.renewed != result.leases.back().renewed) return false;
+    if (!result.is_last_page() && lease.renewed != result.leases.back().renewed) return false;
     result.leases.push_back(lease);
     return true;
   });

@@ -15,11 +15,6 @@ namespace elections = ::v3electionpb;
 
 class LockCalls : public test::OneNode {
  protected:
-  struct Running {
-    std::shared_ptr<test::Told> heard;
-    std::unique_ptr<Call> call;
-  };
-
   void SetUp() override {
     group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
     watches_.emplace(*group_);
@@ -27,18 +22,11 @@ class LockCalls : public test::OneNode {
     apply(kv::KeepHistory{});
     for (const std::int64_t lease : {1, 2, 0xab}) apply(kv::GrantLease{.lease = lease, .seconds = 100});
   }
-  void settle() {
-    for (int steps = 0; steps < 50; ++steps) {
-      serve();
-      wait_ms(10);
-    }
-  }
+  void settle() { serve_for(500); }
   Running call(const std::string& method, const google::protobuf::Message& request) {
-    auto heard = std::make_shared<test::Told>(nullptr);
-    auto call = methods_.at(method).begin(heard);
-    call->on_message(request);
+    Running running = begin_call(method, request);
     settle();
-    return {std::move(heard), std::move(call)};
+    return running;
   }
   Running lock(const std::string& name, std::int64_t lease) {
     locks::LockRequest request;

@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -42,6 +44,17 @@ struct Told final : Answers {
 
 class OneNode : public client::test::LongBench {
  protected:
+  struct Running {
+    std::shared_ptr<Told> heard;
+    std::unique_ptr<Call> call;
+  };
+
+  Running begin_call(const std::string& method, const google::protobuf::Message& request) {
+    auto heard = std::make_shared<Told>(nullptr);
+    auto call = methods_.at(method).begin(heard);
+    call->on_message(request);
+    return {std::move(heard), std::move(call)};
+  }
   void answer_look(const Ask& ask) override {
     net::PeerStatus here{.group = "kv", .role = "leader", .leader = "x@a:1", .term = {1}};
     here.membership = raft::membership_of({{{1}, "x@a:1"}});
@@ -59,6 +72,7 @@ class OneNode : public client::test::LongBench {
       } else if (ask.is<net::SessionWrite>()) {
         reply(ask, net::Data{applied(ask.body<net::SessionWrite>().data)});
       } else if (ask.is<net::Query>()) {
+        if (before_each_read_) before_each_read_();
         reply(ask, net::Data{store_.query(ask.body<net::Query>().data)->result});
       } else if (ask.is<net::QueryChanges>()) {
         following_.push_back(ask);
@@ -71,8 +85,15 @@ class OneNode : public client::test::LongBench {
       return true;
     });
   }
+  void serve_for(std::int64_t ms) {
+    for (; ms > 0; ms -= 10) {
+      serve();
+      wait_ms(10);
+    }
+  }
 
   machines::MemoryKv store_;
+  std::function<void()> before_each_read_;  // what other clients do meanwhile
   std::uint64_t index_ = 1;
   std::vector<Ask> following_;  // wait for the next change
   std::optional<Group> group_;

@@ -74,16 +74,7 @@ class SnapshotCalls : public test::OneNode {
     add_snapshot_calls(methods_, *group_);
     apply(kv::KeepHistory{});
   }
-  struct Running {
-    std::shared_ptr<test::Told> heard;
-    std::unique_ptr<Call> call;
-  };
-  Running begin() {
-    auto heard = std::make_shared<test::Told>(nullptr);
-    auto call = methods_.at("/etcdserverpb.Maintenance/Snapshot").begin(heard);
-    call->on_message(etcdserverpb::SnapshotRequest());
-    return {std::move(heard), std::move(call)};
-  }
+  Running begin() { return begin_call("/etcdserverpb.Maintenance/Snapshot", etcdserverpb::SnapshotRequest()); }
   void settle() {
     for (int steps = 0; steps < 200; ++steps) {
       serve();
@@ -182,6 +173,16 @@ TEST_F(SnapshotCalls, AnEmptyStoreHasAFileToo) {
   BoltReader reader(file);
   EXPECT_TRUE(reader.buckets().at("key").empty());
   EXPECT_EQ(reader.seen.size() * bolt::page_size, file.size());
+}
+
+TEST_F(SnapshotCalls, EndsWhileALeaseIsRenewedAllTheTime) {
+  apply(kv::GrantLease{.lease = 1, .seconds = 60});
+  before_each_read_ = [this] { apply(kv::RenewLeases{{1}}); };
+  const auto [heard, call] = begin();
+  settle();
+  const Bytes file = file_of(*heard);
+  ASSERT_FALSE(file.empty());
+  EXPECT_EQ(BoltReader(file).buckets().at("lease").size(), 1U);
 }
 
 TEST_F(SnapshotCalls, AClientThatDoesNotReadGetsNoMore) {
