@@ -7,8 +7,10 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include "zraft/etcd/allowance.h"
 #include "zraft/etcd/messages.h"
 #include "zraft/etcd/statuses.h"
 #include "zraft/etcd/unary_call.h"
@@ -23,6 +25,14 @@ constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // of a respon
 constexpr Duration progress_interval = Duration::seconds(600);
 constexpr Duration check_interval = Duration::seconds(5);
 constexpr Duration progress_pause = Duration::milliseconds(5);  // until this node has applied what the leader has
+constexpr std::size_t watch_overhead = 800;                     // bytes, besides the keys
+constexpr std::size_t copies_of_keys = 3;                       // of each watch, here and in the hub
+constexpr std::size_t request_overhead = 200;
+
+struct Allowances {
+  Allowance watches;
+  Allowance requests;
+};
 
 class WatchCall;
 
@@ -34,8 +44,13 @@ class OneWatch final : public WatchHub::Watcher {
   void on_failed(const Status& why) override;
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
+  // A client that connects again continues after the last progress. Before this is true, it would get older events than
+  // it has asked for.
+  [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
   std::uint64_t number = 0;  // in the hub
+  kv::Revision first = 0;    // that it reports
+  Allowance::Share share;
   bool wants_progress = false;
   bool was_told = false;  // something since the last progress
 
@@ -51,20 +66,27 @@ class OneWatch final : public WatchHub::Watcher {
 
 class WatchCall final : public Call {
  public:
-  WatchCall(Group& group, WatchHub& hub, std::shared_ptr<Answers> answers)
-      : group_(group), hub_(hub), answers_(std::move(answers)) {
+  WatchCall(Group& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
+      : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
     if (answers_->client() != nullptr) arm_check();
   }
   ~WatchCall() override {
+    group_.loop().cancel(progress_timer_);
     for (const auto& [id, watch] : watches_) hub_.remove(watch->number);
   }
 
   void on_message(const google::protobuf::Message& request) override {
-    waiting_.push_back(static_cast<const pb::WatchRequest&>(request));
+    Allowance::Share share = allowances_.requests.take(request_overhead + request.SpaceUsedLong());
+    if (share == nullptr) {
+      return answers_->finish(
+          {Status::Code::unavailable, "too many requests for watches wait at this node; try again later"});
+    }
+    waiting_.push_back({static_cast<const pb::WatchRequest&>(request), std::move(share)});
     if (!is_reading_) serve_waiting();
   }
   void on_drained() override {
+    if (!std::exchange(was_full_, false)) return;
     for (const auto& [id, watch] : watches_) hub_.resume(watch->number);
   }
 
@@ -72,7 +94,9 @@ class WatchCall final : public Call {
     response.mutable_header()->set_revision(revision);
     group_.complete(*response.mutable_header());
     answers_->send(response);
-    return answers_->queued_bytes() < unread_bytes_max;
+    const bool is_full = answers_->queued_bytes() >= unread_bytes_max;
+    was_full_ = was_full_ || is_full;
+    return !is_full;
   }
   // Deletes the watch later, because one of its functions may be the caller.
   void end(std::int64_t id) {
@@ -83,11 +107,17 @@ class WatchCall final : public Call {
   }
 
  private:
+  struct Waiting {
+    pb::WatchRequest request;
+    Allowance::Share share;
+  };
+
   void serve_waiting();
-  void serve(const pb::WatchRequest& request, kv::Revision revision);
+  void serve(const Waiting& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
   void refuse(const std::string& why, kv::Revision revision);
   void cancel(std::int64_t id, kv::Revision revision);
+  void ask_progress(kv::Revision revision);
   void tell_progress(kv::Revision revision);
   void arm_progress();
   void check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then);
@@ -95,9 +125,13 @@ class WatchCall final : public Call {
 
   Group& group_;
   WatchHub& hub_;
+  const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
-  std::vector<pb::WatchRequest> waiting_;
+  std::vector<Waiting> waiting_;
   bool is_reading_ = false;
+  bool was_full_ = false;              // so watches may have paused
+  std::optional<kv::Revision> asked_;  // by the newest request for progress, until it is answered
+  node::TimerId progress_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
   std::int64_t last_id_ = 0;
   node::Lifetime lifetime_;
@@ -115,24 +149,26 @@ void WatchCall::serve_waiting() {
                 if (!answer) return answers_->finish(answer.error());
                 const auto* overview = std::get_if<kv::Overview>(&*answer);
                 if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
-                for (const pb::WatchRequest& request : requests) serve(request, overview->revision);
+                for (const Waiting& request : requests) serve(request, overview->revision);
                 serve_waiting();
               });
 }
 
-void WatchCall::serve(const pb::WatchRequest& request, kv::Revision revision) {
+void WatchCall::serve(const Waiting& waiting, kv::Revision revision) {
+  const pb::WatchRequest& request = waiting.request;
   if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id(), revision);
-  if (request.has_progress_request()) return tell_progress(revision);
+  if (request.has_progress_request()) return ask_progress(revision);
   if (!request.has_create_request()) return;
   pb::WatchCreateRequest wanted = request.create_request();
   if (wanted.key().empty()) wanted.set_key(std::string(1, '\0'));
   if (answers_->client() == nullptr) return create(wanted, revision);
-  check(range_of(wanted.key(), wanted.range_end()), [this, wanted, revision](const Result<>& may) {
-    if (may) return create(wanted, revision);
-    if (may.error().code == Code::denied) return refuse(status_of(may.error()).text, revision);
-    // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
-    answers_->finish(status_of(may.error()));
-  });
+  check(range_of(wanted.key(), wanted.range_end()),
+        [this, wanted, revision, share = waiting.share](const Result<>& may) {
+          if (may) return create(wanted, revision);
+          if (may.error().code == Code::denied) return refuse(status_of(may.error()).text, revision);
+          // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
+          answers_->finish(status_of(may.error()));
+        });
 }
 
 // Whether the client may watch these keys.
@@ -170,6 +206,9 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   if (request.watch_id() != 0 && watches_.contains(request.watch_id())) {
     return refuse("mvcc: duplicate watch ID provided on the WatchStream", revision);
   }
+  Allowance::Share share =
+      allowances_.watches.take(watch_overhead + copies_of_keys * (keys.key.size() + keys.end.size()));
+  if (share == nullptr) return refuse("this node has too many watches; cancel some, or ask another node", revision);
   std::int64_t id = request.watch_id();
   while (id == 0 || watches_.contains(id)) id = ++last_id_;
   pb::WatchResponse response;
@@ -177,8 +216,9 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   response.set_created(true);
   send(response, revision);
   const auto watch = std::make_shared<OneWatch>(*this, request, id);
-  const kv::Revision first = request.start_revision() == 0 ? revision + 1 : request.start_revision();
-  watch->number = hub_.add({.keys = keys, .next = first, .wants_previous = request.prev_kv()}, *watch);
+  watch->share = std::move(share);
+  watch->first = request.start_revision() == 0 ? revision + 1 : request.start_revision();
+  watch->number = hub_.add({.keys = keys, .next = watch->first, .wants_previous = request.prev_kv()}, *watch);
   watches_.emplace(id, watch);
 }
 
@@ -204,28 +244,37 @@ void WatchCall::cancel(std::int64_t id, kv::Revision revision) {
 
 // --- progress ---
 
+// Requests that arrive while an earlier one waits share an answer.
+void WatchCall::ask_progress(kv::Revision revision) {
+  if (!std::exchange(asked_, revision)) tell_progress(revision);
+}
+
 // Answers when all watches of the stream have reported everything up to this revision.
 void WatchCall::tell_progress(kv::Revision revision) {
-  if (watches_.empty()) return;
   kv::Revision reached = INT64_MAX;
-  for (const auto& [id, watch] : watches_) reached = std::min(reached, hub_.reached(watch->number));
-  if (reached < revision) {
+  for (const auto& [id, watch] : watches_) {
+    reached = std::min(reached, hub_.reached(watch->number));
+    if (reached >= revision) continue;
     group_.loop().wake_at(group_.loop().now() + progress_pause, [this, life = lifetime_.watch(), revision] {
       if (!life.is_over()) tell_progress(revision);
     });
     return;
   }
-  pb::WatchResponse response;
-  response.set_watch_id(no_watch);
-  send(response, reached);
+  const auto has_begun = [reached](const auto& one) { return one.second->has_begun(reached); };
+  if (!watches_.empty() && std::ranges::all_of(watches_, has_begun)) {
+    pb::WatchResponse response;
+    response.set_watch_id(no_watch);
+    send(response, reached);
+  }
+  if (const auto newest = std::exchange(asked_, std::nullopt); newest && *newest > reached) ask_progress(*newest);
 }
 
 void WatchCall::arm_progress() {
-  group_.loop().wake_at(group_.loop().now() + progress_interval, [this, life = lifetime_.watch()] {
-    if (life.is_over()) return;
+  progress_timer_ = group_.loop().wake_at(group_.loop().now() + progress_interval, [this] {
     for (const auto& [id, watch] : watches_) {
       const kv::Revision reached = hub_.reached(watch->number);
-      if (!watch->wants_progress || std::exchange(watch->was_told, false) || reached <= 0) continue;
+      if (!watch->wants_progress || std::exchange(watch->was_told, false)) continue;
+      if (reached <= 0 || !watch->has_begun(reached)) continue;
       pb::WatchResponse response;
       response.set_watch_id(id);
       send(response, reached);
@@ -298,10 +347,12 @@ void OneWatch::on_failed(const Status& why) {
 
 }  // namespace
 
-void add_watch_calls(Methods& methods, Group& group, WatchHub& hub) {
-  add_stream<pb::WatchRequest, pb::WatchResponse>(methods, "/etcdserverpb.Watch/Watch", [&group, &hub](auto answers) {
-    return std::make_unique<WatchCall>(group, hub, std::move(answers));
-  });
+void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits) {
+  const Allowances allowances{.watches = Allowance(limits.watches_bytes), .requests = Allowance(limits.requests_bytes)};
+  add_stream<pb::WatchRequest, pb::WatchResponse>(
+      methods, "/etcdserverpb.Watch/Watch", [&group, &hub, allowances](auto answers) {
+        return std::make_unique<WatchCall>(group, hub, allowances, std::move(answers));
+      });
 }
 
 }  // namespace zraft::etcd

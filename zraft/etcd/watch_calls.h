@@ -3,12 +3,20 @@
 // The method Watch of etcd's service Watch: one stream with many watches.
 #pragma once
 
+#include <cstddef>
+
 #include "zraft/etcd/call.h"
 #include "zraft/etcd/watch_hub.h"
 
 namespace zraft::etcd {
 
+// Memory for all clients of a node together.
+struct WatchLimits {
+  std::size_t watches_bytes = std::size_t{1} << 30;     // about a million watches
+  std::size_t requests_bytes = std::size_t{256} << 20;  // that are not answered yet
+};
+
 // Requires: the group and the hub outlive the methods and their calls.
-void add_watch_calls(Methods& methods, Group& group, WatchHub& hub);
+void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits = {});
 
 }  // namespace zraft::etcd

@@ -106,16 +106,13 @@ bool WatchHub::ended(std::uint64_t number, const std::expected<kv::RevisionAnswe
 
 // The feed may have read more than the watch: then the watch reads this part of the history first.
 void WatchHub::join_feed(std::uint64_t number, Watch& watch, kv::Revision next) {
-  const bool has_feed = !by_key_.empty() || !of_ranges_.empty();
+  const bool has_feed = !fed_.empty();
   if (has_feed && next < next_) return read_history(number);
   if (!has_feed) next_ = next;
   watch.is_fed = true;
   wanting_previous_ += watch.wanted.wants_previous ? 1 : 0;
-  if (watch.wanted.keys.end.empty()) {
-    by_key_[watch.wanted.keys.key].insert(number);
-  } else {
-    of_ranges_.insert(number);
-  }
+  const BytesView start = watch.wanted.keys.common_start();
+  fed_[start.size()][Bytes(start)].insert(number);
   if (!is_reading_) read_feed();
 }
 
@@ -123,11 +120,12 @@ void WatchHub::leave_feed(std::uint64_t number, Watch& watch) {
   if (!std::exchange(watch.is_fed, false)) return;
   watch.wanted.next = std::max(watch.wanted.next, next_);
   wanting_previous_ -= watch.wanted.wants_previous ? 1 : 0;
-  of_ranges_.erase(number);
-  const auto found = by_key_.find(watch.wanted.keys.key);
-  if (found == by_key_.end()) return;
+  const BytesView start = watch.wanted.keys.common_start();
+  auto& by_start = fed_.at(start.size());
+  const auto found = by_start.find(start);
   found->second.erase(number);
-  if (found->second.empty()) by_key_.erase(found);
+  if (found->second.empty()) by_start.erase(found);
+  if (by_start.empty()) fed_.erase(start.size());
 }
 
 // These watches read the history by themselves, from the position of the feed.
@@ -140,7 +138,7 @@ void WatchHub::leave_feed_if(bool (*belongs)(const Watch&)) {
 }
 
 void WatchHub::read_feed() {
-  if (by_key_.empty() && of_ranges_.empty()) return;
+  if (fed_.empty()) return;
   is_reading_ = true;
   has_previous_ = wanting_previous_ != 0;
   group_.read_after(
@@ -156,7 +154,9 @@ void WatchHub::on_feed(std::expected<kv::RevisionAnswer, Status> answer) {
   is_reading_ = false;
   if (answer && std::holds_alternative<kv::Changes>(*answer)) {
     // Watches that joined during this read may want more than it brought.
-    if (!has_previous_) leave_feed_if([](const Watch& watch) { return watch.wanted.wants_previous; });
+    if (!has_previous_ && wanting_previous_ != 0) {
+      leave_feed_if([](const Watch& watch) { return watch.wanted.wants_previous; });
+    }
     const kv::Revision before = next_;
     give(std::get<kv::Changes>(*answer));
     // Without this pause, a group that was created again, and has no history yet, would be asked without end.
@@ -182,9 +182,11 @@ void WatchHub::give(const kv::Changes& changes) {
       const Wanted& wanted = watches_.at(number).wanted;
       if (change.now.changed >= wanted.next && wanted.keys.contains(change.now.key)) parts[number].push_back(&change);
     };
-    if (const auto found = by_key_.find(change.now.key); found != by_key_.end())
-      std::ranges::for_each(found->second, offer);
-    std::ranges::for_each(of_ranges_, offer);
+    for (const auto& [length, by_start] : fed_) {
+      if (length > change.now.key.size()) break;
+      const auto found = by_start.find(BytesView(change.now.key).substr(0, length));
+      if (found != by_start.end()) std::ranges::for_each(found->second, offer);
+    }
   }
   for (const auto& [number, part] : parts) {
     const auto found = watches_.find(number);  // a watcher may remove others

@@ -72,9 +72,9 @@ class WatchHub {
   Group& group_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
-  // The watches of the feed: by their only key, and those of ranges.
-  std::map<Bytes, std::set<std::uint64_t>, std::less<>> by_key_;
-  std::set<std::uint64_t> of_ranges_;
+  // The watches of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
+  // change is compared only with watches that it may concern.
+  std::map<std::size_t, std::map<Bytes, std::set<std::uint64_t>, std::less<>>> fed_;
   kv::Revision next_ = 0;             // the first revision that the feed has not read
   std::size_t wanting_previous_ = 0;  // watches of the feed that want the previous values
   bool is_reading_ = false;
