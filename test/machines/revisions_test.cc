@@ -4,7 +4,9 @@
 // compactions, and snapshots whose restored members agree with the others in every answer and digest.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
+#include <span>
 #include <thread>
 
 #include "test/machines/backends.h"
@@ -215,6 +217,22 @@ TEST(Revisions, ALimitAppliesBeforeOrAfterSorting) {
 }
 
 // A transaction may delete a range and then put one of its keys.
+TEST(Revisions, AFewOfManySortedKeysAreTheFirstOfAll) {
+  Member member;
+  member.apply(RevisionCommand(KeepHistory{}));
+  Random random(1);
+  for (int number = 0; number < 3'000; ++number)
+    member.run(put(std::to_string(number), std::to_string(random.below(50))));
+  for (const auto by : {RangeOperation::SortedBy::key, RangeOperation::SortedBy::value}) {
+    const RangeResult whole = member.read({.keys = all, .sorted_by = by, .is_descending = true});
+    for (const std::int64_t limit : {1, 70, 2'999, 3'000}) {
+      const RangeResult first = member.read({.keys = all, .limit = limit, .sorted_by = by, .is_descending = true});
+      EXPECT_TRUE(std::ranges::equal(first.items, std::span(whole.items).first(static_cast<std::size_t>(limit))));
+      EXPECT_EQ(first.has_more, limit < 3'000);
+    }
+  }
+}
+
 TEST(Revisions, ThePreviousValueIsTheOneBeforeTheWholeTransaction) {
   Member member;
   member.run(put("a", "old"));

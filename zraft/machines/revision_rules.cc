@@ -20,9 +20,10 @@ using namespace kv;  // NOLINT: this file implements these messages
 
 namespace {
 
-constexpr std::size_t item_overhead = 64;       // of an item in a result, besides its key and value
-constexpr std::size_t freed_at_once = 100'000;  // old versions; takes some 5 ms
-constexpr std::size_t changes_read = 20'000;    // by one query
+constexpr std::size_t item_overhead = 64;        // of an item in a result, besides its key and value
+constexpr std::size_t freed_at_once = 100'000;   // old versions; takes some 5 ms
+constexpr std::size_t changes_read = 20'000;     // by one query
+constexpr std::ptrdiff_t sorted_at_least = 100;  // items at a time
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 constexpr std::size_t etcd_value_bytes_max = std::size_t{1536} << 10;
 
@@ -206,6 +207,11 @@ RangeResult read(const VersionedMap& values, const RangeOperation& range) {
       return false;
     }
     result.items.push_back(stored_of(item, range.without_values && range.sorted_by != RangeOperation::SortedBy::value));
+    // Of many keys, few may be wanted. One more than the limit shows that there are more.
+    if (has_limit && (std::ssize(result.items) - sorted_at_least) / 2 > range.limit) {
+      sort(result.items, range.sorted_by, range.is_descending);
+      result.items.resize(static_cast<std::size_t>(range.limit) + 1);
+    }
     return !(has_limit && range.has_limit_first) || std::ssize(result.items) <= range.limit;
   });
   if (is_in_order) return result;
