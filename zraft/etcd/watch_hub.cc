@@ -145,13 +145,15 @@ void WatchHub::read_feed() {
       next_ - 1,
       kv::ReadChanges{
           .from = next_, .keys = all_keys, .wants_previous = has_previous_, .page_bytes = history_page_bytes},
-      [this, life = lifetime_.watch()](auto answer) {
-        if (!life.is_over()) on_feed(std::move(answer));
+      [this, life = lifetime_.watch(), from = next_](auto answer) {
+        if (life.is_over()) return;
+        is_reading_ = false;
+        // All watches may have left during this read, and the next one have begun the feed at an earlier revision.
+        next_ < from ? read_feed() : on_feed(std::move(answer));
       });
 }
 
 void WatchHub::on_feed(std::expected<kv::RevisionAnswer, Status> answer) {
-  is_reading_ = false;
   if (answer && std::holds_alternative<kv::Changes>(*answer)) {
     // Watches that joined during this read may want more than it brought.
     if (!has_previous_ && wanting_previous_ != 0) {

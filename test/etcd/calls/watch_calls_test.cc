@@ -75,6 +75,27 @@ TEST_F(WatchCalls, EachWatchHearsOfItsKeysOnly) {
   }
 }
 
+TEST_F(WatchCalls, AWatchWhoseHistoryArrivesLateMissesNothing) {
+  Running first = watch({"a"});
+  put("b");
+  serve_for(50);
+  const Running second = begin(creation({"a"}));
+  const auto answer_of = [this](const Ask& ask) {
+    return net::Data{store_.query(ask.body<net::Query>().data)->result};
+  };
+  const Ask overview = only();
+  reply(overview, answer_of(overview));
+  const Ask history = only();
+  const net::Data nothing_yet = answer_of(history);
+  put("a");
+  serve_for(50);
+  first.call.reset();
+  reply(history, nothing_yet);
+  put("a");
+  serve_for(50);
+  EXPECT_EQ(changed_keys(second).size(), 2U);
+}
+
 TEST_F(WatchCalls, AWatchThatHasPausedGoesOnAndThenRequestsForProgressShareAnAnswer) {
   const Running stream = watch({"a"});
   stream.heard->unread = std::size_t{1} << 30;
