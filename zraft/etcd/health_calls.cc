@@ -32,7 +32,6 @@ class HealthWatch final : public Call {
       : loop_(loop), problem_(problem), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
-    if (told_) return answers_->finish({Status::Code::unimplemented, "this method takes one request, not several"});
     if (static_cast<const HealthCheckRequest&>(request).service().empty()) return look();
     HealthCheckResponse unknown;
     unknown.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
@@ -73,7 +72,7 @@ void add_health_calls(Methods& methods, node::Loop& loop, std::function<std::str
                                                (*all.mutable_statuses())[""] = answer_of((*shared)());
                                                reply(all);
                                              });
-  add_stream<HealthCheckRequest, HealthCheckResponse>(
+  add_answer_stream<HealthCheckRequest, HealthCheckResponse>(
       methods, "/grpc.health.v1.Health/Watch",
       [&loop, shared](auto answers) { return std::make_unique<HealthWatch>(loop, *shared, std::move(answers)); });
 }

@@ -175,13 +175,12 @@ class ObserveCall final : public Call {
   node::Lifetime lifetime_;
 };
 
-template <class Request, class Answer, class Serving>
-void add_call(Methods& methods, const std::string& name, bool is_stream, Group& group, WatchHub& hub) {
+template <class Request, class Answer>
+void add_queue_call(Methods& methods, const std::string& name, Group& group, WatchHub& hub) {
   methods.emplace(name, Method{.request = std::make_unique<Request>(),
                                .answer = std::make_unique<Answer>(),
-                               .is_stream = is_stream,
                                .begin = [&group, &hub](std::shared_ptr<Answers> answers) -> std::unique_ptr<Call> {
-                                 return std::make_unique<Serving>(group, hub, std::move(answers));
+                                 return std::make_unique<QueueCall<Request, Answer>>(group, hub, std::move(answers));
                                }});
 }
 
@@ -191,17 +190,16 @@ void add_lock_calls(Methods& methods, Group& group, WatchHub& hub) {
   const auto with = [&group](auto serve) {
     return [&group, serve](const auto& request, const auto& reply) { serve(group, request, reply); };
   };
-  add_call<locks::LockRequest, locks::LockResponse, QueueCall<locks::LockRequest, locks::LockResponse>>(
-      methods, "/v3lockpb.Lock/Lock", false, group, hub);
+  add_queue_call<locks::LockRequest, locks::LockResponse>(methods, "/v3lockpb.Lock/Lock", group, hub);
   add<locks::UnlockRequest, locks::UnlockResponse>(methods, "/v3lockpb.Lock/Unlock", with(unlock));
-  add_call<elections::CampaignRequest, elections::CampaignResponse,
-           QueueCall<elections::CampaignRequest, elections::CampaignResponse>>(
-      methods, "/v3electionpb.Election/Campaign", false, group, hub);
+  add_queue_call<elections::CampaignRequest, elections::CampaignResponse>(methods, "/v3electionpb.Election/Campaign",
+                                                                          group, hub);
   add<elections::ProclaimRequest, elections::ProclaimResponse>(methods, "/v3electionpb.Election/Proclaim",
                                                                with(proclaim));
   add<elections::LeaderRequest, elections::LeaderResponse>(methods, "/v3electionpb.Election/Leader", with(leader));
-  add_call<elections::LeaderRequest, elections::LeaderResponse, ObserveCall>(methods, "/v3electionpb.Election/Observe",
-                                                                             true, group, hub);
+  add_answer_stream<elections::LeaderRequest, elections::LeaderResponse>(
+      methods, "/v3electionpb.Election/Observe",
+      [&group, &hub](auto answers) { return std::make_unique<ObserveCall>(group, hub, std::move(answers)); });
   add<elections::ResignRequest, elections::ResignResponse>(methods, "/v3electionpb.Election/Resign", with(resign));
 }
 

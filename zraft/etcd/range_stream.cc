@@ -113,7 +113,7 @@ void RangeStreamCall::take(kv::RangeResult page) {
 }  // namespace
 
 void add_range_stream(Methods& methods, Group& group) {
-  add_stream<pb::RangeRequest, pb::RangeStreamResponse>(
+  add_answer_stream<pb::RangeRequest, pb::RangeStreamResponse>(
       methods, "/etcdserverpb.KV/RangeStream",
       [&group](auto answers) { return std::make_unique<RangeStreamCall>(group, std::move(answers)); });
 }

@@ -287,7 +287,7 @@ void SnapshotCall::send_end() {
 }  // namespace
 
 void add_snapshot_calls(Methods& methods, Group& group) {
-  add_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
+  add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
       methods, "/etcdserverpb.Maintenance/Snapshot",
       [&group, running = std::make_shared<std::size_t>(0)](auto answers) {
         return std::make_unique<SnapshotCall>(group, std::move(answers), running);

@@ -5,7 +5,7 @@
 //   add<pb::PutRequest, pb::PutResponse>(methods, "/etcdserverpb.KV/Put",
 //                                        [](const pb::PutRequest& request, Reply<pb::PutResponse> reply) { ... });
 //
-// add_stream() adds one with several requests or answers.
+// add_answer_stream() adds one with one request and several answers, add_stream() one with several of both.
 #pragma once
 
 #include <memory>
@@ -59,6 +59,29 @@ void add_stream(Methods& methods, const std::string& name, Begin begin) {
                                .answer = std::make_unique<Answer>(),
                                .is_stream = true,
                                .begin = std::move(begin)});
+}
+
+// The call that `begin` makes gets at most one request.
+template <class Request, class Answer, class Begin>
+void add_answer_stream(Methods& methods, const std::string& name, Begin begin) {
+  class OneRequest final : public Call {
+   public:
+    OneRequest(std::shared_ptr<Answers> answers, std::unique_ptr<Call> call)
+        : answers_(std::move(answers)), call_(std::move(call)) {}
+    void on_message(const google::protobuf::Message& request) override {
+      if (!std::exchange(has_request_, true)) return call_->on_message(request);
+      answers_->finish({.code = Status::Code::unimplemented, .text = "this method takes one request, not several"});
+    }
+    void on_drained() override { call_->on_drained(); }
+
+   private:
+    std::shared_ptr<Answers> answers_;
+    std::unique_ptr<Call> call_;
+    bool has_request_ = false;
+  };
+  add_stream<Request, Answer>(methods, name, [begin = std::move(begin)](const std::shared_ptr<Answers>& answers) {
+    return std::make_unique<OneRequest>(answers, begin(answers));
+  });
 }
 
 }  // namespace zraft::etcd

@@ -185,6 +185,18 @@ TEST_F(SnapshotCalls, EndsWhileALeaseIsRenewedAllTheTime) {
   EXPECT_EQ(BoltReader(file).buckets().at("lease").size(), 1U);
 }
 
+TEST_F(SnapshotCalls, ASecondRequestIsRefusedAndTakesNoPlace) {
+  for (int count = 0; count < 10; ++count) {
+    const auto [heard, call] = begin();
+    call->on_message(etcdserverpb::SnapshotRequest());
+    ASSERT_TRUE(heard->end);
+    EXPECT_EQ(heard->end->text, "this method takes one request, not several");
+  }
+  const auto [heard, call] = begin();
+  settle();
+  EXPECT_FALSE(file_of(*heard).empty());
+}
+
 TEST_F(SnapshotCalls, AClientThatDoesNotReadGetsNoMore) {
   for (int number = 0; number < 100; ++number) put({{"key" + std::to_string(number), Bytes(100'000, 'x')}});
   const auto [heard, call] = begin();
