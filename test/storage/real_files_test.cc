@@ -138,8 +138,8 @@ class RealFiles : public testing::TestWithParam<storage::RealFiles::Method> {
 
 // Only whole blocks can bypass the page cache.
 TEST_P(RealFiles, PreallocatesAnySizeAfterTheContent) {
-  for (const std::size_t present : {0, 100, 4096}) {
-    for (const std::size_t size : {8192, 10'000, (2 << 20) + 4096}) {
+  for (const std::size_t present : {0U, 100U, 4096U}) {
+    for (const std::size_t size : {8192U, 10'000U, (2U << 20) + 4096}) {
       auto file = files_->open(std::to_string(present) + "-" + std::to_string(size), storage::OpenMode::create);
       ASSERT_TRUE(file && (*file)->write_now(0, Bytes(present, 'x')));
       ASSERT_TRUE((*file)->preallocate(size)) << size << " after " << present;
