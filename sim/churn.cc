@@ -223,6 +223,13 @@ bool Churn::can_lose(const Group& group, const SimHost& host) const {
   const host::Group* leader = leader_of(hosts_, group.target.id);
   if (leader == nullptr || !is_settled(leader->node().core())) return false;
   const raft::Membership& now = leader->node().core().membership();
+  // A paused leader may not know that it has a successor, which has removed voters since. It has none if a majority has
+  // no later term.
+  const auto following = std::ranges::count_if(now.voters, [&](raft::NodeId voter) {
+    const host::Group* peer = find_peer(hosts_, group.target.id, voter);
+    return peer != nullptr && peer->node().core().term() <= leader->node().core().term();
+  });
+  if (following * 2 <= std::ssize(now.voters)) return false;
   const auto here = std::ranges::count_if(now.members, [&](const raft::Member& member) {
     return is_at(member.peer, host.address());
   });

@@ -77,5 +77,10 @@ INSTANTIATE_TEST_SUITE_P(
                           }}),
     [](const auto& fault) { return std::string(fault.param.name); });
 
+// The leader of three voters is paused. Its successor removes it, and steps down. Then a disk is to be lost.
+TEST(Churn, TakesNoDiskOfTwoVotersBecauseAFormerLeaderKnowsThree) {
+  EXPECT_EQ(Cluster(draw_membership_scenario(25'007'977), {}).run().broken, std::vector<std::string>{});
+}
+
 }  // namespace
 }  // namespace zraft::sim
