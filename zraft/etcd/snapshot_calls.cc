@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/etcd/allowance.h"
 #include "zraft/etcd/bolt_file.h"
 #include "zraft/etcd/cluster_calls.h"
 #include "zraft/etcd/messages.h"
@@ -59,9 +60,8 @@ Bytes record_of(kv::Stored&& item) {
 
 class SnapshotCall final : public Call {
  public:
-  SnapshotCall(Group& group, std::shared_ptr<Answers> answers, std::shared_ptr<std::size_t> running)
-      : group_(group), answers_(std::move(answers)), running_(std::move(running)) {}
-  ~SnapshotCall() override { *running_ -= is_counted_ ? 1 : 0; }
+  SnapshotCall(Group& group, std::shared_ptr<Answers> answers, Allowance snapshots)
+      : group_(group), answers_(std::move(answers)), snapshots_(std::move(snapshots)) {}
 
   void on_message(const google::protobuf::Message& request) override;
   void on_drained() override {
@@ -94,7 +94,8 @@ class SnapshotCall final : public Call {
 
   Group& group_;
   const std::shared_ptr<Answers> answers_;
-  const std::shared_ptr<std::size_t> running_;
+  const Allowance snapshots_;
+  Allowance::Share share_;
   kv::Revision revision_ = 0;                     // of the snapshot
   std::map<std::uint64_t, std::int64_t> leases_;  // their seconds
   std::vector<Place> places_;                     // first by key, then in the order of the file
@@ -102,7 +103,6 @@ class SnapshotCall final : public Call {
   std::size_t next_leaf_ = 0;
   std::size_t left_ = 0;  // bytes of the file
   Sha256 sum_;
-  bool is_counted_ = false;  // among the running ones
   bool is_reading_ = false;
   node::Lifetime lifetime_;
 };
@@ -129,12 +129,11 @@ void SnapshotCall::refuse(Status why) {
 
 // The leader tells the revision, so the snapshot has every write that was answered before.
 void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
-  if (*running_ == snapshots_max) {
+  share_ = snapshots_.take(1);
+  if (share_ == nullptr) {
     return answers_->finish({.code = Status::Code::resource_exhausted,
                              .text = "this node sends other snapshots now; try again later, or ask another node"});
   }
-  is_counted_ = true;
-  ++*running_;
   group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {
     if (life.is_over()) return;
     if (!overview) return answers_->finish(overview.error());
@@ -288,9 +287,8 @@ void SnapshotCall::send_end() {
 
 void add_snapshot_calls(Methods& methods, Group& group) {
   add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
-      methods, "/etcdserverpb.Maintenance/Snapshot",
-      [&group, running = std::make_shared<std::size_t>(0)](auto answers) {
-        return std::make_unique<SnapshotCall>(group, std::move(answers), running);
+      methods, "/etcdserverpb.Maintenance/Snapshot", [&group, snapshots = Allowance(snapshots_max)](auto answers) {
+        return std::make_unique<SnapshotCall>(group, std::move(answers), snapshots);
       });
 }
 
