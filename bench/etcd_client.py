@@ -97,7 +97,7 @@ def page(arguments: argparse.Namespace, rounds: Rounds) -> str:
 
 Three members, values of 256 bytes, and 64 clients of etcd's library for Go with a connection each, spread over the
 members. The floor is one process that answers each call at once with an empty message. A ratio is the median of the
-ratios in each round.
+ratios in each round. The client runs with `GOGC=800`, so that it collects garbage less often.
 
 {results.table(["", *(head for head, _ in COLUMNS.values())], rows)}"""
 
