@@ -34,6 +34,11 @@ struct Allowances {
   Allowance requests;
 };
 
+// An empty key stands for the smallest one.
+kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
+  return range_of(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
+}
+
 class WatchCall;
 
 class OneWatch final : public WatchHub::Watcher {
@@ -83,7 +88,7 @@ class WatchCall final : public Call {
           {Status::Code::unavailable, "too many requests for watches wait at this node; try again later"});
     }
     waiting_.push_back({static_cast<const pb::WatchRequest&>(request), std::move(share)});
-    if (!is_reading_) serve_waiting();
+    if (batch_.empty()) serve_waiting();
   }
   void on_drained() override {
     if (!std::exchange(was_full_, false)) return;
@@ -110,9 +115,11 @@ class WatchCall final : public Call {
   struct Waiting {
     pb::WatchRequest request;
     Allowance::Share share;
+    Result<> may = {};
   };
 
   void serve_waiting();
+  void serve_batch();
   void serve(const Waiting& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
   void refuse(const std::string& why, kv::Revision revision);
@@ -128,7 +135,8 @@ class WatchCall final : public Call {
   const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
   std::vector<Waiting> waiting_;
-  bool is_reading_ = false;
+  std::vector<Waiting> batch_;         // the requests that are served now
+  std::size_t unchecked_ = 0;          // of these
   bool was_full_ = false;              // so watches may have paused
   std::optional<kv::Revision> asked_;  // by the newest request for progress, until it is answered
   node::TimerId progress_timer_;
@@ -139,40 +147,49 @@ class WatchCall final : public Call {
 
 // --- requests ---
 
+// The rights for all requests are checked first, so that none overtakes another one.
 void WatchCall::serve_waiting() {
-  if (waiting_.empty()) return;
-  is_reading_ = true;
-  group_.read(nullptr, kv::ReadOverview{},
-              [this, life = lifetime_.watch(), requests = std::exchange(waiting_, {})](auto answer) {
-                if (life.is_over()) return;
-                is_reading_ = false;
-                if (!answer) return answers_->finish(answer.error());
-                const auto* overview = std::get_if<kv::Overview>(&*answer);
-                if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
-                for (const Waiting& request : requests) serve(request, overview->revision);
-                serve_waiting();
-              });
+  batch_ = std::exchange(waiting_, {});
+  if (batch_.empty()) return;
+  unchecked_ = batch_.size();
+  for (std::size_t at = 0, count = batch_.size(); at < count; ++at) {
+    const auto on_checked = [this, at](const Result<>& may) {
+      batch_[at].may = may;
+      if (--unchecked_ == 0) serve_batch();
+    };
+    const pb::WatchRequest& request = batch_[at].request;
+    request.has_create_request() ? check(keys_of(request.create_request()), on_checked) : on_checked({});
+  }
+}
+
+void WatchCall::serve_batch() {
+  group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
+    if (life.is_over()) return;
+    if (!answer) return answers_->finish(answer.error());
+    const auto* overview = std::get_if<kv::Overview>(&*answer);
+    if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
+    for (const Waiting& waiting : batch_) {
+      // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
+      if (!waiting.may && waiting.may.error().code != Code::denied) {
+        return answers_->finish(status_of(waiting.may.error()));
+      }
+      serve(waiting, overview->revision);
+    }
+    serve_waiting();
+  });
 }
 
 void WatchCall::serve(const Waiting& waiting, kv::Revision revision) {
   const pb::WatchRequest& request = waiting.request;
+  if (!waiting.may) return refuse(status_of(waiting.may.error()).text, revision);
   if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id(), revision);
   if (request.has_progress_request()) return ask_progress(revision);
-  if (!request.has_create_request()) return;
-  pb::WatchCreateRequest wanted = request.create_request();
-  if (wanted.key().empty()) wanted.set_key(std::string(1, '\0'));
-  if (answers_->client() == nullptr) return create(wanted, revision);
-  check(range_of(wanted.key(), wanted.range_end()),
-        [this, wanted, revision, share = waiting.share](const Result<>& may) {
-          if (may) return create(wanted, revision);
-          if (may.error().code == Code::denied) return refuse(status_of(may.error()).text, revision);
-          // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
-          answers_->finish(status_of(may.error()));
-        });
+  if (request.has_create_request()) create(request.create_request(), revision);
 }
 
 // Whether the client may watch these keys.
 void WatchCall::check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then) {
+  if (answers_->client() == nullptr) return then({});
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
   group_.check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},
                [life = lifetime_.watch(), then = std::move(then)](const Result<Group::Audited>& may) mutable {
@@ -198,7 +215,7 @@ void WatchCall::arm_check() {
 }
 
 void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revision) {
-  const kv::KeyRange keys = range_of(request.key(), request.range_end());
+  const kv::KeyRange keys = keys_of(request);
   if (request.start_revision() < 0) return refuse(statuses::compacted.text, revision);
   if (!keys.end.empty() && keys.end != kv::no_end && keys.key >= keys.end) {
     return refuse("mvcc: watcher range is empty", revision);
@@ -289,7 +306,7 @@ OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::
     : wants_progress(request.progress_notify()),
       call_(call),
       id_(id),
-      keys_(range_of(request.key(), request.range_end())),
+      keys_(keys_of(request)),
       is_fragmented_(request.fragment()),
       wants_previous_(request.prev_kv()) {
   for (const int filter : request.filters()) {

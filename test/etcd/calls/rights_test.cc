@@ -21,7 +21,7 @@ class RightsTest : public test::OneNode {
                                   const net::RequestBody& request, auto then) {
       EXPECT_EQ(from, "192.0.2.1:5000");
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
-      may ? then(nullptr) : then(fail(may));
+      loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
     group_.emplace(loop_, network_, Group::Options{.own_address = "a:1", .authorise = authorise}, Random(3));
     watches_.emplace(*group_);
@@ -83,6 +83,23 @@ TEST_F(RightsTest, AWatchIsCancelledOnlyIfTheClientMayNotReadTheKeys) {
   EXPECT_TRUE(ended->answers.empty());
   ASSERT_TRUE(ended->end.has_value());
   EXPECT_EQ(ended->end->code, Status::Code::unavailable);
+}
+
+TEST_F(RightsTest, RequestsForWatchesKeepTheirOrderWhileRightsAreChecked) {
+  const auto told = std::make_shared<test::Told>(&alice_);
+  const auto stream = methods_.at("/etcdserverpb.Watch/Watch").begin(told);
+  pb::WatchRequest request;
+  for (const std::int64_t id : {1, 2}) {
+    request.mutable_create_request()->set_key("app/a");
+    request.mutable_create_request()->set_watch_id(id);
+    stream->on_message(request);
+  }
+  request.mutable_cancel_request()->set_watch_id(2);
+  stream->on_message(request);
+  serve_for(500);
+  ASSERT_EQ(told->answers.size(), 3U);
+  EXPECT_EQ(told->last<pb::WatchResponse>().watch_id(), 2);
+  EXPECT_TRUE(told->last<pb::WatchResponse>().canceled());
 }
 
 TEST_F(RightsTest, AListInPartsHasOnlyKeysThatTheClientMayRead) {
