@@ -3,9 +3,7 @@
 // See api.h.
 #include "zraft/http/api.h"
 
-#include <algorithm>
 #include <charconv>
-#include <set>
 #include <utility>
 
 namespace zraft::http {
@@ -75,29 +73,6 @@ Result<bool> flag_in(const Request& request, const char* name) {
   const std::string value = request.get_param_value(name);
   if (value.empty() || value == "true" || value == "1") return request.has_param(name);
   return fail(Code::bad_request, std::string(name) + " takes no value, and not \"" + value + "\"");
-}
-
-Result<Json> parse(const std::string& text) {
-  std::vector<std::set<std::string>> names;  // of the objects around the present place
-  std::string repeated;
-  const auto look = [&](int /*depth*/, Json::parse_event_t event, Json& part) {
-    if (event == Json::parse_event_t::object_start) names.emplace_back();
-    if (event == Json::parse_event_t::object_end) names.pop_back();
-    if (event == Json::parse_event_t::key && !names.back().insert(part.get<std::string>()).second) {
-      repeated = part.get<std::string>();
-    }
-    return true;
-  };
-  Json json = Json::parse(text, look, false);
-  if (!repeated.empty()) return fail(Code::bad_request, "\"" + repeated + "\" is given more than once");
-  return json;
-}
-
-Result<> check_fields(const Json& object, const std::vector<std::string_view>& known) {
-  for (const auto& [name, value] : object.items()) {
-    if (std::ranges::find(known, name) == known.end()) return std::unexpected(unknown("field", name, known));
-  }
-  return {};
 }
 
 std::string group_in(const Request& request) {

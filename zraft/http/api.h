@@ -5,8 +5,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "zraft/client/json.h"
 #include "zraft/client/kv_client.h"
@@ -31,11 +29,6 @@ constexpr Duration request_timeout = Duration::seconds(10);
 [[nodiscard]] Result<std::uint64_t> number_in(const Request& request, const char* name, std::uint64_t otherwise = 0);
 // Returns whether the parameter `name` is given. It takes no value. Errors: bad_request.
 [[nodiscard]] Result<bool> flag_in(const Request& request, const char* name);
-// Parses the body of a request. No object: it is invalid. Errors: bad_request (an object has a field twice, and its
-// reader would ignore one of them).
-[[nodiscard]] Result<Json> parse(const std::string& text);
-// Refuses a JSON object with a field that its reader would ignore. Errors: bad_request.
-[[nodiscard]] Result<> check_fields(const Json& object, const std::vector<std::string_view>& known);
 [[nodiscard]] std::string group_in(const Request& request);  // ?group=NAME
 
 }  // namespace zraft::http

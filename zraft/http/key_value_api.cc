@@ -5,11 +5,11 @@
 
 #include <algorithm>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
 #include "zraft/http/api.h"
+#include "zraft/http/json_body.h"
 
 namespace zraft::http {
 namespace {
@@ -63,10 +63,8 @@ Result<> add_write(kv::Transaction& transaction, const Json& one) {
 }
 
 Result<kv::Transaction> transaction_of(const std::string& text) {
-  static std::mutex one_at_a_time;  // parsed JSON can use sixteen times the memory of its text
-  const std::lock_guard lock(one_at_a_time);
   const Result<Json> json = parse(text);
-  if (!json) return wrong(json.error().text);
+  if (!json) return fail(json.error().code, "transaction: " + json.error().text);
   if (!json->is_object()) return wrong("the body must be a JSON object with the lists \"if\" and \"then\"");
   if (const Result<> known = check_fields(*json, {"if", "then"}); !known) return wrong(known.error().text);
   kv::Transaction transaction;

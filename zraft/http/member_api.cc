@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "zraft/http/api.h"
+#include "zraft/http/json_body.h"
 
 namespace zraft::http {
 namespace {

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How the JSON in the body of an HTTP request is read.
+#include "zraft/http/json_body.h"
+
+#include <gtest/gtest.h>
+
+namespace zraft::http {
+namespace {
+
+TEST(Body, HasEachFieldOnce) {
+  EXPECT_EQ(parse(R"({"if": [{"key": "a"}], "if": []})").error().text, "\"if\" is given more than once");
+  EXPECT_EQ(parse(R"({"if": [{"key": "a", "key": "b"}]})").error().text, "\"key\" is given more than once");
+  EXPECT_EQ(parse(R"({"if": [{"key": "a"}, {"key": "a"}], "key": 1})").value()["if"].size(), 2);
+  EXPECT_FALSE(parse(R"({"if": )").value().is_object());
+}
+
+std::string list_of(const std::string& value, std::size_t count) {
+  std::string text = "[" + value;
+  for (std::size_t made = 1; made < count; ++made) text += "," + value;
+  return text + "]";
+}
+
+// The second field makes the library copy the first one.
+TEST(Body, CannotExhaustTheStack) {
+  const auto nested = [](std::size_t levels) {
+    return parse(R"({"if": )" + std::string(levels, '[') + std::string(levels, ']') + R"(, "then": []})");
+  };
+  EXPECT_TRUE(nested(15).value().is_object());
+  EXPECT_EQ(nested(500'000).error().text, "lists and objects have more than 16 levels");
+}
+
+TEST(Body, HasNoLargeObjects) {
+  std::string text = "{";
+  for (int field = 0; field < 64; ++field) text += "\"" + std::to_string(field) + "\": 1,";
+  EXPECT_EQ(parse(text + R"("last": 1})").error().text, "an object has more than 64 fields");
+}
+
+// With a time that grows with the square of the list, the first line would take minutes.
+TEST(Body, HasLongListsUpToALimit) {
+  EXPECT_EQ(parse(list_of("{}", 500'000)).value().size(), 500'000);
+  EXPECT_EQ(parse(list_of("0", 2'000'000)).error().code, Code::too_large);
+}
+
+}  // namespace
+}  // namespace zraft::http

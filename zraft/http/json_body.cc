@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See json_body.h. The text is read twice: the first pass builds nothing, and refuses what the second cannot afford.
+// The callback of the library's parser could do both at once, but its time grows with the square of a list.
+#include "zraft/http/json_body.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <set>
+#include <utility>
+
+#include "zraft/http/router.h"
+
+namespace zraft::http {
+namespace {
+
+using client::Json;
+
+constexpr std::size_t depth_max = 16;          // the library copies a value with one call for each level
+constexpr std::size_t fields_max = 64;         // of an object; the library compares each name with all before it
+constexpr std::size_t values_max = 2'000'000;  // each takes up to 100 bytes of memory, besides its text
+constexpr std::size_t shown_max = 100;         // characters of a name in an error
+
+// The parser calls it for each part of the text, until it returns false.
+class ShapeCheck final : public nlohmann::json_sax<Json> {
+ public:
+  [[nodiscard]] const Result<>& result() const { return result_; }
+
+  bool null() override { return count(); }
+  bool boolean(bool /*value*/) override { return count(); }
+  bool number_integer(number_integer_t /*value*/) override { return count(); }
+  bool number_unsigned(number_unsigned_t /*value*/) override { return count(); }
+  bool number_float(number_float_t /*value*/, const string_t& /*text*/) override { return count(); }
+  bool string(string_t& /*value*/) override { return count(); }
+  bool binary(binary_t& /*value*/) override { return count(); }
+  bool start_array(std::size_t /*size*/) override { return enter(); }
+  bool end_array() override { return leave(); }
+  bool start_object(std::size_t /*size*/) override { return enter(); }
+  bool end_object() override { return leave(); }
+  bool key(string_t& name) override {
+    if (!levels_.back().insert(name).second) {
+      return refuse(Code::bad_request, "\"" + name.substr(0, shown_max) + "\" is given more than once");
+    }
+    return levels_.back().size() <= fields_max ||
+           refuse(Code::bad_request, "an object has more than " + std::to_string(fields_max) + " fields");
+  }
+  bool parse_error(std::size_t /*position*/, const std::string& /*token*/, const Json::exception& /*why*/) override {
+    return false;
+  }
+
+ private:
+  bool count() {
+    return ++values_ <= values_max ||
+           refuse(Code::too_large, "the body has more than " + std::to_string(values_max) + " values; send fewer");
+  }
+  bool enter() {
+    levels_.emplace_back();
+    if (levels_.size() <= depth_max) return count();
+    return refuse(Code::bad_request, "lists and objects have more than " + std::to_string(depth_max) + " levels");
+  }
+  bool leave() {
+    levels_.pop_back();
+    return true;
+  }
+  bool refuse(Code code, std::string why) {
+    result_ = fail(code, std::move(why));
+    return false;
+  }
+
+  std::vector<std::set<std::string>> levels_;  // around the present place, each with the names of its fields
+  std::size_t values_ = 0;
+  Result<> result_;
+};
+
+}  // namespace
+
+Result<Json> parse(const std::string& text) {
+  ShapeCheck shape;
+  const bool is_valid = Json::sax_parse(text, &shape);
+  if (!shape.result()) return fail(shape.result());
+  return is_valid ? Json::parse(text, nullptr, false) : Json();
+}
+
+Result<> check_fields(const Json& object, const std::vector<std::string_view>& known) {
+  for (const auto& [name, value] : object.items()) {
+    if (std::ranges::find(known, name) == known.end()) return std::unexpected(unknown("field", name, known));
+  }
+  return {};
+}
+
+}  // namespace zraft::http
