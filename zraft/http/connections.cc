@@ -44,7 +44,7 @@ void Connections::accept(int socket, std::string remote) {
   const auto connection = std::make_shared<Connection>(*this, shared_, std::move(remote));
   connection->position = connections_.size();
   connections_.push_back(connection);
-  if (connections_.size() == 1) check_later();
+  check_later();
   connection->open(socket);
 }
 
@@ -91,13 +91,16 @@ void Connections::stop() {
   application_->on_stopped();
 }
 
+// Each check counts as one interval, so there must never be a second timer.
 void Connections::check_later() {
+  if (timer_ != node::TimerId{}) return;
   timer_ = loop_.wake_at(loop_.now() + application_->limits().check_interval, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->check();
   });
 }
 
 void Connections::check() {
+  timer_ = {};
   application_->check();
   const Instant now = loop_.now();
   // A connection that is closed is replaced by the last one, which was checked already.
