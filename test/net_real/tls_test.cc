@@ -5,6 +5,7 @@
 #include "zraft/net/tls.h"
 
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <unistd.h>
 
 #include <array>
@@ -199,6 +200,26 @@ TEST_F(TlsTest, ChangesTheKeyBeforeItHasEncryptedTooMuch) {
   EXPECT_EQ(send(), usual) << "the last record with this key";
   EXPECT_GT(send(), usual) << "no message that announces a new key";
   EXPECT_EQ(send(), usual);
+}
+
+TEST_F(TlsTest, KeepsNoMemoryForWhatWasSent) {
+  const auto accepting = *(*TlsContext::load(n1_))->begin(false, Instant{1});
+  const auto connecting = *(*TlsContext::load(alice_))->begin(true, Instant{1});
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(deliver(*connecting, *accepting), "");
+    EXPECT_EQ(deliver(*accepting, *connecting), "");
+  }
+  const Bytes record(TlsStream::record_max, 'x');
+  const auto used = [] { return ::mallinfo2().uordblks + ::mallinfo2().hblkhd; };
+  const std::size_t limit = used() + (std::size_t{1} << 20);
+  for (int i = 0; i < 500; ++i) {
+    ASSERT_TRUE(connecting->write(record));
+    connecting->remove_output(connecting->output().size() - 1);
+  }
+  EXPECT_LT(used(), limit) << "the other side never takes everything";
+  for (int i = 0; i < 500; ++i) ASSERT_TRUE(connecting->write(record));
+  connecting->remove_output(connecting->output().size());
+  EXPECT_LT(used(), limit) << "after a large answer";
 }
 
 TEST_F(TlsTest, UsesChangedFilesForNewConnections) {

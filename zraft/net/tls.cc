@@ -26,6 +26,9 @@ namespace zraft::net {
 namespace {
 
 constexpr Duration check_interval = Duration::seconds(1);  // between checks whether the files have changed
+// An idle stream keeps the memory of a small output only. A larger one gets room at once, because growing copies it.
+constexpr std::size_t small_output = TlsStream::record_max;
+constexpr std::size_t large_output = 10 * TlsStream::record_max;
 
 struct FreeOpenSsl {
   void operator()(SSL* ssl) const { SSL_free(ssl); }
@@ -162,7 +165,9 @@ int read_input(BIO* bio, char* to, int size_max) {
 }
 
 int write_output(BIO* bio, const char* from, int size) {
-  stream_of(bio).output.append(from, static_cast<std::size_t>(size));
+  Bytes& output = stream_of(bio).output;
+  if (output.size() > small_output) output.reserve(large_output);
+  output.append(from, static_cast<std::size_t>(size));
   return size;
 }
 
@@ -220,10 +225,11 @@ void TlsStream::count_records(std::uint64_t records) { impl_->records += records
 BytesView TlsStream::output() const { return BytesView(impl_->output).substr(impl_->removed); }
 
 void TlsStream::remove_output(std::size_t size) {
+  Bytes& output = impl_->output;
   impl_->removed += size;
-  if (impl_->removed < impl_->output.size()) return;
-  impl_->output = {};
-  impl_->removed = 0;
+  if (impl_->removed < output.size() / 2) return;  // so that each byte moves about once at most
+  output.erase(0, std::exchange(impl_->removed, 0));
+  if (output.empty() && output.capacity() > small_output) Bytes().swap(output);
 }
 
 const node::Principal* TlsStream::principal() const { return impl_->principal ? &*impl_->principal : nullptr; }
