@@ -15,11 +15,14 @@
 namespace zraft::cli {
 namespace {
 
-// SIGUSR1 ends the thread that waits for signals.
+// The destructor wakes the thread that waits for signals with SIGUSR1.
 sigset_t awaited() {
   sigset_t set;
   sigemptyset(&set);
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGUSR1}) sigaddset(&set, signal);
+  for (const int signal : {SIGINT, SIGTERM, SIGCHLD, SIGUSR1}) sigaddset(&set, signal);
+  struct sigaction present{};
+  ::sigaction(SIGHUP, nullptr, &present);
+  if (present.sa_handler != SIG_IGN) sigaddset(&set, SIGHUP);  // nohup ignores it
   return set;
 }
 
@@ -44,18 +47,19 @@ RunningClient::RunningClient(std::unique_ptr<net::EventLoop> loop, const Command
           random_.fork())) {}
 
 RunningClient::~RunningClient() {
+  signals_.request_stop();
   if (signals_.joinable()) pthread_kill(signals_.native_handle(), SIGUSR1);
 }
 
 void RunningClient::listen_to_signals() {
-  signals_ = std::jthread([this] {
+  signals_ = std::jthread([this](const std::stop_token& stop) {
     const sigset_t set = awaited();
     siginfo_t info{};
     for (;;) {
       // EINTR: the process was suspended (Ctrl-Z), and continues.
       const int signal = sigwaitinfo(&set, &info);
       if (signal < 0 && errno == EINTR) continue;
-      if (signal < 0 || signal == SIGUSR1) return;
+      if (signal < 0 || stop.stop_requested()) return;
       loop_->post([this, signal, is_typed = info.si_code == SI_KERNEL] {
         if (has_ended_) return;
         if (signal == SIGCHLD) {

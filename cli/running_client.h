@@ -21,7 +21,7 @@ inline constexpr Duration close_timeout = Duration::seconds(2);
 
 class RunningClient {
  public:
-  // Errors: io. Handles SIGINT, SIGTERM, SIGHUP and SIGCHLD, so a process can have only one.
+  // Errors: io. Handles SIGINT, SIGTERM, SIGHUP, SIGUSR1 and SIGCHLD, so a process can have only one.
   static Result<std::unique_ptr<RunningClient>> open(const Command& command);
   ~RunningClient();
   RunningClient(const RunningClient&) = delete;

@@ -90,6 +90,23 @@ class Lock(SystemTest):
         for file in ("comm", "cmdline"):
             self.assertEqual(pathlib.Path(f"/proc/{supervisor}/{file}").read_text().strip("\0\n"), "lock-supervisor")
 
+    def test_sigusr1_reaches_the_command_too(self):
+        holder = self.begin("trap 'exit 4' USR1; " + SCRIPTS["background"])
+        self.worker()
+        holder.send_signal(signal.SIGUSR1)
+        self.assertEqual(holder.wait(wait.PATIENCE), 4)
+
+    def test_nohup_protects_from_sighup(self):
+        self.begin(SCRIPTS["foreground"])
+        self.worker()
+        command, environment = self.command_of(("--output", "json", "lock", "nightly", "--", "true"))
+        with subprocess.Popen(["nohup", *command], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.DEVNULL) as waiting:
+            waiting.stdout.readline()  # it is in the queue
+            waiting.send_signal(signal.SIGHUP)
+            waiting.send_signal(signal.SIGTERM)
+        self.assertEqual(waiting.returncode, 128 + signal.SIGTERM)
+
     def test_the_command_gets_the_token_and_its_status_counts(self):
         script = 'echo $ZRAFT_LOCK; [ "$ZRAFT_TOKEN" -gt 0 ] && exit 7'
         self.expect("nightly\n", 7, "lock", "nightly", "--", "sh", "-c", script)
