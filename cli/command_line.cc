@@ -11,6 +11,7 @@
 #include "cli/backup_all.h"
 #include "cli/bench.h"
 #include "cli/certs.h"
+#include "cli/literal_words.h"
 #include "cli/number_range.h"
 #include "cli/recover.h"
 #include "cli/role.h"
@@ -134,9 +135,8 @@ class Grammar {
   }
 
   // Throws the exceptions of CLI11.
-  void parse(std::vector<std::string> arguments) {
-    std::reverse(arguments.begin(), arguments.end());  // CLI11 expects them in reverse
-    app_.parse(std::move(arguments));
+  void parse(const std::vector<std::string>& arguments) {
+    parse_literally(app_, arguments);
     trim(words_);
   }
   [[nodiscard]] CLI::App& app() { return app_; }
@@ -518,7 +518,7 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
                                      Result<Bytes> (*read_stdin)()) {
   Grammar grammar(version);
   try {
-    grammar.parse(std::move(arguments));
+    grammar.parse(arguments);
   } catch (const CLI::CallForHelp&) {
     return Instead{grammar.innermost().help()};
   } catch (const CLI::CallForVersion& version_asked) {

@@ -62,6 +62,22 @@ TEST_F(CommandLineTest, ParsesTheCommandsForKeys) {
   EXPECT_EQ(command({"upgrade", "other"}).group, "other");
 }
 
+TEST_F(CommandLineTest, TakesWordsInBracketsAsTheyAre) {
+  for (const std::string word : {R"(["a"])", "[1,2]", "[]", "[ -f x ]", "++"}) {
+    SCOPED_TRACE(word);
+    EXPECT_EQ(action<Put>({"put", word, word}).key, word);
+    EXPECT_EQ(action<Put>({"put", "k", word}).value, word);
+    EXPECT_EQ(action<Compare>({"cas", "k", word, word}).expected, word);
+    EXPECT_EQ(action<Txn>({"txn", "put", "k", word}).transaction.writes.at(0).value, word);
+    EXPECT_EQ(action<Elect>({"elect", "e", word}).value, word);
+    EXPECT_EQ(action<Lock>({"lock", "l", "--", "sh", "-c", word}).command.back(), word);
+    EXPECT_EQ(action<Backup>({"backup", "kv", word}).file, word);
+    EXPECT_EQ(action<Inspect>({"log", "dump", word}).data, word);
+    is_refused({"get", "k", word}, word);
+  }
+  EXPECT_EQ(command({"--hosts", "[c:1,d:2]", "get", "k"}).hosts, (std::vector<std::string>{"c:1", "d:2"}));
+}
+
 TEST_F(CommandLineTest, ParsesTheMonitoringCommands) {
   EXPECT_TRUE(std::holds_alternative<Health>(command({"health"}).action));
   EXPECT_EQ(command({"health"}).group, "") << "all groups";
