@@ -16,10 +16,10 @@ namespace {
 
 using client::Json;
 
-constexpr std::size_t depth_max = 16;          // the library copies a value with one call for each level
-constexpr std::size_t fields_max = 64;         // of an object; the library compares each name with all before it
-constexpr std::size_t values_max = 2'000'000;  // each takes up to 100 bytes of memory, besides its text
-constexpr std::size_t shown_max = 100;         // characters of a name in an error
+constexpr std::size_t depth_max = 16;            // the library copies a value with one call for each level
+constexpr std::size_t fields_max = 64;           // of an object; the library compares each name with all before it
+constexpr std::size_t values_max = 2'000'000;    // each takes up to 100 bytes of memory, besides its text
+constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
 
 // The parser calls it for each part of the text, until it returns false.
 class ShapeCheck final : public nlohmann::json_sax<Json> {
@@ -39,7 +39,7 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
   bool end_object() override { return leave(); }
   bool key(string_t& name) override {
     if (!levels_.back().insert(name).second) {
-      return refuse(Code::bad_request, "\"" + name.substr(0, shown_max) + "\" is given more than once");
+      return refuse(Code::bad_request, "\"" + name.substr(0, repeated_shown_max) + "\" is given more than once");
     }
     return levels_.back().size() <= fields_max ||
            refuse(Code::bad_request, "an object has more than " + std::to_string(fields_max) + " fields");

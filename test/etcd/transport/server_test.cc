@@ -78,7 +78,7 @@ class ServerTest : public testing::Test {
   }
 
   test::Fake fake_;
-  std::string problem_;  // of the group. Used on the loop
+  std::string problem_;                  // of the group. Used on the loop
   Watched<std::vector<Instant>> asked_;  // for the problem; each check of the connections does this
   RealLoop loop_;
   Watched<std::string> log_;
