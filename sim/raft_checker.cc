@@ -288,7 +288,9 @@ void RaftChecker::check_leader(NodeId id, const Member& member, const raft::Core
   if (leader->second != id) {
     broken("I1: " + text(id) + " and " + text(leader->second) + " both lead term " + text(core.term()));
   }
-  const bool commits = member.commit < core.commit();
+  // A snapshot that was fetched before the election may be installed after it. Its entries were committed by others.
+  const bool has_installed = core.commit() == core.snapshot().last.index && core.commit() <= committed_.last();
+  const bool commits = member.commit < core.commit() && !has_installed;
   if (commits && core.log().term_at(core.commit()) != core.term()) {
     broken("I8: leader " + text(id) + " of term " + text(core.term()) + " commits " + text(core.commit()) +
            " by an entry of an older term");

@@ -218,6 +218,25 @@ TEST_F(RaftCheckerTest, DetectsACommitWithoutADurableQuorum_I7) {
   expect_broken("I7");
 }
 
+TEST_F(RaftCheckerTest, AllowsALeaderToInstallTheSnapshotThatItFetchedAsAFollower_I8) {
+  Core former = core_of(1, 1, {entry(1, 1)}, 1);
+  checker_.on_start({1}, former);
+  lead_as(1, former);
+  checker_.on_step({1}, former, {});
+  Core core = core_of(1, 3, {entry(1, 1), former.log().at(Index{2})}, former.term().value);
+  checker_.on_start({2}, core);
+  core.step(core.deadline(), raft::Tick{});
+  const Term term = raft::next(core.term());
+  turn(core, raft::Receive{{{2}, {1}, core.term(), raft::PreVote{term, true}}});
+  turn(core, raft::Receive{{{2}, {1}, term, raft::Vote{true}}});
+  for (const NodeId voter : {NodeId{1}, NodeId{2}}) checker_.on_vote(voter, term, {2});
+  turn(core, raft::SnapshotInstalled{{.last = former.log().last(), .membership = core.membership()}});
+  ASSERT_TRUE(core.is_leader());
+  ASSERT_EQ(core.commit(), Index{2});
+  checker_.on_step({2}, core, {});
+  expect_fine();
+}
+
 TEST_F(RaftCheckerTest, DetectsDifferentAppliedEntries_I13) {
   checker_.on_start({1}, core_of(1, 3, {}, 1));
   checker_.on_start({2}, core_of(2, 3, {}, 1));
