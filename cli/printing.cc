@@ -34,12 +34,16 @@ Outcome unprinted() {
   return {Exit::refused, {}, "zraft: cannot write to stdout: " + std::string(std::strerror(error)) + "\n"};
 }
 
+bool is_ignored(int signal) {
+  struct sigaction present{};
+  ::sigaction(signal, nullptr, &present);
+  return present.sa_handler == SIG_IGN;
+}
+
 void end_at_signals(int status) {
   status_at_signals = status;
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    struct sigaction before{};
-    ::sigaction(signal, nullptr, &before);
-    if (before.sa_handler != SIG_IGN) static_cast<void>(std::signal(signal, end_process));  // nohup ignores SIGHUP
+    if (!is_ignored(signal)) static_cast<void>(std::signal(signal, end_process));
   }
 }
 

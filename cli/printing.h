@@ -19,6 +19,9 @@ void print_problem(std::string_view text);
 // as `head` does when it has enough. Requires: called directly after print().
 [[nodiscard]] Outcome unprinted();
 
+// Whether this process ignores the signal, as it does SIGHUP under nohup.
+[[nodiscard]] bool is_ignored(int signal);
+
 // Lets signals end this process with `status`, also if it is the first process of a container, for which the system
 // ignores them otherwise. `status` -1: 128 plus the signal.
 void end_at_signals(int status);

@@ -20,9 +20,7 @@ sigset_t awaited() {
   sigset_t set;
   sigemptyset(&set);
   for (const int signal : {SIGINT, SIGTERM, SIGCHLD, SIGUSR1}) sigaddset(&set, signal);
-  struct sigaction present{};
-  ::sigaction(SIGHUP, nullptr, &present);
-  if (present.sa_handler != SIG_IGN) sigaddset(&set, SIGHUP);  // nohup ignores it
+  if (!is_ignored(SIGHUP)) sigaddset(&set, SIGHUP);
   return set;
 }
 

@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "cli/printing.h"
 #include "zraft/net/system_seed.h"
 
 namespace zraft::cli {
@@ -49,9 +50,7 @@ RemovedAtSignals::RemovedAtSignals(std::vector<std::string> prefixes) {
   sigemptyset(&awaited_);
   sigaddset(&awaited_, SIGUSR1);
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    struct sigaction present{};
-    ::sigaction(signal, nullptr, &present);
-    if (present.sa_handler != SIG_IGN) sigaddset(&awaited_, signal);  // nohup ignores SIGHUP
+    if (!is_ignored(signal)) sigaddset(&awaited_, signal);
   }
   ::pthread_sigmask(SIG_BLOCK, &awaited_, &former_);
   thread_ = std::jthread([awaited = awaited_, prefixes = std::move(prefixes)](const std::stop_token& stop) {
