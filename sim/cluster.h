@@ -79,7 +79,7 @@ class Cluster {
   void gather(RaftChecker& checker, raft::GroupId group);
   void gather_of_clients();
   void end_sessions();
-  void end_calm();
+  void end_calm(Instant healed);
   void end_session_clients();
   void serve_front_ends();
   void end_front_ends();

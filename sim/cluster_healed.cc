@@ -9,6 +9,7 @@
 #include "sim/cluster.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/raft/quorum.h"
+#include "zraft/storage/segment_pool.h"
 
 namespace zraft::sim {
 
@@ -26,6 +27,7 @@ constexpr Duration lease_end_takes = Duration::seconds(10);
 
 void Cluster::live() {
   const Duration timeout = scenario_.host.host.election_timeout;
+  const Instant healed = world_.now();
   nemesis_->rest();
   churn_->rest();
   end_churn();
@@ -70,7 +72,7 @@ void Cluster::live() {
   });
   if (broken_.empty()) expect(is_idle, "I50", "an operation does not complete");
   if (broken_.empty()) end_sessions();
-  if (broken_.empty()) end_calm();
+  if (broken_.empty()) end_calm(healed);
 }
 
 bool Cluster::serves_everybody(Duration limit) {
@@ -132,7 +134,7 @@ void Cluster::check_frozen_leader() {
 }
 
 // No client sends requests any more.
-void Cluster::end_calm() {
+void Cluster::end_calm(Instant healed) {
   const Duration timeout = scenario_.host.host.election_timeout;
   // Clients with sessions write keep-alives all the time, so the members need not be identical. It is enough that they
   // reach the present commit index.
@@ -160,11 +162,18 @@ void Cluster::end_calm() {
     }
     return all;
   };
-  const std::vector<raft::Term> calm = terms();
-  run_for(timeout * 20);
+  const auto stays_calm = [&] {
+    const std::vector<raft::Term> before = terms();
+    run_for(timeout * 20);
+    return before == terms();
+  };
+  // A log learns only at its next attempt that the disk has space again. Until then, its leaders hand over.
+  const bool may_seem_full =
+      nemesis_->counts().contains("full disks") && world_.now() < healed + storage::SegmentPool::Options{}.retry_max;
+  const bool is_calm = stays_calm() || (may_seem_full && stays_calm());
   if (!broken_.empty()) return;
   for (const auto& group : groups_) {
-    expect(calm == terms(), "I51", "there was an election without any fault\n" + state_of(*group));
+    expect(is_calm, "I51", "there was an election without any fault\n" + state_of(*group));
   }
   if (scenario_.sessions.clients > 0 && broken_.empty()) end_session_clients();
   if (scenario_.revisions.front_ends > 0 && broken_.empty()) end_front_ends();

@@ -82,5 +82,10 @@ TEST(Churn, TakesNoDiskOfTwoVotersBecauseAFormerLeaderKnowsThree) {
   EXPECT_EQ(Cluster(draw_membership_scenario(25'007'977), {}).run().broken, std::vector<std::string>{});
 }
 
+// The leader hands over 61 ms after its disk has got space again, and 350 ms before its log tries to use it.
+TEST(Calm, BeginsWhenTheLogsKnowThatTheirDisksAreNoLongerFull) {
+  EXPECT_EQ(Cluster(draw_session_scenario(29'017'077), {}).run().broken, std::vector<std::string>{});
+}
+
 }  // namespace
 }  // namespace zraft::sim
