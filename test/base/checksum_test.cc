@@ -36,6 +36,7 @@ TEST(Checksum, InstructionAndTableAgreeAtEveryLengthAndOffset) {
     for (std::size_t size = 0; size + offset <= bytes.size(); ++size) {
       const BytesView part = BytesView(bytes).substr(offset, size);
       ASSERT_EQ(crc32c(part), crc32c_by_table(part));
+      ASSERT_EQ(crc32c_without_vectors(part), crc32c(part));
     }
   }
 }
@@ -49,6 +50,7 @@ TEST(Checksum, InstructionAndTableAgreeForLongData) {
   for (std::size_t size = 700; size <= view.size(); size += 1 + random.below(40)) {
     const auto previous = static_cast<std::uint32_t>(random.next());
     ASSERT_EQ(crc32c(view.substr(0, size), previous), crc32c_by_table(view.substr(0, size), previous));
+    ASSERT_EQ(crc32c_without_vectors(view.substr(0, size), previous), crc32c(view.substr(0, size), previous));
   }
 }
 

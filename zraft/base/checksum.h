@@ -17,7 +17,8 @@ namespace zraft {
 // of `second_length`.
 [[nodiscard]] std::uint32_t crc32c_combine(std::uint32_t first, std::uint32_t second, std::uint64_t second_length);
 
-// The table version. Public so that a test can compare the two.
+// The versions for older processors. Public so that a test can compare all of them.
+[[nodiscard]] std::uint32_t crc32c_without_vectors(BytesView data, std::uint32_t previous = 0);
 [[nodiscard]] std::uint32_t crc32c_by_table(BytesView data, std::uint32_t previous = 0);
 
 }  // namespace zraft
