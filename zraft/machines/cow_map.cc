@@ -28,10 +28,10 @@ namespace {
 constexpr std::size_t slots = 32;
 constexpr std::size_t slots_min = slots / 4;
 constexpr std::size_t cache_line = 64;
-constexpr std::uint32_t key_size_max = (1U << 29) - 1;
+constexpr std::uint32_t key_size_max = (1U << 28) - 1;
 constexpr std::uint64_t version_max = (std::uint64_t{1} << 56) - 1;
 constexpr unsigned versions_skipped = 64;
-constexpr std::size_t loaded_bytes = 320;  // of each item that a scan comes to; the processor itself loads the rest
+constexpr std::size_t loaded_bytes = 320;  // of each item that is needed soon; the processor itself loads the rest
 
 // The four bytes after the first `skip`, as a number of the same order.
 std::uint32_t head_of(BytesView key, std::size_t skip) {
@@ -53,6 +53,7 @@ std::size_t common_prefix(BytesView a, BytesView b) {
 CowMap::Item::Item(const NewItem& fresh)
     : version_(fresh.version),
       key_size_(static_cast<std::uint32_t>(fresh.key.size()) & key_size_max),
+      is_borrowed_(fresh.buffer != nullptr),
       has_owner_(fresh.owner != 0),
       has_past_(fresh.keeps_past),
       is_deletion_(fresh.is_deletion),
@@ -63,7 +64,8 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
   static_assert(sizeof(Past) == 40);
   const std::size_t owner_size = fresh.owner == 0 ? 0 : sizeof(fresh.owner);
   const std::size_t past_size = fresh.keeps_past ? sizeof(Past) : 0;
-  const std::size_t size = members_size + past_size + owner_size + fresh.key.size() + fresh.value.size();
+  const std::size_t value_size = fresh.buffer == nullptr ? fresh.value.size() : sizeof(void*);
+  const std::size_t size = members_size + past_size + owner_size + fresh.key.size() + value_size;
   void* memory = ::operator new(std::max(size, sizeof(Item)));
   const Item* item = new (memory) Item(fresh);
   char* rest = static_cast<char*>(memory) + members_size;
@@ -75,8 +77,13 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
     rest += sizeof past;
   }
   if (owner_size != 0) std::memcpy(rest, &fresh.owner, owner_size);
-  std::copy(fresh.value.begin(), fresh.value.end(),
-            std::copy(fresh.key.begin(), fresh.key.end(), rest + owner_size));
+  rest = std::copy(fresh.key.begin(), fresh.key.end(), rest + owner_size);
+  if (fresh.buffer == nullptr) {
+    std::copy(fresh.value.begin(), fresh.value.end(), rest);
+  } else {
+    const Piece* const piece = new Piece{fresh.buffer, fresh.value};
+    std::memcpy(rest, static_cast<const void*>(&piece), value_size);
+  }
   return item;
 }
 
@@ -111,8 +118,9 @@ std::uint64_t CowMap::Item::owner() const {
 // An item that counts as the first one has the same digest with and without a past: members restore different
 // snapshots, and older builds know no past.
 std::uint64_t CowMap::Item::digest() const {
-  const BytesView both{text(), std::size_t{key_size_} + value_size_};
-  const std::uint64_t digest = mix(mix(mix_some(version_, both), key_size_), owner());
+  const std::uint64_t of_text = is_borrowed_ ? mix_some(version_, key(), value())
+                                             : mix_some(version_, {text(), std::size_t{key_size_} + value_size_});
+  const std::uint64_t digest = mix(mix(of_text, key_size_), owner());
   return created() == version_ && writes() == 1 ? digest : mix(mix(digest, created()), writes());
 }
 
@@ -120,6 +128,7 @@ void CowMap::Item::hold(const Item* item) { item->holders_.fetch_add(1, std::mem
 
 void CowMap::Item::drop(const Item* item) {
   if (item->holders_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+  if (item->is_borrowed_) delete item->borrowed();
   item->~Item();
   ::operator delete(const_cast<Item*>(item));
 }
@@ -222,6 +231,10 @@ std::size_t CowMap::Node::upper(BytesView key) const {
   // This was right if the key has the prefix too. All keys have it, so compare with one that is probably in the cache:
   // in a leaf the one that will be read anyway, in an inner node always the same.
   const std::size_t near = is_leaf() ? std::max<std::size_t>(high, 1) - 1 : 0;
+  if (is_leaf()) {  // the caller needs the value or the digest next
+    const char* item = reinterpret_cast<const char*>(items[near]);
+    for (std::size_t at = cache_line; at <= loaded_bytes; at += cache_line) __builtin_prefetch(item + at);
+  }
   const auto order = key.substr(0, skip) <=> items[near]->key().substr(0, skip);
   if (order != 0) return order < 0 ? 0 : count;
   while (low < high) {
@@ -379,10 +392,10 @@ struct CowMap::Placed {
   Node* split_off = nullptr;
 };
 
-// Unlike a scan, puts gain little if their items are loaded into the cache first: nothing with 10,000 keys, 15 % of the
-// time in this class with a million.
-std::optional<std::uint64_t> CowMap::put(BytesView key, std::uint64_t version, BytesView value, std::uint64_t owner) {
-  const Item* before = exchange({.key = key, .version = version, .value = value, .owner = owner}).before;
+std::optional<std::uint64_t> CowMap::put(BytesView key, std::uint64_t version, BytesView value, std::uint64_t owner,
+                                         std::shared_ptr<const void> buffer) {
+  const Item* before =
+      exchange({.key = key, .version = version, .value = value, .owner = owner, .buffer = std::move(buffer)}).before;
   if (before == nullptr) return std::nullopt;
   const std::uint64_t owner_before = before->owner();
   Item::drop(before);
@@ -409,8 +422,10 @@ CowMap::Exchanged CowMap::exchange(const NewItem& fresh, const Item* below) {
   return {.now = placed.now, .before = placed.before};
 }
 
-// `is_last`: the node is at the right edge of the tree.
+// `is_last`: the node is at the right edge of the tree. Other work has pushed most nodes out of the cache, so all parts
+// of a node are requested at once.
 CowMap::Placed CowMap::place(Node*& slot, const NewItem& fresh, const Item* below, bool is_last) {
+  for (std::size_t at = 0; at < sizeof(Node); at += cache_line) __builtin_prefetch(reinterpret_cast<char*>(slot) + at);
   Node::own(slot);
   Node& node = *slot;
   if (!node.is_leaf()) {

@@ -22,9 +22,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <optional>
 
-#include "zraft/base/bytes.h"
+#include "zraft/base/piece.h"
 
 namespace zraft::machines {
 
@@ -41,9 +42,11 @@ class CowMap {
     bool is_deletion = false;   // the key was deleted in this version; for maps of deleted keys. Needs keeps_past
     std::uint64_t created = 0;  // 0: as follows from the item that it replaces
     std::uint64_t writes = 0;
+    // If not null, it keeps `value` valid and unchanged, and the item holds it instead of a copy.
+    std::shared_ptr<const void> buffer = {};
   };
 
-  // One allocation: the members, the past and the owner if there are any, the key, the value.
+  // One allocation: the members, the past and the owner if there are any, the key, and the value or a pointer to it.
   class Item {
    public:
     [[nodiscard]] std::uint64_t version() const { return version_; }
@@ -57,7 +60,9 @@ class CowMap {
     // versions at a time. Requires: no item after that version was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t version);
     [[nodiscard]] BytesView key() const { return {text(), key_size_}; }
-    [[nodiscard]] BytesView value() const { return {text() + key_size_, value_size_}; }
+    [[nodiscard]] BytesView value() const {
+      return is_borrowed_ ? borrowed()->bytes : BytesView(text() + key_size_, value_size_);
+    }
     // Covers the lengths and the first bytes, so the time does not depend on the size.
     [[nodiscard]] std::uint64_t digest() const;
 
@@ -89,10 +94,16 @@ class CowMap {
       std::memcpy(static_cast<void*>(&past), rest(), sizeof past);
       return past;
     }
+    [[nodiscard]] const Piece* borrowed() const {  // owned by this item. Requires: is_borrowed_
+      const Piece* piece = nullptr;
+      std::memcpy(static_cast<void*>(&piece), text() + key_size_, sizeof(void*));
+      return piece;
+    }
 
     std::uint64_t version_;
     mutable std::atomic<std::uint32_t> holders_ = 1;
-    std::uint32_t key_size_ : 29;
+    std::uint32_t key_size_ : 28;
+    std::uint32_t is_borrowed_ : 1;
     std::uint32_t has_owner_ : 1;
     std::uint32_t has_past_ : 1;
     std::uint32_t is_deletion_ : 1;
@@ -113,8 +124,9 @@ class CowMap {
   [[nodiscard]] const Item* find(BytesView key) const;
 
   // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist. Requires: the
-  // key is smaller than 512 MiB, and the value than 4 GiB.
-  std::optional<std::uint64_t> put(BytesView key, std::uint64_t version, BytesView value, std::uint64_t owner = 0);
+  // key is smaller than 256 MiB, and the value than 4 GiB.
+  std::optional<std::uint64_t> put(BytesView key, std::uint64_t version, BytesView value, std::uint64_t owner = 0,
+                                   std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
   // The same for stores with a history: the caller owns the returned `before`, and drops it when no reader needs it.

@@ -82,9 +82,9 @@ struct Entry {
   std::vector<node::Change> changes = {};
 };
 
-Result<kv::Outcome> put(Entry& entry, Bytes key, BytesView value) {
-  const Result<bool> existed =
-      entry.store.put({.version = entry.version, .key = key, .value = value, .owner = entry.owner});
+Result<kv::Outcome> put(Entry& entry, Bytes key, BytesView value, std::shared_ptr<const void> buffer = {}) {
+  const Result<bool> existed = entry.store.put(
+      {.version = entry.version, .key = key, .value = value, .owner = entry.owner, .buffer = std::move(buffer)});
   if (!existed) return fail(existed);
   entry.changes.push_back({.key = std::move(key), .event = encode_put_event(entry.version, entry.owner, value)});
   return Done{.version = entry.version, .existed = *existed};
@@ -151,10 +151,13 @@ Result<kv::Outcome> carry_out(Entry& entry, Transaction&& command) {
   return Done{.version = entry.version, .existed = existed};
 }
 
-Result<kv::Outcome> decode_and_carry_out(Entry& entry, BytesView command) {
-  const auto view = view_put(command);
-  if (view && !view->key.empty()) return put(entry, Bytes(view->key), view->value);
-  Result<kv::Command> decoded = decode_command(command);
+Result<kv::Outcome> decode_and_carry_out(Entry& entry, const node::Command& command) {
+  const auto view = view_put(command.data);
+  if (view && !view->key.empty()) {
+    const bool is_mostly_value = view->key.size() <= view->value.size() / 8;
+    return put(entry, Bytes(view->key), view->value, is_mostly_value ? command.buffer : nullptr);
+  }
+  Result<kv::Command> decoded = decode_command(command.data);
   if (!decoded) return Refused{decoded.error()};
   if (const auto ok = kv::check(*decoded); !ok) return Refused{ok.error()};
   return std::visit([&entry](auto& alternative) { return carry_out(entry, std::move(alternative)); }, *decoded);
@@ -225,7 +228,7 @@ Result<node::Applied> apply_command(KvStore& store, const node::Command& command
   Entry entry{.store = store,
               .version = command.index.value,
               .owner = command.is_ephemeral ? command.session.value : 0};
-  const auto outcome = decode_and_carry_out(entry, command.data);
+  const auto outcome = decode_and_carry_out(entry, command);
   if (!outcome) return fail(outcome);
   return node::Applied{.result = encode(*outcome), .changes = std::move(entry.changes)};
 }

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -27,6 +28,7 @@ struct KvItem {
   BytesView key;
   BytesView value;
   std::uint64_t owner = 0;  // the session that owns the key; 0: none
+  std::shared_ptr<const void> buffer = {};  // keeps the value valid, and holds little else; may be null
 };
 
 // Errors of all calls: those of the underlying storage. A store in memory has none.

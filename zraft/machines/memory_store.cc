@@ -14,7 +14,7 @@ Result<std::optional<kv::Found>> MemoryStore::get(BytesView key) const {
 }
 
 Result<bool> MemoryStore::put(const KvItem& item) {
-  const auto owner_before = values_.put(item.key, item.value, item.owner);
+  const auto owner_before = values_.put(item.key, item.value, item.owner, item.buffer);
   if (owner_before.value_or(0) != item.owner) {
     lose(owner_before.value_or(0), item.key);
     gain(item.owner, item.key);

@@ -57,12 +57,14 @@ void VersionedMap::forget(ClusterTime time) {
 
 // --- changes ---
 
-std::optional<std::uint64_t> VersionedMap::put(BytesView key, BytesView value, std::uint64_t owner) {
-  if (history_ == nullptr) return now_.put(key, entry_, value, owner);
+std::optional<std::uint64_t> VersionedMap::put(BytesView key, BytesView value, std::uint64_t owner,
+                                               std::shared_ptr<const void> buffer) {
+  if (history_ == nullptr) return now_.put(key, entry_, value, owner, std::move(buffer));
   CowMap& deleted = history_->deleted;
   const Item* below = deleted.size() == 0 ? nullptr : deleted.find(key);
-  const auto [now, before] =
-      now_.exchange({.key = key, .version = entry_, .value = value, .owner = owner, .keeps_past = true}, below);
+  const auto [now, before] = now_.exchange(
+      {.key = key, .version = entry_, .value = value, .owner = owner, .keeps_past = true, .buffer = std::move(buffer)},
+      below);
   add_change(now, below == nullptr ? before : deleted.take(key));
   if (before == nullptr) return std::nullopt;
   return before->owner();

@@ -55,8 +55,10 @@ class VersionedMap {
   void begin_history();  // does nothing if there is one
   [[nodiscard]] bool has_history() const { return history_ != nullptr; }
 
-  // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist.
-  std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner);
+  // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist. `buffer`: see
+  // CowMap::NewItem.
+  std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner,
+                                   std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
   [[nodiscard]] const CowMap& now() const { return now_; }

@@ -54,7 +54,8 @@ struct PeerFields {
   static void list(Is<raft::LostEntries> auto& self, auto& fields) { fields(self.attempt, self.last); }
 };
 
-// The records refer to the input, and their errors are reported individually.
+// Small records refer to the input. A large one is copied out of it, so that a store which keeps its value does not
+// keep the whole frame. The errors of records are reported individually.
 Result<> take_entries(Decoder& from, raft::GroupId group, const SharedBytes& owner, std::vector<raft::Record>& to) {
   const std::size_t count = from.count(raft::record_header_size);
   to.reserve(count);
@@ -63,7 +64,7 @@ Result<> take_entries(Decoder& from, raft::GroupId group, const SharedBytes& own
     if (!record) return fail(record);
     if (record->group() != group) return fail(Code::corrupt, "peer frame: a record belongs to another group");
     static_cast<void>(from.raw(record->size()));
-    to.push_back(*std::move(record));
+    to.push_back(record->size() < raft::record_large ? *std::move(record) : record->alone());
   }
   return {};
 }

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,9 +29,12 @@ struct SessionId {
 struct Command {
   raft::Index index;          // rises with each command, possibly with gaps; it can serve as a version
   ClusterTime time;           // never goes back; the only clock that a state machine may use
-  BytesView data;             // valid only during the call
+  BytesView data;             // valid during the call, and as long as a copy of `buffer` exists
   SessionId session = {};     // of the client that wrote the command
   bool is_ephemeral = false;  // the written data belongs to the session, and is removed with it: expire()
+  // The memory of a large command, which the log holds too. It contains little but `data`, so a state machine can keep
+  // it instead of a copy. Null: copy what is needed. This differs between members, so no result may depend on it.
+  std::shared_ptr<const void> buffer = {};
 };
 
 // A change of `key`, for watches. The state machine defines `event`, which is sent to the watching clients.

@@ -6,6 +6,7 @@
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
+#include "zraft/base/fields.h"
 
 namespace zraft::raft {
 namespace {
@@ -29,22 +30,28 @@ Record Record::make(GroupId group, Position position, EntryType type, ClusterTim
   record.type_ = type;
   record.time_ = time;
   record.payload_checksum_ = crc32c(payload);
-  auto bytes = std::make_shared<Bytes>();
-  bytes->reserve(record_header_size + payload.size());
-  Encoder to(*bytes);
-  to.u16(magic);
-  to.u8(encoding);
-  to.u8(static_cast<std::uint8_t>(type));
-  to.u32(static_cast<std::uint32_t>(payload.size()));
-  to.u64(group.value);
-  to.u64(position.term.value);
-  to.u64(position.index.value);
-  to.i64(time.ns);
-  to.u32(record.payload_checksum_);
-  to.u32(crc32c(*bytes));
-  to.raw(payload);
-  record.bytes_ = *bytes;
-  record.owner_ = std::move(bytes);
+  ByteCursor cursor{record.allocate(record_header_size + payload.size())};
+  FieldWriter<OwnFields, ByteCursor> fields(cursor);
+  fields(magic, encoding, static_cast<std::uint8_t>(type), static_cast<std::uint32_t>(payload.size()), group.value,
+         position.term.value, position.index.value, static_cast<std::uint64_t>(time.ns), record.payload_checksum_);
+  fields(crc32c(record.bytes_.substr(0, checksummed_header)));
+  cursor.raw(payload);
+  return record;
+}
+
+// One allocation for the bytes and their count of references.
+char* Record::allocate(std::size_t size) {
+  auto buffer = std::make_shared_for_overwrite<char[]>(size);
+  char* const bytes = buffer.get();
+  bytes_ = {bytes, size};
+  owner_ = std::move(buffer);
+  is_alone_ = true;
+  return bytes;
+}
+
+Record Record::alone() const {
+  Record record = *this;
+  bytes_.copy(record.allocate(size()), size());
   return record;
 }
 

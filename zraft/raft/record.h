@@ -43,6 +43,9 @@ constexpr std::size_t record_header_size = 48;
 // Maximum size of a payload in this format. A header with a greater length is corrupt.
 constexpr std::size_t record_payload_max = std::size_t{64} << 20;
 
+// From this size on, a record is worth a buffer of its own, which a state machine can keep instead of a copy.
+constexpr std::size_t record_large = std::size_t{2} << 10;
+
 class Record {
  public:
   Record() = default;  // empty: it can only be assigned to
@@ -68,15 +71,23 @@ class Record {
   [[nodiscard]] std::size_t size() const { return bytes_.size(); }
   [[nodiscard]] const std::shared_ptr<const void>& owner() const { return owner_; }
 
+  // Whether owner() holds nothing but this record. True after make(), false after parse().
+  [[nodiscard]] bool is_alone() const { return is_alone_; }
+  // Returns the same record in a buffer of its own.
+  [[nodiscard]] Record alone() const;
+
   // Verifies the checksum of the payload.
   [[nodiscard]] bool is_intact() const;
 
  private:
+  [[nodiscard]] char* allocate(std::size_t size);
+
   GroupId group_;
   Position position_;
-  EntryType type_ = EntryType::noop;
   ClusterTime time_;
   std::uint32_t payload_checksum_ = 0;
+  EntryType type_ = EntryType::noop;
+  bool is_alone_ = false;
   std::shared_ptr<const void> owner_;
   BytesView bytes_;
 };

@@ -51,6 +51,10 @@ node::Outcome denied(SessionId session, BytesView client) {
                                         std::string(client) + "; only its owner and admins can use it"}};
 }
 
+std::shared_ptr<const void> buffer_of(const raft::Record& record) {
+  return record.is_alone() && record.size() >= raft::record_large ? record.owner() : nullptr;
+}
+
 node::Outcome outcome_of(node::Applied applied) {
   return {.result = std::move(applied.result), .refusal = {}, .changes = std::move(applied.changes)};
 }
@@ -130,8 +134,8 @@ Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
     }
     case raft::EntryType::session: outcome = apply_session(record); break;
     case raft::EntryType::command: {
-      node::Applied applied =
-          machine_->apply({.index = record.index(), .time = record.time(), .data = record.payload()});
+      node::Applied applied = machine_->apply(
+          {.index = record.index(), .time = record.time(), .data = record.payload(), .buffer = buffer_of(record)});
       if (applied.failure) return std::unexpected(*applied.failure);
       outcome = outcome_of(std::move(applied));
     }
@@ -200,7 +204,8 @@ Result<node::Outcome> SessionMachine::on(const Write& write, BytesView client, c
                                            .time = record.time(),
                                            .data = write.command,
                                            .session = write.session,
-                                           .is_ephemeral = write.is_ephemeral});
+                                           .is_ephemeral = write.is_ephemeral,
+                                           .buffer = buffer_of(record)});
   if (applied.failure) return std::unexpected(*applied.failure);
   table_.told(write.session, write.sequence, {.result = applied.result, .refusal = {}});
   return outcome_of(std::move(applied));

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The state machine of each member may keep the buffer of a large command, and then keeps no other command with it.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "test/host/host_world.h"
+
+namespace zraft::host::test {
+namespace {
+
+using SeenBuffers = std::vector<std::shared_ptr<const void>>;
+
+class BufferKeeper final : public node::StateMachine {
+ public:
+  explicit BufferKeeper(SeenBuffers& seen) : seen_(seen) {}
+  node::Applied apply(const node::Command& command) override {
+    seen_.push_back(command.buffer);
+    return {};
+  }
+  [[nodiscard]] Result<node::Queried> query(BytesView /*query*/) const override { return {}; }
+
+ private:
+  SeenBuffers& seen_;
+};
+
+TEST(LargeCommands, HaveABufferEachAtTheLeaderAndAtAFollower) {
+  std::map<HostWorld*, SeenBuffers> seen;
+  HostWorld first;
+  HostWorld second(first, "n2");
+  net::StartPeer start = lone_peer("g");
+  start.backend = "keeper";
+  start.membership = raft::membership_of({{{101}, "n1@n1:1"}, {{102}, "n2@n2:1"}});
+  for (HostWorld* one : {&first, &second}) {
+    one->backends["keeper"] = [&buffers = seen[one]] { return std::make_unique<BufferKeeper>(buffers); };
+    one->must_start();
+    const raft::Member& self = start.membership.members[one == &first ? 0 : 1];
+    start.self = self.id;
+    start.peer = self.peer;
+    ASSERT_EQ(one->told(start).error.code, Code::ok);
+  }
+  first.run(Duration::seconds(3));
+  // In one turn, so that they share a frame. The follower refuses them.
+  for (HostWorld* one : {&first, &second}) {
+    for (const std::size_t size : {5'000U, 100U, 5'000U}) {
+      one->host().serve({.id = 1, .timeout_ms = 1'000, .body = net::Propose{"g", Bytes(size, 'x')}},
+                        [](const net::Reply&) {});
+    }
+  }
+  first.run(Duration::seconds(1));
+  for (const auto& [host, buffers] : seen) {
+    ASSERT_EQ(buffers.size(), 3U);
+    EXPECT_NE(buffers[0], nullptr);
+    EXPECT_EQ(buffers[1], nullptr);
+    EXPECT_NE(buffers[2], nullptr);
+    EXPECT_NE(buffers[0], buffers[2]);
+  }
+}
+
+}  // namespace
+}  // namespace zraft::host::test
