@@ -4,6 +4,8 @@
 #include "zraft/etcd/messages.h"
 
 #include <algorithm>
+#include <iterator>
+#include <map>
 #include <set>
 #include <string_view>
 #include <variant>
@@ -48,12 +50,20 @@ Status check_sizes(const pb::TxnRequest& request, int operations_left) {
 // a put of one key take effect in their order.
 struct WrittenKeys {
   std::set<std::string_view> puts;
-  std::vector<kv::KeyRange> deletions;
+  std::map<Bytes, Bytes, std::less<>> deletions;  // the end of each range by its first key; they do not overlap
 
+  void erase(Bytes first, Bytes end) {
+    if (end <= first) return;
+    auto next = deletions.upper_bound(first);
+    if (next != deletions.begin() && first <= std::prev(next)->second) first = (--next)->first;
+    for (; next != deletions.end() && next->first <= end; next = deletions.erase(next)) {
+      if (end < next->second) end = next->second;
+    }
+    deletions.emplace(std::move(first), std::move(end));
+  }
   [[nodiscard]] bool deletes(std::string_view key) const {
-    return std::ranges::any_of(deletions, [key](const kv::KeyRange& keys) {
-      return keys.end.empty() ? key == keys.key : key >= keys.key && key < keys.end;
-    });
+    const auto next = deletions.upper_bound(key);
+    return next != deletions.begin() && key < std::prev(next)->second;
   }
   // Returns false if the key is written already.
   bool put(std::string_view key) { return !deletes(key) && puts.insert(key).second; }
@@ -63,7 +73,7 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
   for (const pb::RequestOp& operation : operations) {
     if (!operation.has_request_delete_range()) continue;
     const pb::DeleteRangeRequest& erase = operation.request_delete_range();
-    all.deletions.push_back(range_of(erase.key(), erase.range_end()));
+    all.erase(erase.key(), erase.range_end().empty() ? erase.key() + '\0' : erase.range_end());
   }
   for (const pb::RequestOp& operation : operations) {
     if (!operation.has_request_txn()) continue;
@@ -79,8 +89,9 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
       const bool is_in_both = then.puts.contains(key);
       if (!is_in_both && !all.put(key)) return false;
     }
-    std::ranges::move(then.deletions, std::back_inserter(all.deletions));
-    std::ranges::move(otherwise.deletions, std::back_inserter(all.deletions));
+    for (const WrittenKeys* branch : {&then, &otherwise}) {
+      for (const auto& [first, end] : branch->deletions) all.erase(first, end);
+    }
   }
   return std::ranges::all_of(operations, [&all](const pb::RequestOp& operation) {
     return !operation.has_request_put() || all.put(operation.request_put().key());
