@@ -48,7 +48,7 @@ std::string change_json(raft::Index index, const node::Change& change) {
     json["event"] = "put";
     set(json, "value", put->value);
     json["version"] = put->version;
-    if (put->owner != 0) json["owner"] = put->owner;
+    client::add_owner(json, put->owner);
   } else {
     json["event"] = "deleted";
     json["expired"] = std::get<kv::DeletedEvent>(*event).expired;

@@ -6,7 +6,10 @@
 #include <gtest/gtest.h>
 
 #include "cli/commands.h"
+#include "cli/event_text.h"
 #include "cli/transfers.h"
+#include "zraft/kv/put_view.h"
+#include "zraft/kv/revisions.h"
 
 namespace zraft::cli {
 namespace {
@@ -14,6 +17,13 @@ namespace {
 TEST(Table, AlignsColumnsAndShowsEmptyCellsAsADash) {
   EXPECT_EQ(table({{"A", "LONG", "C"}, {"wide", "", "x"}, {"", "y", ""}}),
             "A     LONG  C\nwide  -     x\n-     y     -\n");
+}
+
+TEST(Json, OfAChangeNamesItsSessionOrLease) {
+  const auto line = [](std::uint64_t owner) { return change_json({3}, {"k", kv::encode_put_event(3, owner, "v")}); };
+  const std::string start = R"({"event":"put","index":3,"key":"k","value":"v","version":3,)";
+  EXPECT_EQ(line(9), start + R"("owner":9})");
+  EXPECT_EQ(line(kv::owner_of_lease(9)), start + R"("lease":"9"})");
 }
 
 TEST(Json, ContainsKeysAndValues) {
