@@ -117,6 +117,14 @@ TEST_F(TlsTest, FramesAndFilesArriveAndEachSideKnowsTheOther) {
   });
 }
 
+TEST(Certificate, TakesAddressesAsLongAsDnsAllows) {
+  const std::string name = "n1.coordination-service.a-namespace-of-some-length.svc.cluster.local";
+  EXPECT_TRUE(make_certificate({.name = "n1", .addresses = {name, "::1"}}, nullptr).has_value());
+  for (const std::string& wrong : {std::string(254, 'a'), name + ":1", name + ",IP:1", std::string("[::1]")}) {
+    EXPECT_FALSE(check_certificate_address(wrong).has_value()) << wrong;
+  }
+}
+
 TEST_F(TlsTest, RefusesAnExpiredCertificate) {
   const auto [server, client] = refusal(n1_, ca_.issue({.name = "bob", .use = CertificateUse::client, .days = -1}));
   EXPECT_EQ(server, "has a certificate that has expired; replace it there");

@@ -101,7 +101,8 @@ Result<> check_certificate_name(const std::string& name) {
 }
 
 Result<> check_certificate_address(const std::string& address) {
-  if (is_ip(address) || (is_name(address) && !has_numeric_end(address))) return {};
+  const bool is_host = !address.contains('[') && parse_address(address + ":1").has_value();
+  if (is_ip(address) || (is_host && !has_numeric_end(address))) return {};
   return fail(Code::bad_request, "invalid address \"" + address +
                                      "\": use a DNS name or an IP address, without a port, for example 192.0.2.1");
 }
