@@ -20,6 +20,7 @@ constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
+constexpr std::size_t cache_line = 64;
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
 bool is_the_same_elsewhere(Code error) { return error != Code::loading; }
@@ -143,6 +144,9 @@ void Node::keep(Place place, Request request) {
 void Node::want_turn() {
   if (turn_is_wanted_ || stopped_) return;
   turn_is_wanted_ = true;
+  // With many groups, this object has left the cache, and the turn would wait for one part of it after the other.
+  const char* const object = reinterpret_cast<const char*>(this);
+  for (std::size_t at = 0; at < sizeof(Node); at += cache_line) __builtin_prefetch(object + at);
   seams_.loop.post([this, life = lifetime_.watch()] {
     if (!life.is_over()) turn();
   });

@@ -13,6 +13,8 @@
 namespace zraft::session {
 namespace {
 
+constexpr std::size_t lookahead = 4;  // entries of the history
+
 std::size_t size_of(const std::vector<node::Change>& changes) {
   std::size_t bytes = sizeof(Changed) + sizeof(changes);
   for (const node::Change& change : changes) bytes += sizeof change + change.key.size() + change.event.size();
@@ -172,6 +174,11 @@ void Watches::remember(const Changed& what) {
     known_from_ = history_.front().index;
     history_bytes_ -= size_of(*history_.front().changes);
     history_.pop_front();
+    // The oldest changes have left the cache. Each step needs the memory that an earlier call has asked for.
+    if (history_.size() <= 3 * lookahead) continue;
+    __builtin_prefetch(history_[3 * lookahead].changes.get());
+    __builtin_prefetch(history_[2 * lookahead].changes->data());
+    __builtin_prefetch(history_[lookahead].changes->front().event.data());
   }
   told_bytes_ += bytes;
   if (told_bytes_ >= history_bytes_max_ / 2) tell_progress();

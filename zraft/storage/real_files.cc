@@ -190,6 +190,8 @@ class RealFile final : public File {
       return false;
     }
     direct_ = std::make_shared<Descriptor>(fd);
+    // Recovery has read the file into the cache. io_uring would leave each write over such pages to another thread.
+    (void)::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     // This lock prevents a late write. Scenario:
     // 1. The process is killed while the disk hangs in a write.
     // 2. The kernel ends the process and releases its other locks, but the write is still in progress.
