@@ -43,17 +43,20 @@ SCALE_CLIENTS = (1, 64, 256)
 # Work, field, system to compare with, and the limit of the ratio: a minimum for rates, a maximum for times.
 RATIOS = [
     (ONE, "p50_ms", "floor", 1.2),
-    (EACH, "per_second", "floor", 0.7), (EACH, "per_second", "etcd", 6), (EACH, "per_second", "ZooKeeper", 4),
-    (EACH, "per_second", "redis", 1),
+    (EACH, "per_second", "floor", 0.75), (EACH, "per_second", "etcd", 6), (EACH, "per_second", "ZooKeeper", 4),
+    (EACH, "per_second", "redis", 1), (EACH, "busiest_cpu_us", "floor", 1.15),
     (SHARED, "per_second", "floor", 0.7),
     (MANY, "per_second", "floor", 0.7), (MANY, "p99_ms", "floor", 2),
     (GET, "per_second", "redis", 1),
+    ("put, 4 KiB, 64 clients", "per_second", "floor", 0.7), ("put, 64 KiB, 64 clients", "per_second", "floor", 0.6),
 ]
-LEADER_CPU_US = 8
+# Work, the two whose rates are compared, and the minimum of the ratio. The work of a scale is its number of clients.
+OTHER_RATIOS = [(EACH, "zraft-etcd", "etcd", 5), (64, "1,000 groups", "1 group", 0.6),
+                (64, "100 groups on 2 shards", "100 groups", 1)]
 # Seconds of load before the first measurement. Java compiles meanwhile, and new members allocate log files and memory.
 WARM_UP = 5
 LABELS = {"floor": "limit", "redis": "redis, 1 node"}  # in the plot
-NAMES = {"per_second": "rate", "p50_ms": "p50", "p99_ms": "p99"}
+NAMES = {"per_second": "rate", "p50_ms": "p50", "p99_ms": "p99", "busiest_cpu_us": "processor time of the leader"}
 
 
 def is_measured(system, work, load):
@@ -75,9 +78,9 @@ class Runs:
         rounds = self.found.get((system, work))
         return statistics.median(one[field] for one in rounds) if rounds else None
 
-    def ratio(self, system, work, field):
+    def ratio(self, system, work, field, of="zraft"):
         """zraft compared with another system."""
-        ours, theirs = self.found.get(("zraft", work)), self.found.get((system, work))
+        ours, theirs = self.found.get((of, work)), self.found.get((system, work))
         if not ours or not theirs:
             return None
         return statistics.median(a[field] / b[field] for a, b in zip(ours, theirs))
@@ -135,10 +138,11 @@ def goals(runs):
             is_met = ratio >= limit if is_rate else ratio <= limit
             rows.append([work, f"{NAMES[field]}, compared with {system}", f"{ratio:.2f}",
                          f"{'at least' if is_rate else 'at most'} {limit}", "yes" if is_met else "no"])
-    for work in (EACH, SHARED):
-        if (spent := runs.median("zraft", work, "busiest_cpu_us")) is not None:
-            rows.append([work, "processor time of the leader", f"{spent:.1f} us", f"at most {LEADER_CPU_US} us",
-                         "yes" if spent <= LEADER_CPU_US else "no"])
+    for work, ours, theirs, limit in OTHER_RATIOS:
+        if (ratio := runs.ratio(theirs, work, "per_second", ours)) is not None:
+            rows.append([work if work == EACH else f"put, {work} clients in the leader",
+                         f"rate of {ours}, compared with {theirs}", f"{ratio:.2f}", f"at least {limit}",
+                         "yes" if ratio >= limit else "no"])
     return results.table(["work", "zraft", "measured", "goal", "met"], rows)
 
 

@@ -4,6 +4,7 @@
 // read, each key is written once before the measurement starts.
 #include "cli/bench.h"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -30,6 +31,8 @@ namespace {
 constexpr std::uint32_t mixed_put_ppm = 100'000;
 constexpr std::size_t fill_requests = 256;  // in flight before the measurement
 constexpr std::size_t fill_bytes = std::size_t{16} << 20;
+constexpr int kept_bytes = 256 << 20;   // of free memory
+constexpr int mapped_bytes = 32 << 20;  // smaller blocks are reused
 
 Bytes key_of(std::uint64_t number) {
   char text[32];
@@ -52,8 +55,9 @@ class Load {
       if (bench.exactly_once)
         writers_.emplace_back(std::make_unique<client::ExactlyOnce>(loop_, *sessions_.back(), random_.fork()));
     }
-    value_.reserve(bench.value_bytes);
-    while (value_.size() < bench.value_bytes) value_ += static_cast<char>('a' + random_.below(26));
+    Bytes& value = std::get<kv::Put>(put_).value;
+    value.reserve(bench.value_bytes);
+    while (value.size() < bench.value_bytes) value += static_cast<char>('a' + random_.below(26));
   }
 
   // Runs until the end of the measurement, or until one of the first writes fails.
@@ -75,7 +79,8 @@ class Load {
 
  private:
   void propose(std::size_t client, std::uint64_t key, client::Done done) {
-    Bytes command = kv::encode(kv::Command(kv::Put{key_of(key), value_}));
+    std::get<kv::Put>(put_).key = key_of(key);
+    Bytes command = kv::encode(put_);
     const Instant deadline = loop_.now() + command_.timeout;
     if (writers_.empty()) {
       sessions_[client % sessions_.size()]->propose(std::move(command), deadline, std::move(done));
@@ -175,7 +180,7 @@ class Load {
   Random random_;
   std::vector<std::unique_ptr<client::AsyncClient>> sessions_;
   std::vector<std::unique_ptr<client::ExactlyOnce>> writers_;  // by connection; empty: write without sessions
-  Bytes value_;
+  kv::Command put_ = kv::Put{};  // all have the same value
   struct {
     std::uint64_t next = 0;  // the next key
     std::size_t under_way = 0;
@@ -225,6 +230,10 @@ void add_bench(CLI::App& app, Bench& bench) {
 }
 
 Outcome run_bench(const Command& command, const Bench& bench) {
+  // Otherwise the memory of large requests goes back to the system after each batch. Getting it again takes more than
+  // half of the time of this process.
+  static_cast<void>(::mallopt(M_TRIM_THRESHOLD, kept_bytes));
+  static_cast<void>(::mallopt(M_MMAP_THRESHOLD, mapped_bytes));
   auto loop = net::EventLoop::open();
   if (!loop) return {Exit::refused, {}, "zraft: " + loop.error().text + "\n"};
   // Allocated on the heap, because the histogram is large.
