@@ -343,7 +343,7 @@ std::vector<Setting> limits() {
       milliseconds({"hello_timeout", "MS", "Timeout for the first message on a new connection, in milliseconds.",
                     "After it, the connection is closed. 10 to 3600000."},
                    10, [](Settings& s) -> auto& { return s.host.host.hello_timeout; }),
-      bytes({"inbound_bytes_max", "BYTES", "Maximum memory for all incoming connections together.",
+      bytes({"inbound_bytes_max", "BYTES", "Maximum memory for all incoming connections of a shard.",
              "It contains incomplete requests, and responses that the other side has not read yet. Above the\n"
              "limit, the connection that uses the most memory is closed."},
             [](Settings& s) -> auto& { return s.host.inbound_bytes_max; }),

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The objects that the Network seam returns: one end of a wire, and a listener. They contain only their identity. All
-// state is in the Fabric, so an end may outlive its wire or its process.
+// The objects that the Network seam returns: one end of a wire, and a listener. The state of the wire is in the
+// Fabric, so an end may outlive its wire or its process.
 #pragma once
 
 #include <limits>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "sim/network.h"
+#include "zraft/node/loop.h"
 
 namespace zraft::sim {
 
-class SimLink : public node::Link {
+class SimLink : public node::Link, private node::LinkHandler {
  public:
   SimLink(Fabric& fabric, Process process, std::size_t side, std::string remote)
       : fabric_(fabric), process_(process), side_(side), remote_(std::move(remote)) {}
@@ -26,12 +29,19 @@ class SimLink : public node::Link {
   [[nodiscard]] std::size_t queued_bytes() const override { return fabric_.queued(wire_, side_); }
   [[nodiscard]] std::string remote() const override { return remote_; }
   [[nodiscard]] const node::Principal* principal() const override { return fabric_.principal_at(wire_, 1 - side_); }
+  [[nodiscard]] bool suspend() override { return is_suspended_ = true; }
+  void resume(node::Network& network, node::LinkHandler* handler) override;
 
   void attach(std::uint64_t wire) { wire_ = wire; }
-  [[nodiscard]] node::LinkHandler* handler() const { return handler_; }
+  [[nodiscard]] node::LinkHandler* handler() { return is_suspended_ ? this : handler_; }
   [[nodiscard]] std::size_t frame_bytes_max() const { return frame_bytes_max_; }
 
  private:
+  // These keep what arrives while the link is suspended, as a kernel does.
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override { unread_.emplace_back(kind, body); }
+  void on_closed(const Error& why) override { closed_ = why; }
+  void catch_up();
+
   Fabric& fabric_;
   Process process_;
   std::size_t side_;  // 0: the connecting side, 1: the accepting side
@@ -39,6 +49,10 @@ class SimLink : public node::Link {
   std::uint64_t wire_ = 0;
   std::size_t frame_bytes_max_ = std::numeric_limits<std::size_t>::max();
   node::LinkHandler* handler_ = nullptr;
+  bool is_suspended_ = false;
+  std::vector<std::pair<node::FrameKind, SharedBytes>> unread_;
+  std::optional<Error> closed_;
+  node::Lifetime lifetime_;
 };
 
 class SimListener : public node::Listener {

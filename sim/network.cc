@@ -184,7 +184,7 @@ void Fabric::open(WireId id) {
     flush(id, side);
     if (!wire->ends[side].stalled.empty()) watch_stall(id, side);
   }
-  const SimLink* link = wire->ends[0].link;
+  SimLink* link = wire->ends[0].link;
   if (link != nullptr && link->handler() != nullptr) link->handler()->on_open();
 }
 
@@ -364,7 +364,7 @@ void Fabric::tell(WireId id, std::size_t side, Duration delay, Error why) {
     Wire* wire = find(id);
     if (wire == nullptr) return;
     wire->ends[side].is_told = true;
-    const SimLink* link = wire->ends[side].link;
+    SimLink* link = wire->ends[side].link;
     node::LinkHandler* handler = link == nullptr ? nullptr : link->handler();
     wire->ends[side].link = nullptr;
     drop_if_over(id);
@@ -419,6 +419,23 @@ Result<> Fabric::listen(Process process, const std::string& address, Accept acce
 void Fabric::stop_listening(Process process, const std::string& address) {
   const auto found = listening_.find(address);
   if (found != listening_.end() && found->second.process == process) listening_.erase(found);
+}
+
+void SimLink::resume(node::Network& /*network*/, node::LinkHandler* handler) {
+  handler_ = handler;
+  fabric_.post(process_, [this, life = lifetime_.watch()] {
+    if (!life.is_over()) catch_up();
+  });
+}
+
+void SimLink::catch_up() {
+  is_suspended_ = false;
+  const auto life = lifetime_.watch();
+  for (const auto& [kind, body] : std::exchange(unread_, {})) {
+    handler_->on_frame(kind, body);
+    if (life.is_over()) return;
+  }
+  if (const auto why = std::exchange(closed_, std::nullopt)) handler_->on_closed(*why);
 }
 
 SimNetwork::SimNetwork(Fabric& fabric, Process process, std::string name)

@@ -23,6 +23,7 @@
 
 #include "sim/partitions.h"
 #include "sim/world.h"
+#include "zraft/node/loop.h"
 #include "zraft/node/network.h"
 
 namespace zraft::sim {
@@ -119,6 +120,7 @@ class Fabric {
   void destroy(WireId id, std::size_t side, Process process);
   [[nodiscard]] std::size_t queued(WireId id, std::size_t side) const;
   [[nodiscard]] const node::Principal* principal_at(WireId id, std::size_t side) const;
+  void post(Process process, node::Task task) { world_.after({}, process, EventKind::frame, 0, std::move(task)); }
   [[nodiscard]] bool is_alive(Process process) const { return world_.is_alive(process); }
 
  private:

@@ -48,7 +48,7 @@ struct EmbedOptions {
   // Number of threads that run groups, 1 to 64. Each has its own log, and a group always stays on the same thread. The
   // number can be increased at any start. It can be decreased only if the removed shards have no groups.
   std::size_t shards = 1;
-  // Maximum memory for all incoming connections together: incomplete requests, and answers that were not read yet.
+  // Maximum memory for all incoming connections of a shard: incomplete requests, and answers that were not read yet.
   // Above it, the connection that uses the most memory is closed.
   std::size_t inbound_bytes_max = std::size_t{256} << 20;
   // true: SIGTERM and SIGINT make wait() return, and do not end the process. start() then returns as well, although

@@ -58,6 +58,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<snapshots::PeerSnapshots> snapshots;
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
+    KeyFinder keys = {};  // of the state machine
   };
 
   struct Callbacks {
@@ -86,6 +87,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] snapshots::PeerSnapshots& snapshots() { return *parts_.snapshots; }
   [[nodiscard]] const snapshots::PeerSnapshots& snapshots() const { return *parts_.snapshots; }
   [[nodiscard]] const std::shared_ptr<session::SessionMachine>& shared_machine() const { return parts_.machine; }
+  [[nodiscard]] KeyFinder keys() const { return parts_.keys; }
   [[nodiscard]] const node::StateMachine& machine() const { return parts_.machine->machine(); }
   [[nodiscard]] const session::SessionTable& sessions() const { return parts_.machine->table(); }
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/host/inbound.h"
+#include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
 
@@ -69,6 +70,7 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
       watcher_(watcher),
       random_(options_.seed),
       run_(random_.next() | 1),
+      moved_(seams_.size()),
       audit_(seams_.front().loop, options_.audit, log_sink_),
       bulk_rate_(seams_.front().loop, options_.snapshot_rate) {}
 
@@ -76,6 +78,7 @@ Host::~Host() {
   listener_.reset();
   bulk_listener_.reset();
   inbound_.clear();
+  moved_.clear();
   shards_.clear();
 }
 
@@ -313,12 +316,14 @@ void Host::at_home(std::size_t from, const node::Lifetime::Watch& life, node::Ta
 }
 
 std::size_t Host::shard_of(raft::GroupId group) const {
+  if (shards_.size() == 1) return 0;
   const auto known = shards_by_id_.find(group);
   return known == shards_by_id_.end() ? group.value % shards_.size() : known->second;
 }
 
 // Any shard can report that a group does not exist, so shard 0 does.
 std::size_t Host::shard_of(const std::string& group) const {
+  if (shards_.size() == 1) return 0;
   const auto known = places_.find(group);
   return known == places_.end() ? 0 : known->second.shard;
 }

@@ -7,6 +7,8 @@
 //   connections --> Host --> Shard 0   on the same loop as the host
 //                        '--> Shard n   on its own loop; tasks are posted to it, and answers are posted back
 //
+// A connection moves to the shard for which it carries work, and then bypasses the host (moved_link.h).
+//
 // A group belongs to one shard. A new group goes to the shard given by its id, and stays there: after a restart the
 // catalogue entry decides. So the number of shards can be raised at any start.
 //
@@ -70,11 +72,13 @@ class Host {
 
   // For tests and the simulator, where all shards are on one loop.
   [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& shards() const { return shards_; }
+  [[nodiscard]] std::size_t links_moved_to(std::size_t shard) const { return moved_[shard].size(); }
   [[nodiscard]] std::map<directories::PeerKey, const Group*> peers() const;
   [[nodiscard]] const Group* find_peer(directories::PeerKey key) const;  // null: no such member runs here
 
  private:
   class Inbound;
+  class MovedLink;
   // The shard of a group, by the name of the group.
   struct Place {
     std::size_t shard = 0;
@@ -142,6 +146,7 @@ class Host {
   std::map<std::string, Place> places_;
   std::map<raft::GroupId, std::size_t> shards_by_id_;  // the same, by group id
   std::map<std::uint64_t, std::unique_ptr<Inbound>> inbound_;  // oldest first
+  std::vector<std::map<std::uint64_t, std::unique_ptr<MovedLink>>> moved_;  // by shard; each is used on its loop only
   std::uint64_t last_inbound_ = 0;
   std::set<std::uint64_t> greeting_;      // links without a hello yet
   std::set<std::uint64_t> client_links_;  // links of clients

@@ -54,7 +54,9 @@ Result<KeyFinder> Host::keys_of(const net::RequestBody& request) const {
 
 Result<> Host::check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
                      const net::RequestBody& request) {
-  if (Result<> allowed = roles::check_access(rights, client, request, keys_of(request)); !allowed) {
+  const bool is_limited = rights.kind != roles::Rights::Kind::everything;
+  if (Result<> allowed = is_limited ? roles::check_access(rights, client, request, keys_of(request)) : Result<>();
+      !allowed) {
     audit_.add_refusal(from, allowed.error());
     return allowed;
   }

@@ -7,6 +7,7 @@
 #include <limits>
 #include <utility>
 
+#include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
@@ -41,7 +42,7 @@ Host::Inbound::Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link>
 
 void Host::Inbound::refuse(const std::string& why) {
   if (link_ == nullptr) return;
-  host_.say(LogLevel::warning, "closed the connection from " + link_->remote() + ": " + why);
+  host_.say(LogLevel::warning, "closed the connection from " + remote_ + ": " + why);
   close();
 }
 
@@ -52,7 +53,7 @@ void Host::Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
 void Host::Inbound::on_closed(const Error& why) {
     // A closed connection is routine. An invalid frame is not.
   const LogLevel level = why.code == Code::io ? LogLevel::debug : LogLevel::warning;
-  host_.say(level, "the connection from " + link_->remote() + " was closed: " + why.text);
+  host_.say(level, "the connection from " + remote_ + " was closed: " + why.text);
   close();
 }
 
@@ -86,8 +87,31 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
     return fail(Code::corrupt, "it sent an unexpected kind of frame");
   auto frame = net::decode_peer_frame(body);
   if (!frame) return fail(frame);
+  if (!is_placed_) place(host_.shard_of(frame->group));
   host_.route(std::move(*frame), id_, sender_);
   return {};
+}
+
+// A client of the library works with one group. Another host has a connection for each of its shards, whose groups are
+// on one shard here too if both hosts have had the same number of shards.
+void Host::Inbound::place(std::size_t shard) {
+  is_placed_ = true;
+  if (shard == 0) return;
+  host_.seams_.front().loop.post([this, shard, life = lifetime_.watch()] {
+    if (!life.is_over()) move_to(shard);
+  });
+}
+
+void Host::Inbound::move_to(std::size_t shard) {
+  if (link_ == nullptr || snapshots_ != nullptr || fetch_ != nullptr) return;  // transfers refer to the link
+  MovedLink::Known known{.id = id_,
+                         .is_host = theirs_->role == net::Hello::Role::host,
+                         .is_front_end = is_front_end(),
+                         .version = version_,
+                         .rights = rights_,
+                         .sender = sender_,
+                         .load = load_};
+  if (MovedLink::move(host_, shard, link_, std::move(known))) shard_ = shard;
 }
 
 Result<> Host::Inbound::greet(const SharedBytes& body) {
@@ -106,8 +130,8 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   link_->set_frame_bytes_max(std::numeric_limits<std::size_t>::max());
   sender_ = {.name = theirs->name,
              .has_proved_name = link_->principal() != nullptr,
-             .address = reachable_at(theirs->address, link_->remote()),
-             .bulk_address = reachable_at(theirs->bulk_address, link_->remote())};
+             .address = reachable_at(theirs->address, remote_),
+             .bulk_address = reachable_at(theirs->bulk_address, remote_)};
   theirs_ = std::move(*theirs);
   rights_ = roles::rights_of(host_.roles_, link_->principal());
   if (!sender_.address.empty()) host_.heard_at(sender_.address);
@@ -118,7 +142,7 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
   auto request = net::decode_request(*body);
   if (!request) return fail(request);
   const std::uint64_t id = request->id;
-  if (under_way_ >= host_.options_.requests_per_link_max) {
+  if (load_->requests >= host_.options_.requests_per_link_max) {
     answer(
         {.id = id,
          .error = {Code::busy, "too many requests in progress on this connection (requests_per_link_max is " +
@@ -128,20 +152,21 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
     return {};
   }
   if (const auto* cancel = std::get_if<net::CancelWatch>(&request->body)) return cancel_watch(*cancel, id);
-  if (const Result<> allowed = host_.check(rights_, link_->principal(), link_->remote(), request->body); !allowed) {
+  if (const Result<> allowed = host_.check(rights_, link_->principal(), remote_, request->body); !allowed) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return {};
   }
   roles::sign(rights_, link_->principal(), request->body);
-  ++under_way_;
+  if (!is_placed_ && is_for_member(request->body)) place(host_.shard_of(roles::group_of(request->body)));
+  ++load_->requests;
   Answer done = [this, id, life = lifetime_.watch()](net::Reply reply) {
     if (life.is_over()) return;
-    --under_way_;
+    --load_->requests;
     reply.id = id;
     answer(reply);
   };
   if (host_.audit_.includes(link_->principal(), request->body) && !is_front_end()) {
-    done = [answer = std::move(done), audited = host_.audited(*link_->principal(), link_->remote(), request->body)](
+    done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request->body)](
                net::Reply reply) mutable {
       audited(reply.error);
       answer(std::move(reply));
@@ -168,6 +193,7 @@ void Host::Inbound::update_rights() {
   roles::Rights now = roles::rights_of(host_.roles_, link_->principal());
   if (now == rights_) return;
   const bool were_known = std::exchange(rights_, std::move(now)).kind != roles::Rights::Kind::unknown;
+  if (shard_ != 0) MovedLink::set_rights(host_, shard_, id_, rights_);
   if (were_known && (!watches_.empty() || snapshots_ != nullptr)) refuse(roles_have_changed);
 }
 
@@ -222,7 +248,7 @@ void Host::Inbound::unwatch_all() {
 }
 
 void Host::Inbound::cut_off_watches() {
-  host_.say(LogLevel::warning, link_->remote() + " reads watch events too slowly; its " +
+  host_.say(LogLevel::warning, remote_ + " reads watch events too slowly; its " +
                                    std::to_string(watches_.size()) + " watches were closed");
   for (const auto& [request, group] : watches_) {
     send_event({.watch = {id_, request},
@@ -281,7 +307,7 @@ void Host::Inbound::restore(net::RestorePeer body, Answer answer) {
 void Host::Inbound::fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done) {
   if (link_ == nullptr) return done(fail(Code::stopped, "the connection that supplies the snapshot was closed"));
   const Host::Seams& seams = host_.seams_.front();
-  wanted.address = link_->remote();
+  wanted.address = remote_;
   const auto tell = [this, group = restoring_ ? restoring_->group : std::string()](LogLevel level,
                                                                                    std::string_view line) {
     host_.say(level, "group " + group + ": " + std::string(line));
@@ -297,7 +323,7 @@ Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
       const Result<> allowed = roles::check_snapshot_access(rights_, link_->principal());
       if (allowed) return host_.open_snapshot(asked, std::move(found));
-      host_.audit_.add_refusal(link_->remote(), allowed.error());
+      host_.audit_.add_refusal(remote_, allowed.error());
       found(fail(allowed));
     };
     snapshots_ =
@@ -318,21 +344,8 @@ void Host::Inbound::turn_away(const net::TurnedAway& told) {
 
 void Host::Inbound::answer(const net::Reply& reply) {
   if (link_ == nullptr) return;
-  if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) {
-    host_.say(LogLevel::warning, "closed the connection from " + link_->remote() +
-                                     ": it reads its answers too slowly (link_queue_bytes_max is reached)");
-    return close();
-  }
-  Bytes body = net::encode(reply, version_);
-  if (body.size() > net::frame_body_max) {
-    // The empty data tells the client that a retry does not help.
-    const Error why{Code::too_large, "the answer has " + std::to_string(body.size()) +
-                                         " bytes, and a message can have at most " +
-                                         std::to_string(net::frame_body_max) +
-                                         "; ask for less at a time. If this was a write, it was applied"};
-    body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version_);
-  }
-  link_->send(node::FrameKind::reply, {piece_of(std::move(body))});
+  if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
+  link_->send(node::FrameKind::reply, frame_of(reply, version_));
 }
 
 }  // namespace zraft::host

@@ -3,7 +3,7 @@
 // An incoming connection. Both sides first send a hello. Then another host sends Raft messages, or a client sends
 // requests. The connection is closed if the other side sends no hello in time, breaks the format, or does not read its
 // answers. A client with too many requests in progress gets the answer `busy`. Answers for a closed connection are
-// dropped.
+// dropped. The first message or request for a member of another shard moves the connection there (moved_link.h).
 #pragma once
 
 #include <functional>
@@ -13,6 +13,7 @@
 #include <string>
 
 #include "zraft/host/host.h"
+#include "zraft/host/link_rules.h"
 #include "zraft/snapshots/inbound_fetch.h"
 
 namespace zraft::host {
@@ -22,6 +23,9 @@ class Host::Inbound final : private node::LinkHandler {
   Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link> link);
   ~Inbound() override { host_.seams_.front().loop.cancel(hello_timer_); }
 
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_closed(const Error& why) override;
+  [[nodiscard]] bool is_open() const { return link_ != nullptr; }
   // Closes the connection and logs the reason.
   void refuse(const std::string& why);
   void turn_away(const net::TurnedAway& told);
@@ -35,13 +39,10 @@ class Host::Inbound final : private node::LinkHandler {
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
-  [[nodiscard]] std::size_t requests() const { return under_way_; }
+  [[nodiscard]] std::size_t requests() const { return load_->requests; }
   [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 
  private:
-  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
-  void on_closed(const Error& why) override;
-
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
   [[nodiscard]] Result<> serve(const SharedBytes& body);
@@ -49,6 +50,8 @@ class Host::Inbound final : private node::LinkHandler {
   [[nodiscard]] Result<> cancel_watch(const net::CancelWatch& cancel, std::uint64_t id);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
+  void place(std::size_t shard);
+  void move_to(std::size_t shard);
   void restore(net::RestorePeer body, Answer answer);
   void watch(net::Request request, Answer answer);
   void answer(const net::Reply& reply);
@@ -60,6 +63,7 @@ class Host::Inbound final : private node::LinkHandler {
   Host& host_;
   const std::uint64_t id_;
   std::unique_ptr<node::Link> link_;  // null: closed, and about to be deleted
+  const std::string remote_ = link_->remote();
   node::TimerId hello_timer_;  // running until the hello arrives
   std::optional<net::Hello> theirs_;
   std::uint16_t version_ = net::wire_version;  // the version that both sides use
@@ -68,7 +72,9 @@ class Host::Inbound final : private node::LinkHandler {
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
   std::unique_ptr<snapshots::InboundFetch> fetch_;  // null: not started
-  std::size_t under_way_ = 0;
+  const std::shared_ptr<LinkLoad> load_ = std::make_shared<LinkLoad>();
+  bool is_placed_ = false;  // the shard for this connection is chosen
+  std::size_t shard_ = 0;   // where its socket is
   std::map<std::uint64_t, std::string> watches_;  // group names, by the id of the request that set the watch
   node::Lifetime lifetime_;
 };

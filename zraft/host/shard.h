@@ -131,6 +131,9 @@ class Shard {
   [[nodiscard]] const directories::Catalogue& catalogue() const { return catalogue_; }
   // The members that run here. Removed members are only in the catalogue.
   [[nodiscard]] const std::map<directories::PeerKey, std::unique_ptr<Group>>& peers() const { return peers_; }
+  [[nodiscard]] bool runs(directories::PeerKey key) const { return find(key) != nullptr; }
+  // Of the state machine of this group. Empty: no member of it runs here.
+  [[nodiscard]] std::optional<KeyFinder> keys_of(const std::string& group);
   // The members that cannot run.
   [[nodiscard]] const Quarantine& quarantine() const { return quarantine_; }
   // May be read on any thread.
@@ -170,6 +173,7 @@ class Shard {
   // --- shard_messages.cc ---
   void beat();
   void wake_some();
+  [[nodiscard]] Group* find(directories::PeerKey key) const;
   static void hand_over(Group& peer, raft::Message message, const Sender& sender);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
 
@@ -251,6 +255,9 @@ class Shard {
   // By group: the other members, as a member here knew them when it was removed.
   std::map<std::string, std::vector<std::string>> left_;
   std::unique_ptr<Handover> handover_;  // null: this host is not about to stop
+  // The same members as peers_, sorted. With many groups, each level of a tree would be a miss of the cache.
+  using Keyed = std::pair<directories::PeerKey, Group*>;
+  std::vector<Keyed> by_key_;
   std::map<std::string, std::vector<Group*>> by_name_;  // by group name; no list is empty
   // When the sender was last told that its messages are not accepted, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, Instant> turned_away_;

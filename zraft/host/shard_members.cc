@@ -83,11 +83,13 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
     if (found == peers_.end()) return;
     hand_over(*found->second, std::move(message), {.address = hello_.address, .bulk_address = hello_.bulk_address});
   };
-  around_.member_runs(entry.group, prepared.machine->machine().key_finder());
+  const KeyFinder keys = prepared.machine->machine().key_finder();
+  around_.member_runs(entry.group, keys);
   Group::Parts parts{.machine = std::move(prepared.machine),
                      .snapshots = snapshots_of(entry, {std::move(prepared.snapshots), std::move(prepared.damaged)}),
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),
-                     .log = wal_->log_of(entry.log)};
+                     .log = wal_->log_of(entry.log),
+                     .keys = keys};
   Group::Callbacks callbacks{.log_sink = around_.log_sink,
                              .watcher = around_.watcher,
                              .removed = [this, key] { retire(key); },
@@ -101,6 +103,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
       key, std::make_unique<Group>(entry, std::move(parts), seams_.loop, seams_.worker, node_options(entry),
                                    std::move(prepared.recovered), std::move(callbacks), options_.watch_history_bytes));
   CHECK(is_new, "a peer runs once");
+  by_key_.emplace(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first), key, peer->second.get());
   by_name_[entry.group].push_back(peer->second.get());
 }
 
@@ -112,6 +115,7 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
     return retired.empty() ? EndedPeer{} : std::move(retired.mapped());
   }
   EndedPeer ended{.machine = found->second->shared_machine(), .tasks = found->second->snapshots().tasks()};
+  by_key_.erase(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first));
   const auto named = by_name_.find(found->second->entry().group);
   std::erase(named->second, found->second.get());
   if (named->second.empty()) by_name_.erase(named);
@@ -139,15 +143,12 @@ void Shard::remove_files(const directories::CatalogueEntry& entry, EndedPeer end
 }
 
 void Shard::hand_over(Instant deadline, Handover::Done done) {
-  const auto find = [this](directories::PeerKey key) {
-    const auto found = peers_.find(key);
-    return found == peers_.end() ? nullptr : found->second.get();
-  };
+  const auto member = [this](directories::PeerKey key) { return find(key); };
   std::vector<directories::PeerKey> led;
   for (const auto& [key, peer] : peers_) {
     if (peer->node().core().is_leader()) led.push_back(key);
   }
-  handover_ = std::make_unique<Handover>(seams_.loop, find, deadline, std::move(done));
+  handover_ = std::make_unique<Handover>(seams_.loop, member, deadline, std::move(done));
   handover_->start(led);
 }
 

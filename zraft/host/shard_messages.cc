@@ -63,14 +63,19 @@ void Shard::heard_beat(const net::Beat& beat) {
   if (mesh_ != nullptr) mesh_->heard_beat(beat);
 }
 
+Group* Shard::find(directories::PeerKey key) const {
+  const auto found = std::ranges::lower_bound(by_key_, key, {}, &Keyed::first);
+  return found != by_key_.end() && found->first == key ? found->second : nullptr;
+}
+
 void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& sender) {
   const directories::PeerKey key{frame.group, frame.message.to};
-  const auto found = peers_.find(key);
-  if (found == peers_.end() && quarantine_.find(key) != nullptr) {
+  Group* const found = find(key);
+  if (found == nullptr && quarantine_.find(key) != nullptr) {
     return quarantine_.receive(key, frame.message, sender.bulk_address.empty() ? sender.address : sender.bulk_address);
   }
-  if (found == peers_.end()) return turn_away(frame, link);
-  Group& peer = *found->second;
+  if (found == nullptr) return turn_away(frame, link);
+  Group& peer = *found;
   const raft::Member* from = peer.node().core().membership().find(frame.message.from);
   if (from != nullptr && !is_host_of(sender, from->peer)) {
     return turn_away(frame, link,

@@ -98,6 +98,11 @@ Group* Shard::find(const std::string& group) {
   });
 }
 
+std::optional<KeyFinder> Shard::keys_of(const std::string& group) {
+  const Group* found = find(group);
+  return found == nullptr ? std::nullopt : std::optional(found->keys());
+}
+
 Error Shard::not_here(const std::string& group) const {
   std::string here;
   for (const directories::CatalogueEntry& entry : catalogue_) {

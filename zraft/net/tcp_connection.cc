@@ -55,6 +55,10 @@ void TcpConnection::open(int socket) {
     if (!tls) return close(tls.error());
     tls_ = std::move(*tls);
   }
+  watch_socket();
+}
+
+void TcpConnection::watch_socket() {
   if (queued_bytes() > 0) flush_soon();
   const bool is_watched = shared_->loop.on_readable(socket_, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->on_ready();
@@ -69,6 +73,31 @@ void TcpConnection::on_ready() {
     flush();  // reports an error of the socket
   }
   if (is_open() && !(can_write && is_input_over_)) read_soon();
+}
+
+// --- a change of the loop ---
+
+TcpConnection::Detached::~Detached() {
+  if (socket >= 0) ::close(socket);
+}
+
+// Another object continues, because tasks of this loop may still refer to this one.
+void TcpConnection::detach(Detached& to) {
+  shared_->loop.forget(socket_);
+  to.socket = std::exchange(socket_, -1);
+  to.tls = std::move(tls_);
+  to.queue = std::move(queue_);
+  shut();
+}
+
+void TcpConnection::attach(Detached& from) {
+  socket_ = std::exchange(from.socket, -1);
+  state_ = State::open;
+  tls_ = std::move(from.tls);
+  queue_ = std::move(from.queue);
+  watch_socket();
+  count_memory();
+  watch_delivery();
 }
 
 // --- many connections in one turn ---

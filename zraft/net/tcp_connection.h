@@ -74,6 +74,21 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] const std::string& remote() const { return remote_; }
 
  protected:
+  // An open connection on its way to another loop.
+  struct Detached {
+    Detached() = default;
+    ~Detached();  // closes the socket
+    Detached(const Detached&) = delete;
+    Detached& operator=(const Detached&) = delete;
+
+    int socket = -1;
+    std::unique_ptr<TlsStream> tls;
+    SendQueue queue;
+  };
+  // Closes this object without a callback, but not its socket. Requires: is_open(), and no callback of it runs.
+  void detach(Detached& to);
+  void attach(Detached& from);  // instead of open()
+
   // --- the protocol ---
 
   virtual void on_open() {}  // only after dial()
@@ -111,6 +126,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   static void read_together(TcpConnections& shared);
   static std::vector<std::shared_ptr<TcpConnection>> take_some(std::span<const std::weak_ptr<TcpConnection>>& waiting);
 
+  void watch_socket();
   void read_soon();
   [[nodiscard]] bool prepare_send();
   void on_sent(std::size_t size);

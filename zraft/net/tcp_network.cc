@@ -33,6 +33,14 @@ class FrameConnection final : public TcpConnection {
     leave();
   }
 
+  struct Suspended {
+    std::string remote;
+    Detached connection;
+    FrameReader reader;
+  };
+  [[nodiscard]] std::unique_ptr<Suspended> suspend();
+  void resume(Suspended& from);
+
  private:
   void on_open() override {
     if (handler_ != nullptr) handler_->on_open();
@@ -71,6 +79,19 @@ void FrameConnection::send_file(node::FrameKind kind, Bytes head, node::FilePart
   send(kind, {piece_of(std::move(head)), piece_of(*std::move(bytes))});
 }
 
+std::unique_ptr<FrameConnection::Suspended> FrameConnection::suspend() {
+  auto suspended = std::make_unique<Suspended>();
+  suspended->remote = remote();
+  suspended->reader = std::move(reader_);
+  detach(suspended->connection);
+  return suspended;
+}
+
+void FrameConnection::resume(Suspended& from) {
+  reader_ = std::move(from.reader);
+  attach(from.connection);
+}
+
 // A frame that the other side would refuse closes the link.
 bool FrameConnection::may_send(std::size_t size) {
   if (is_closed()) return false;
@@ -89,24 +110,6 @@ Result<> FrameConnection::take(BytesView input) {
   return {};
 }
 
-class TcpLink final : public node::Link {
- public:
-  explicit TcpLink(std::shared_ptr<FrameConnection> connection) : connection_(std::move(connection)) {}
-  ~TcpLink() override { connection_->release(); }
-  void set_handler(node::LinkHandler* handler) override { connection_->set_handler(handler); }
-  void set_frame_bytes_max(std::size_t size) override { connection_->set_frame_bytes_max(size); }
-  void send(node::FrameKind kind, Pieces body) override { connection_->send(kind, std::move(body)); }
-  void send_file(node::FrameKind kind, Bytes head, node::FilePart part) override {
-    connection_->send_file(kind, std::move(head), std::move(part));
-  }
-  [[nodiscard]] std::size_t queued_bytes() const override { return connection_->queued_bytes(); }
-  [[nodiscard]] std::string remote() const override { return connection_->remote(); }
-  [[nodiscard]] const node::Principal* principal() const override { return connection_->principal(); }
-
- private:
-  const std::shared_ptr<FrameConnection> connection_;
-};
-
 class TcpListener final : public node::Listener {
  public:
   explicit TcpListener(std::unique_ptr<TcpAcceptor> acceptor) : acceptor_(std::move(acceptor)) {}
@@ -117,6 +120,40 @@ class TcpListener final : public node::Listener {
 };
 
 }  // namespace
+
+class TcpNetwork::TcpLink final : public node::Link {
+ public:
+  explicit TcpLink(std::shared_ptr<FrameConnection> connection) : connection_(std::move(connection)) {}
+  ~TcpLink() override {
+    if (connection_ != nullptr) connection_->release();
+  }
+  void set_handler(node::LinkHandler* handler) override { connection_->set_handler(handler); }
+  void set_frame_bytes_max(std::size_t size) override { connection_->set_frame_bytes_max(size); }
+  void send(node::FrameKind kind, Pieces body) override { connection_->send(kind, std::move(body)); }
+  void send_file(node::FrameKind kind, Bytes head, node::FilePart part) override {
+    connection_->send_file(kind, std::move(head), std::move(part));
+  }
+  [[nodiscard]] std::size_t queued_bytes() const override { return connection_->queued_bytes(); }
+  [[nodiscard]] std::string remote() const override { return connection_->remote(); }
+  [[nodiscard]] const node::Principal* principal() const override { return connection_->principal(); }
+
+  [[nodiscard]] bool suspend() override {
+    if (!connection_->is_open()) return false;
+    suspended_ = std::exchange(connection_, nullptr)->suspend();
+    return true;
+  }
+  void resume(node::Network& network, node::LinkHandler* handler) override {
+    const auto& there = dynamic_cast<TcpNetwork&>(network);
+    connection_ = std::make_shared<FrameConnection>(there.connections_, suspended_->remote, true,
+                                                    there.settings_.frame_bytes_max);
+    connection_->set_handler(handler);
+    connection_->resume(*std::exchange(suspended_, nullptr));
+  }
+
+ private:
+  std::shared_ptr<FrameConnection> connection_;  // null: suspended
+  std::unique_ptr<FrameConnection::Suspended> suspended_;
+};
 
 TcpNetwork::TcpNetwork(EventLoop& loop, NetworkSettings settings)
     : settings_(std::move(settings)),

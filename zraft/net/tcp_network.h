@@ -49,6 +49,8 @@ class TcpNetwork final : public node::Network {
   [[nodiscard]] std::size_t inbound() const;  // number of open inbound links
 
  private:
+  class TcpLink;
+
   const NetworkSettings settings_;
   const std::shared_ptr<TcpConnections> connections_;
 };

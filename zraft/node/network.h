@@ -78,6 +78,8 @@ class LinkHandler {
   virtual void on_closed(const Error& why) = 0;
 };
 
+class Network;
+
 // Destroying a link closes it without on_closed. Frames already sent are still flushed if this needs no waiting.
 class Link {
  public:
@@ -100,6 +102,13 @@ class Link {
   [[nodiscard]] virtual std::string remote() const = 0;  // for logs
   // Known when the first frame arrives. Null: links of this network have no TLS, and prove nothing.
   [[nodiscard]] virtual const Principal* principal() const { return nullptr; }
+
+  // Move an accepted link to another loop, without a loss of frames. After suspend(), no callback runs, and the link
+  // may only be resumed or destroyed, on any loop. False: it cannot move, and continues here. Requires: the caller is
+  // not a callback of this link.
+  [[nodiscard]] virtual bool suspend() { return false; }
+  // Requires: `network` is of the same kind as the one that accepted the link, and this is its loop.
+  virtual void resume(Network& network, LinkHandler* handler) { (void)network, (void)handler; }
 };
 
 class Listener {

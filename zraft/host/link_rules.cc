@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See link_rules.h.
+#include "zraft/host/link_rules.h"
+
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "zraft/net/frame.h"
+
+namespace zraft::host {
+
+bool is_for_member(const net::RequestBody& request) {
+  return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::Query>(request) ||
+         std::holds_alternative<net::QueryChanges>(request) || std::holds_alternative<net::OpenSession>(request) ||
+         std::holds_alternative<net::SessionWrite>(request) || std::holds_alternative<net::KeepAlive>(request) ||
+         std::holds_alternative<net::CloseSession>(request);
+}
+
+Pieces frame_of(const net::Reply& reply, std::uint16_t version) {
+  Bytes body = net::encode(reply, version);
+  if (body.size() > net::frame_body_max) {
+    // The empty data tells the client that a retry does not help.
+    const Error why{Code::too_large, "the answer has " + std::to_string(body.size()) +
+                                         " bytes, and a message can have at most " +
+                                         std::to_string(net::frame_body_max) +
+                                         "; ask for less at a time. If this was a write, it was applied"};
+    body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version);
+  }
+  return {piece_of(std::move(body))};
+}
+
+}  // namespace zraft::host

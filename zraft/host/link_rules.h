@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What an incoming connection needs on the loop of the host (inbound.h) and on that of a shard (moved_link.h).
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+
+#include "zraft/net/wire.h"
+
+namespace zraft::host {
+
+// Both loops count here, so the limits of a connection hold for all its work together.
+struct LinkLoad {
+  std::atomic<std::size_t> requests = 0;       // in progress
+  std::atomic<std::size_t> bytes_to_host = 0;  // of frames that are posted from one loop to the other
+  std::atomic<std::size_t> bytes_to_shard = 0;
+  std::atomic<std::size_t> queued_bytes = 0;  // at the shard, a short time ago
+};
+
+constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_queue_bytes_max is reached)";
+
+// True for the requests that a running member serves by itself: reads, writes and those of sessions.
+[[nodiscard]] bool is_for_member(const net::RequestBody& request);
+
+// The body of a frame with this reply, or with an error if the reply is too large for one.
+[[nodiscard]] Pieces frame_of(const net::Reply& reply, std::uint16_t version);
+
+}  // namespace zraft::host

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See moved_link.h. The two loops share only a LinkLoad, and what never changes in the host. Tasks name their receiver
+// by the id of the connection, because it may be gone when they run.
+#include "zraft/host/moved_link.h"
+
+#include <optional>
+
+#include "zraft/host/inbound.h"
+#include "zraft/roles/access.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration queue_interval = Duration::milliseconds(20);
+constexpr std::size_t posted_frame_bytes = 256;  // the memory of a task and a buffer, besides the body
+
+}  // namespace
+
+// --- on the loop of the host ---
+
+class Host::MovedLink::StandIn final : public node::Link {
+ public:
+  StandIn(Host& host, std::size_t shard, const Known& known, std::string remote,
+          std::optional<node::Principal> principal)
+      : host_(host),
+        shard_(shard),
+        id_(known.id),
+        load_(known.load),
+        remote_(std::move(remote)),
+        principal_(std::move(principal)) {}
+  ~StandIn() override {
+    host_.at(shard_, [&links = host_.moved_[shard_], id = id_](Shard&) { links.erase(id); });
+  }
+  StandIn(const StandIn&) = delete;
+  StandIn& operator=(const StandIn&) = delete;
+
+  void set_handler(node::LinkHandler* /*handler*/) override {}  // it is always the Inbound with this id
+  void send(node::FrameKind kind, Pieces body) override {
+    const std::size_t size = size_of(body);
+    load_->bytes_to_shard += size;
+    at_shard(host_, shard_, id_, [kind, size, body = std::move(body)](MovedLink& link) mutable {
+      link.known_.load->bytes_to_shard -= size;
+      link.send(kind, std::move(body));
+    });
+  }
+  [[nodiscard]] std::size_t queued_bytes() const override { return load_->queued_bytes + load_->bytes_to_shard; }
+  [[nodiscard]] std::string remote() const override { return remote_; }
+  [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }
+
+ private:
+  Host& host_;
+  const std::size_t shard_;
+  const std::uint64_t id_;
+  const std::shared_ptr<LinkLoad> load_;
+  const std::string remote_;
+  const std::optional<node::Principal> principal_;
+};
+
+bool Host::MovedLink::move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Known known) {
+  std::string remote = link->remote();
+  std::optional<node::Principal> principal;
+  if (link->principal() != nullptr) principal = *link->principal();
+  known.load->queued_bytes = link->queued_bytes();
+  if (!link->suspend()) return false;
+  auto real =
+      std::exchange(link, std::make_unique<StandIn>(host, shard, known, std::move(remote), std::move(principal)));
+  host.at(shard, [&host, shard, real = std::move(real), known = std::move(known)](Shard&) mutable {
+    const std::uint64_t id = known.id;
+    host.moved_[shard].emplace(id, std::make_unique<MovedLink>(host, shard, std::move(real), std::move(known)));
+  });
+  return true;
+}
+
+void Host::MovedLink::set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights) {
+  at_shard(host, shard, id,
+           [rights = std::move(rights)](MovedLink& link) mutable { link.known_.rights = std::move(rights); });
+}
+
+void Host::MovedLink::at_shard(Host& host, std::size_t shard, std::uint64_t id,
+                               std::move_only_function<void(MovedLink&)> task) {
+  host.at(shard, [&links = host.moved_[shard], id, task = std::move(task)](Shard&) mutable {
+    if (const auto found = links.find(id); found != links.end()) task(*found->second);
+  });
+}
+
+// --- on the loop of the shard ---
+
+Host::MovedLink::MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Known known)
+    : host_(host), number_(shard), shard_(*host.shards_[shard]), link_(std::move(link)), known_(std::move(known)) {
+  link_->resume(host_.seams_[number_].network, this);
+  publish_queue();
+}
+
+Host::MovedLink::~MovedLink() { shard_.loop().cancel(queue_timer_); }
+
+void Host::MovedLink::at_inbound(std::move_only_function<void(Inbound&)> task) {
+  host_.at_home(number_, host_.lifetime_.watch(), [&host = host_, id = known_.id, task = std::move(task)]() mutable {
+    const auto found = host.inbound_.find(id);
+    if (found != host.inbound_.end() && found->second->is_open()) task(*found->second);
+  });
+}
+
+void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
+  const bool is_done =
+      known_.is_host ? kind == node::FrameKind::peer && receive(body) : kind == node::FrameKind::request && serve(body);
+  if (!is_done) pass_on(kind, body);
+}
+
+void Host::MovedLink::on_closed(const Error& why) {
+  at_inbound([why](Inbound& inbound) { inbound.on_closed(why); });
+  link_.reset();
+}
+
+bool Host::MovedLink::receive(const SharedBytes& body) {
+  auto frame = net::decode_peer_frame(body);
+  if (!frame || !shard_.runs({frame->group, frame->message.to})) return false;
+  shard_.receive(std::move(*frame), known_.id, known_.sender);
+  return true;
+}
+
+bool Host::MovedLink::serve(const SharedBytes& body) {
+  auto request = net::decode_request(*body);
+  if (!request || !may_serve(request->body)) return false;
+  roles::sign(known_.rights, link_->principal(), request->body);
+  ++known_.load->requests;
+  Answer done = [this, id = request->id, life = lifetime_.watch()](net::Reply reply) {
+    if (life.is_over()) return;
+    --known_.load->requests;
+    reply.id = id;
+    answer(reply);
+  };
+  shard_.serve(std::move(*request), std::move(done), known_.id);
+  return true;
+}
+
+// The host checks what is written to the group of the roles, and keeps the audit log.
+bool Host::MovedLink::may_serve(const net::RequestBody& request) {
+  if (!is_for_member(request) || known_.load->requests >= host_.options_.requests_per_link_max) return false;
+  const std::string& group = roles::group_of(request);
+  if (group == roles::roles_group) return false;
+  if (!known_.is_front_end && host_.audit_.includes(link_->principal(), request)) return false;
+  const std::optional<KeyFinder> keys = shard_.keys_of(group);
+  return keys && roles::check_access(known_.rights, link_->principal(), request, *keys);
+}
+
+// The socket is read while the host is busy, so the frames that wait for the host need a limit.
+void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
+  const std::size_t size = body->size() + posted_frame_bytes;
+  if (known_.load->bytes_to_host.fetch_add(size) > host_.options_.link_queue_bytes_max) {
+    return refuse("it sends faster than this node serves it (link_queue_bytes_max is reached)");
+  }
+  at_inbound([kind, body, size, load = known_.load](Inbound& inbound) {
+    load->bytes_to_host -= size;
+    inbound.on_frame(kind, body);
+  });
+}
+
+void Host::MovedLink::answer(const net::Reply& reply) {
+  if (link_ != nullptr && link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
+  send(node::FrameKind::reply, frame_of(reply, known_.version));
+}
+
+void Host::MovedLink::send(node::FrameKind kind, Pieces body) {
+  if (link_ == nullptr) return;
+  link_->send(kind, std::move(body));
+  publish_queue();
+}
+
+// A link does not report that its queue has become shorter.
+void Host::MovedLink::publish_queue() {
+  const std::size_t bytes = link_ == nullptr ? 0 : link_->queued_bytes();
+  known_.load->queued_bytes = bytes;
+  if (bytes == 0 || queue_timer_ != node::TimerId{}) return;
+  queue_timer_ = shard_.loop().wake_at(shard_.loop().now() + queue_interval, [this] {
+    queue_timer_ = {};
+    publish_queue();
+  });
+}
+
+void Host::MovedLink::refuse(std::string why) {
+  link_.reset();
+  at_inbound([why = std::move(why)](Inbound& inbound) { inbound.refuse(why); });
+}
+
+}  // namespace zraft::host

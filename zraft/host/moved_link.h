@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An incoming connection that has moved to the shard of its groups. Their messages, reads and writes then need no other
+// thread. All other frames go on to its Inbound at the host, which sends through a stand-in for the link.
+//
+//   socket <--> MovedLink <--> Shard n     messages and requests for the members there
+//                   '--------> Inbound     watches, snapshots, status, administration, other shards, refusals
+//
+// Only the host refuses a request. If anything is in doubt here, the frame goes to it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "zraft/host/host.h"
+#include "zraft/host/link_rules.h"
+
+namespace zraft::host {
+
+class Host::MovedLink final : private node::LinkHandler {
+ public:
+  // What the Inbound knows about the other side.
+  struct Known {
+    std::uint64_t id = 0;
+    bool is_host = false;
+    bool is_front_end = false;
+    std::uint16_t version = 0;
+    roles::Rights rights;
+    Shard::Sender sender;
+    std::shared_ptr<LinkLoad> load;
+  };
+
+  // These two run on the loop of the host. The first replaces `link` by a stand-in, or returns false if it cannot move.
+  [[nodiscard]] static bool move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Known known);
+  static void set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights);
+
+  // Requires: `link` is suspended.
+  MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Known known);
+  ~MovedLink() override;
+  MovedLink(const MovedLink&) = delete;
+  MovedLink& operator=(const MovedLink&) = delete;
+
+ private:
+  class StandIn;
+  static void at_shard(Host& host, std::size_t shard, std::uint64_t id, std::move_only_function<void(MovedLink&)> task);
+  void at_inbound(std::move_only_function<void(Inbound&)> task);
+
+  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_closed(const Error& why) override;
+
+  // Both return false if the frame is for the host.
+  [[nodiscard]] bool receive(const SharedBytes& body);
+  [[nodiscard]] bool serve(const SharedBytes& body);
+  [[nodiscard]] bool may_serve(const net::RequestBody& request);
+  void pass_on(node::FrameKind kind, const SharedBytes& body);
+  void answer(const net::Reply& reply);
+  void send(node::FrameKind kind, Pieces body);
+  void publish_queue();
+  void refuse(std::string why);
+
+  Host& host_;
+  const std::size_t number_;  // of the shard
+  Shard& shard_;
+  std::unique_ptr<node::Link> link_;  // null: closed. The Inbound then removes this object
+  Known known_;
+  node::TimerId queue_timer_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host
