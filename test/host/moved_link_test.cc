@@ -160,6 +160,27 @@ TEST_F(MovedLinks, AreClosedIfTheOtherSideDoesNotRead) {
   EXPECT_EQ(moved(), 0U);
 }
 
+// After the pause, the shard reads all frames before the host has its turn.
+TEST_F(MovedLinks, CannotPileUpFramesForTheHost) {
+  world_.options.link_queue_bytes_max = std::size_t{16} << 10;
+  start();
+  Caller client(world_);
+  move(client);
+  Caller host(world_, world_.world.add_host("n2"));
+  host.greet(net::Hello::Role::host);
+  host.send(node::FrameKind::peer, heartbeat(77, 1'000));
+  host.run();
+  world_.world.pause(world_.id, Duration::milliseconds(50));
+  for (std::uint64_t id = 1; id <= 200; ++id) {
+    client.request(id, net::GetStatus{});
+    host.send(node::FrameKind::peer, heartbeat(79, 1'000));
+  }
+  host.run();
+  EXPECT_TRUE(client.is_closed());
+  EXPECT_TRUE(was_said("it sends faster than this node serves it"));
+  EXPECT_FALSE(host.is_closed()) << "its messages are dropped instead";
+}
+
 TEST_F(MovedLinks, LoseTheirWatchesIfTheOtherSideDoesNotRead) {
   world_.options.watch_queue_bytes_max = std::size_t{256} << 10;
   start();
