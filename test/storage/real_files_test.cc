@@ -148,6 +148,26 @@ TEST_P(RealFiles, PreallocatesAnySizeAfterTheContent) {
   }
 }
 
+// Whole chunks bypass the page cache, and the rest of the same file does not.
+TEST_P(RealFiles, ReadsOnceWhatWasWrittenInChunksAndInPieces) {
+  constexpr std::size_t chunk = 1 << 20;
+  Bytes content(2 * chunk + 5'000, '\0');
+  Random random(5);
+  std::ranges::generate(content, [&random] { return static_cast<char>(random.below(256)); });
+  auto file = files_->open("f", storage::OpenMode::create);
+  ASSERT_TRUE(file) << file.error().text;
+  for (std::size_t at = 0; at < content.size(); at += chunk) {
+    ASSERT_TRUE((*file)->write_now(at, BytesView(content).substr(at, chunk)));
+  }
+  EXPECT_TRUE((*file)->read(0, 3 * chunk).value() == content);
+  for (const std::size_t offset : {std::size_t{0}, std::size_t{7}, chunk, 2 * chunk, 2 * chunk + 8192}) {
+    for (const std::size_t length : {std::size_t{0}, std::size_t{100}, std::size_t{4096}, chunk, 3 * chunk}) {
+      const Bytes expected = content.substr(std::min(offset, content.size()), length);
+      EXPECT_TRUE((*file)->read_once(offset, length).value() == expected) << length << " at " << offset;
+    }
+  }
+}
+
 TEST_P(RealFiles, WritesPiecesOfAnySizeAtTheirOffset) {
   auto file = files_->open("f", storage::OpenMode::create);
   ASSERT_TRUE(file) << file.error().text;

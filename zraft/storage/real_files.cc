@@ -37,12 +37,17 @@ namespace {
 
 constexpr std::size_t direct_alignment = 4096;
 constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
-constexpr std::size_t fill_chunk = std::size_t{1} << 20;
+constexpr std::size_t direct_chunk = std::size_t{1} << 20;  // of blocking writes past the page cache
 constexpr std::size_t read_piece = std::size_t{256} << 10;
 
-struct alignas(direct_alignment) Zeros {
-  char bytes[fill_chunk] = {};
+template <std::size_t size>
+struct alignas(direct_alignment) Aligned {
+  char bytes[size];
 };
+
+bool is_aligned(std::uint64_t offset, std::uint64_t size) {
+  return offset % direct_alignment == 0 && size % direct_alignment == 0;
+}
 
 std::unexpected<Error> failed(const std::string& what) { return std::unexpected(system_error(what, errno)); }
 
@@ -107,7 +112,7 @@ class RealFile final : public File {
     if (durable) transfer->sync = is_dirty_ || pieces.empty() ? Transfer::Sync::file : Transfer::Sync::this_write;
     is_dirty_ = !durable;
     const std::size_t size = size_of(pieces);
-    if (size > 0 && size % direct_alignment == 0 && offset % direct_alignment == 0 && use_direct()) {
+    if (size > 0 && is_aligned(offset, size) && use_direct()) {
       transfer->file = direct_;
       gather(pieces, size, *transfer);
     } else if (size > 0) {
@@ -120,15 +125,37 @@ class RealFile final : public File {
     return read_all(file_->get(), path_, offset, length);
   }
 
+  Result<Bytes> read_once(std::uint64_t offset, std::size_t length) override {
+    const Descriptor direct(is_aligned(offset, length) ? open_direct() : -1);
+    if (direct.get() < 0) return read(offset, length);
+    const auto piece = std::make_unique_for_overwrite<Aligned<read_piece>>();
+    Bytes bytes;
+    bytes.reserve(length);
+    while (bytes.size() < length && is_aligned(offset, bytes.size())) {  // only the end of the file is not aligned
+      const ssize_t got = uninterrupted([&] {
+        return ::pread(direct.get(), piece->bytes, std::min(length - bytes.size(), read_piece),
+                       static_cast<off_t>(offset + bytes.size()));
+      });
+      if (got < 0) return failed(path_ + ": read");
+      if (got == 0) break;
+      bytes.append(piece->bytes, static_cast<std::size_t>(got));
+    }
+    return bytes;
+  }
+
   Result<std::uint64_t> size() override {
     struct stat about {};
     if (::fstat(file_->get(), &about) != 0) return failed(path_ + ": stat");
     return static_cast<std::uint64_t>(about.st_size);
   }
 
+  // A chunk of a snapshot bypasses the page cache, from which the next sync() would drop it anyway.
   Result<> write_now(std::uint64_t offset, BytesView bytes) override {
     is_dirty_ = true;
-    return write_all(file_->get(), path_, offset, bytes);
+    const Descriptor direct(bytes.size() == direct_chunk && is_aligned(offset, bytes.size()) ? open_direct() : -1);
+    if (direct.get() < 0) return write_all(file_->get(), path_, offset, bytes);
+    const auto copy = std::make_unique_for_overwrite<Aligned<direct_chunk>>();
+    return write_all(direct.get(), path_, offset, {copy->bytes, bytes.copy(copy->bytes, direct_chunk)});
   }
 
   Result<> preallocate(std::uint64_t size) override {
@@ -143,12 +170,12 @@ class RealFile final : public File {
     // 4 KiB took 5 ms there, and 0.2 ms on blocks with zeros (ext4). Each chunk is synced before the next, because the
     // log is written at the same time: 16 MiB at once delayed its writes by 90 ms, chunks delay them by 20 ms.
     // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
-    const Descriptor direct(*present % direct_alignment == 0 && size % direct_alignment == 0 ? open_direct() : -1);
+    const Descriptor direct(is_aligned(*present, size) ? open_direct() : -1);
     const int fd = direct.get() >= 0 ? direct.get() : file_->get();
-    const auto zeros = std::make_unique<Zeros>();
-    for (std::uint64_t at = *present; at < size; at += fill_chunk) {
-      const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(fill_chunk, size - at));
-      if (auto ok = write_all(fd, path_, at, {zeros->bytes, chunk}); !ok) return ok;
+    static Aligned<direct_chunk> zeros;  // never written, so it needs no memory
+    for (std::uint64_t at = *present; at < size; at += direct_chunk) {
+      const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(direct_chunk, size - at));
+      if (auto ok = write_all(fd, path_, at, {zeros.bytes, chunk}); !ok) return ok;
       if (uninterrupted([&] { return ::fdatasync(file_->get()); }) != 0) return failed(path_ + ": fdatasync");
     }
     if (uninterrupted([&] { return ::fsync(file_->get()); }) != 0) return failed(path_ + ": fsync");

@@ -103,6 +103,7 @@ class RingIo final : public AsyncIo {
       transfer.advance(static_cast<std::size_t>(result));
       if (!transfer.is_written() || transfer.sync == Transfer::Sync::file) return go_on(std::move(owned));
     }
+    transfer.memory.reset();  // the callback begins the next write, which can use the same buffer
     transfer.done({});
   }
 

@@ -108,10 +108,11 @@ Result<std::unique_ptr<File>> open_file_of_snapshot(Files& files, const std::str
   return file;
 }
 
-Result<Bytes> read_chunk(File& from, const std::string& path, const SnapshotFile& file, std::uint64_t chunk) {
+Result<Bytes> read_chunk(File& from, const std::string& path, const SnapshotFile& file, std::uint64_t chunk,
+                         Reading reading) {
   const std::uint64_t offset = chunk * snapshot_chunk_size;
   const std::size_t length = chunk_length(file.size, chunk);
-  auto bytes = from.read(offset, length);
+  auto bytes = reading == Reading::once ? from.read_once(offset, length) : from.read(offset, length);
   if (!bytes) return bytes;
   if (bytes->size() == length && crc32c(*bytes) == file.chunks[static_cast<std::size_t>(chunk)]) return bytes;
   return fail(Code::corrupt, path + " at byte " + std::to_string(offset) + ": the checksum of these " +
@@ -124,13 +125,13 @@ Result<> write_chunk_now(File& to, std::uint64_t offset, BytesView chunk) {
 }
 
 Result<> verify_files(Files& files, const std::string& path, const SnapshotManifest& manifest,
-                      const std::function<bool(std::size_t)>& go_on) {
+                      const std::function<bool(std::size_t)>& go_on, Reading reading) {
   for (const SnapshotFile& file : manifest.files) {
     const std::string name = join(path, file.name);
     auto opened = open_file_of_snapshot(files, name, file.size);
     if (!opened) return fail(opened);
     for (std::uint64_t chunk = 0; chunk < file.chunks.size(); ++chunk) {
-      auto bytes = read_chunk(**opened, name, file, chunk);
+      auto bytes = read_chunk(**opened, name, file, chunk, reading);
       if (!bytes) return fail(bytes);
       if (go_on && !go_on(bytes->size())) return fail(Code::timeout, path + ": the check was cancelled");
     }

@@ -34,15 +34,17 @@ constexpr const char* temporary_prefix = "tmp-";
 // Opens a file of a snapshot. Errors: corrupt (it is missing or has another size), io.
 [[nodiscard]] Result<std::unique_ptr<File>> open_file_of_snapshot(Files& files, const std::string& path,
                                                                   std::uint64_t size);
+// Whether the data is read again soon, so that the system's cache should keep it.
+enum class Reading : std::uint8_t { again, once };
 // Reads a chunk and checks it. Requires: the chunk exists. Errors: corrupt, with file and offset; io.
 [[nodiscard]] Result<Bytes> read_chunk(File& from, const std::string& path, const SnapshotFile& file,
-                                       std::uint64_t chunk);
+                                       std::uint64_t chunk, Reading reading = Reading::again);
 // Syncs each chunk before the next one. A single long flush at the end could delay the log, if it is on the same disk,
 // for longer than an election timeout. While three snapshots were written this way, a durable write of 4 KiB took 27
 // ms at p99. With four chunks per sync it took 58 ms, and the snapshots were not faster.
 [[nodiscard]] Result<> write_chunk_now(File& to, std::uint64_t offset, BytesView chunk);
 [[nodiscard]] Result<> verify_files(Files& files, const std::string& path, const SnapshotManifest& manifest,
-                                    const std::function<bool(std::size_t)>& go_on);
+                                    const std::function<bool(std::size_t)>& go_on, Reading reading = Reading::again);
 
 // Removes a file, or a directory with its content. Succeeds if it does not exist.
 [[nodiscard]] Result<> remove_tree(Files& files, const std::string& path);

@@ -119,7 +119,7 @@ Result<> verify_chunk(Files& files, const std::string& directory, const Snapshot
   auto opened = open_file_of_snapshot(files, path, about.size);
   if (!opened) return fail(opened);
   if (chunk >= about.chunks.size()) return {};
-  const auto bytes = read_chunk(**opened, path, about, chunk);
+  const auto bytes = read_chunk(**opened, path, about, chunk, Reading::once);
   return bytes ? Result<>() : fail(bytes);
 }
 

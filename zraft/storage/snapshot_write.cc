@@ -4,8 +4,7 @@
 // read back and verified before the snapshot gets its name. So errors of the disk are found while the log still has
 // all entries (I46; W-60).
 //
-// Pauses between the chunks, or writes past the page cache, only spread the load: the group completes as many puts in
-// all as without them.
+// Pauses between the chunks only spread the load: the group completes as many puts in all as without them.
 #include <algorithm>
 #include <utility>
 
@@ -177,7 +176,7 @@ Result<SnapshotManifest> write_into(Files& files, const std::string& path, Snaps
   if (!again) return fail(again);
   if (*again != manifest) return fail(Code::corrupt, path + ": the manifest on disk differs from the one written");
   const auto go_on = [&is_cancelled](std::size_t) { return !is_cancelled || !is_cancelled(); };
-  if (auto right = verify_files(files, path, manifest, go_on); !right) return fail(right);
+  if (auto right = verify_files(files, path, manifest, go_on, Reading::once); !right) return fail(right);
   return manifest;
 }
 
