@@ -13,14 +13,6 @@
 namespace zraft::session {
 namespace {
 
-constexpr std::size_t lookahead = 4;  // entries of the history
-
-std::size_t size_of(const std::vector<node::Change>& changes) {
-  std::size_t bytes = sizeof(Changed) + sizeof(changes);
-  for (const node::Change& change : changes) bytes += sizeof change + change.key.size() + change.event.size();
-  return bytes;
-}
-
 template <class Map, class Key>
 void drop(Map& map, const Key& key, WatchId watch) {
   const auto found = map.find(key);
@@ -32,7 +24,7 @@ void drop(Map& map, const Key& key, WatchId watch) {
 }  // namespace
 
 Watches::Watches(Sink& sink, std::size_t history_bytes, raft::Index applied)
-    : sink_(sink), history_bytes_max_(history_bytes), known_from_(applied), applied_(applied) {}
+    : sink_(sink), history_(history_bytes, applied), applied_(applied) {}
 
 Result<> Watches::may_add(WatchId watch, const Wanted& wanted) const {
   if (wanted.watchable.empty()) {
@@ -46,10 +38,10 @@ Result<> Watches::may_add(WatchId watch, const Wanted& wanted) const {
   if (set_ != nullptr && set_->watches.contains(watch)) {
     return fail(Code::bad_request, "cannot set the watch: the request has already set one; use a new request");
   }
-  if (wanted.after < known_from_) {
+  if (wanted.after < history_.known_from()) {
     return fail(Code::compacted, "changes after index " + std::to_string(wanted.after.value) +
-                                     " are no longer stored, only those after " + std::to_string(known_from_.value) +
-                                     "; read again, and set a new watch");
+                                     " are no longer stored, only those after " +
+                                     std::to_string(history_.known_from().value) + "; read again, and set a new watch");
   }
   return {};
 }
@@ -61,15 +53,14 @@ void Watches::add(WatchId watch, Wanted wanted) {
   CHECK(is_new, "the id of the watch is already in use");
   set_->listeners.add(watch, at->second);
   if (at->second.session != SessionId{}) set_->by_session[at->second.session].insert(watch);
-  if (history_.empty() || history_.back().index <= after) return;
+  if (applied_ <= after) return;
   Listeners alone;
   alone.add(watch, at->second);
-  for (std::size_t i = 0; i < history_.size(); ++i) {
-    if (history_[i].index <= after) continue;
-    for (const auto& [heard_by, part] : alone.parts_of(history_[i])) {
-      if (!tell(heard_by, part)) return;
-    }
-  }
+  const auto tell_part = [&](const Changed& entry) {
+    const std::map<WatchId, Changed> parts = alone.parts_of(entry);
+    return parts.empty() || tell(watch, parts.begin()->second);
+  };
+  history_.read(after, [&alone](BytesView key) { return alone.hear(key); }, tell_part);
 }
 
 bool Watches::remove(WatchId watch) {
@@ -120,6 +111,12 @@ void Watches::Listeners::collect(BytesView key, Tell tell) const {
   }
 }
 
+bool Watches::Listeners::hear(BytesView key) const {
+  bool is_heard = false;
+  collect(key, [&is_heard](WatchId) { is_heard = true; });
+  return is_heard;
+}
+
 std::map<WatchId, Changed> Watches::Listeners::parts_of(const Changed& what) const {
   std::map<WatchId, std::vector<const node::Change*>> heard;
   for (const node::Change& change : *what.changes) {
@@ -152,7 +149,9 @@ void Watches::on_applied(raft::Index index, std::vector<node::Change> changes) {
   if (set_ != nullptr) {
     for (const auto& [watch, part] : set_->listeners.parts_of(what)) tell(watch, part);
   }
-  remember(what);
+  history_.add(what);
+  told_bytes_ += counted_size(*what.changes);
+  if (told_bytes_ >= history_.bytes_max() / 2) tell_progress();
 }
 
 bool Watches::tell(WatchId watch, const Changed& part) {
@@ -164,24 +163,6 @@ bool Watches::tell(WatchId watch, const Changed& part) {
   if (is_last) remove(watch);
   sink_.on_changed(watch, part, is_last);
   return !is_last;
-}
-
-void Watches::remember(const Changed& what) {
-  const std::size_t bytes = size_of(*what.changes);
-  history_.push_back(what);
-  history_bytes_ += bytes;
-  while (!history_.empty() && history_bytes_ > history_bytes_max_) {
-    known_from_ = history_.front().index;
-    history_bytes_ -= size_of(*history_.front().changes);
-    history_.pop_front();
-    // The oldest changes have left the cache. Each step needs the memory that an earlier call has asked for.
-    if (history_.size() <= 3 * lookahead) continue;
-    __builtin_prefetch(history_[3 * lookahead].changes.get());
-    __builtin_prefetch(history_[2 * lookahead].changes->data());
-    __builtin_prefetch(history_[lookahead].changes->front().event.data());
-  }
-  told_bytes_ += bytes;
-  if (told_bytes_ >= history_bytes_max_ / 2) tell_progress();
 }
 
 // Without progress events, a watch whose keys never change could not resume at another member, because the changes
@@ -211,9 +192,9 @@ void Watches::on_session_ended(SessionId session) {
 
 // A member may become leader and accept watches while it still restores a snapshot that it fetched before.
 void Watches::on_installed(raft::Index index) {
-  history_.clear();
-  history_bytes_ = told_bytes_ = 0;
-  known_from_ = applied_ = index;
+  history_.begin_after(index);
+  told_bytes_ = 0;
+  applied_ = index;
   if (set_ == nullptr) return;
   std::vector<WatchId> behind;
   for (const auto& [watch, wanted] : set_->watches) {

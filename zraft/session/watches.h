@@ -18,9 +18,9 @@
 #include <set>
 #include <vector>
 
-#include "zraft/base/queue.h"
 #include "zraft/base/result.h"
 #include "zraft/node/state_machine.h"
+#include "zraft/session/change_history.h"
 
 namespace zraft::session {
 
@@ -38,12 +38,6 @@ struct Wanted {
   SessionId session;  // 0: none
   raft::Index after;  // only later changes are reported
   std::vector<node::Watchable> watchable;
-};
-
-// The changes of one entry that concern a watch. Watches with the same keys share them.
-struct Changed {
-  raft::Index index;
-  std::shared_ptr<const std::vector<node::Change>> changes;
 };
 
 constexpr std::size_t watchable_max = 1'000;
@@ -93,6 +87,7 @@ class Watches {
     // For each watch that hears something of it, its part. So the cost follows the changes that are reported, and not
     // the number of changes times the number of watches.
     [[nodiscard]] std::map<WatchId, Changed> parts_of(const Changed& what) const;
+    [[nodiscard]] bool hear(BytesView key) const;
 
    private:
     template <class Tell>
@@ -107,15 +102,11 @@ class Watches {
 
   // Returns false if this was the last event of the watch, which is then removed.
   bool tell(WatchId watch, const Changed& part);
-  void remember(const Changed& what);
   void tell_progress();
 
   Sink& sink_;
-  const std::size_t history_bytes_max_;
-  Queue<Changed> history_;
-  std::size_t history_bytes_ = 0;
+  ChangeHistory history_;
   std::size_t told_bytes_ = 0;  // size of the changes since the last progress event
-  raft::Index known_from_;      // later changes are stored
   raft::Index applied_;
   std::unique_ptr<Set> set_;  // null: no watches
 };

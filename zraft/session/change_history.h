@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The most recent changes of one group, from which watches resume. Every member keeps them for every entry, and few are
+// ever read. So small ones are packed into blocks, and forgotten a block at a time. Objects of their own would have
+// left the processor's cache when they are freed, and slow down the allocations that reuse them.
+//
+// Not thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "zraft/base/queue.h"
+#include "zraft/node/state_machine.h"
+
+namespace zraft::session {
+
+// The changes of one entry, or those of them that concern a watch. Watches with the same keys share them.
+struct Changed {
+  raft::Index index;
+  std::shared_ptr<const std::vector<node::Change>> changes;
+};
+
+// What the changes of one entry count towards the limit of the history.
+[[nodiscard]] std::size_t counted_size(const std::vector<node::Change>& changes);
+
+class ChangeHistory {
+ public:
+  // `applied`: the last applied index; earlier changes are not known.
+  ChangeHistory(std::size_t bytes_max, raft::Index applied) : bytes_max_(bytes_max), known_from_(applied) {}
+
+  [[nodiscard]] std::size_t bytes_max() const { return bytes_max_; }
+  // All changes after this index are stored.
+  [[nodiscard]] raft::Index known_from() const { return known_from_; }
+
+  // Requires: the indexes rise.
+  void add(const Changed& entry);
+  // Forgets everything. The next changes are those after `index`.
+  void begin_after(raft::Index index);
+
+  // Calls `show` for the entries after `after`, until it returns false. Changes of keys that are not wanted may be left
+  // out, and so may entries without others.
+  void read(raft::Index after, const std::function<bool(BytesView key)>& is_wanted,
+            const std::function<bool(const Changed&)>& show) const;
+
+ private:
+  struct Block {
+    Bytes packed;  // for each entry: u64 index, u32 number of changes, and the key and the event of each
+    std::shared_ptr<const std::vector<node::Change>> large;  // instead: one entry that is not worth a copy
+    raft::Index last;
+    std::size_t counted = 0;
+  };
+
+  void pack(const Changed& entry, std::size_t size);
+
+  const std::size_t bytes_max_;
+  Queue<Block> blocks_;
+  std::size_t counted_ = 0;  // of all blocks
+  raft::Index known_from_;
+};
+
+}  // namespace zraft::session
