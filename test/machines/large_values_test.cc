@@ -6,6 +6,8 @@
 #include <memory>
 
 #include "zraft/kv/messages.h"
+#include "zraft/kv/put_view.h"
+#include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
 
 namespace zraft::machines {
@@ -54,6 +56,40 @@ TEST(LargeValues, AreCopiedIfMuchElseIsInTheirCommand) {
   MemoryKv store;
   EXPECT_TRUE(apply_from_buffer(store, 1, kv::Put{Bytes(4'000, 'k'), varied_value()}).expired());
   EXPECT_TRUE(apply_from_buffer(store, 2, kv::Transaction().put("a", varied_value()).put("b", "")).expired());
+}
+
+Bytes command_of(const kv::PutOperation& put, std::vector<kv::Operation> otherwise = {}) {
+  return kv::encode(kv::RevisionCommand(kv::Operations{.then = {{put}}, .otherwise = std::move(otherwise)}));
+}
+
+// A branch that is never taken keeps the second command off the short path.
+TEST(LargeValues, OfAPlainPutWithRevisionsAreSharedAndChangeNoResult) {
+  const kv::PutOperation put{.key = "k", .value = varied_value()};
+  MemoryKv sharing;
+  MemoryKv copying;
+  for (std::uint64_t index = 2; index < 5; ++index) {
+    const auto plain = std::make_shared<const Bytes>(command_of(put));
+    const auto other = std::make_shared<const Bytes>(command_of(put, {{put}}));
+    const node::Applied found = sharing.apply({.index = {index}, .time = {}, .data = *plain, .buffer = plain});
+    const node::Applied expected = copying.apply({.index = {index}, .time = {}, .data = *other, .buffer = other});
+    EXPECT_EQ(plain.use_count(), 2);
+    EXPECT_EQ(other.use_count(), 1);
+    EXPECT_EQ(found.result, expected.result);
+    EXPECT_EQ(found.changes, expected.changes);
+    EXPECT_EQ(sharing.state_digest(), copying.state_digest());
+  }
+}
+
+TEST(LargeValues, OnlyAnExactPutWithoutOptionsIsPlain) {
+  const Bytes plain = command_of({.key = "k", .value = "v"});
+  ASSERT_TRUE(kv::view_revision_put(plain));
+  EXPECT_FALSE(kv::view_revision_put(plain + '\0'));
+  for (std::size_t size = 0; size < plain.size(); ++size) EXPECT_FALSE(kv::view_revision_put(plain.substr(0, size)));
+  for (std::size_t at = 0; at < plain.size(); ++at) {
+    Bytes changed = plain;
+    changed[at] ^= 1;
+    EXPECT_EQ(kv::view_revision_put(changed).has_value(), plain[at] == 'k' || plain[at] == 'v') << at;
+  }
 }
 
 }  // namespace

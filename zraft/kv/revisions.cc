@@ -7,6 +7,7 @@
 #include <string>
 
 #include "zraft/base/fields.h"
+#include "zraft/kv/put_view.h"
 
 namespace zraft::kv {
 namespace {
@@ -48,6 +49,21 @@ Bytes encode(const RevisionCommand& command) { return encode_as(command_tag, com
 Bytes encode(const RevisionOutcome& outcome) { return encode_as(result_tag, outcome); }
 Bytes encode(const RevisionQuery& query) { return encode_as(query_tag, query); }
 Bytes encode(const RevisionAnswer& answer) { return encode_as(result_tag, answer); }
+
+std::optional<PutView> view_revision_put(BytesView bytes) {
+  constexpr std::uint8_t operations_number = 1;
+  constexpr std::uint8_t put_operation_number = 2;
+  static_assert(is_alternative<operations_number, RevisionCommand, Operations> &&
+                is_alternative<put_operation_number, decltype(Operation::what), PutOperation>);
+  Decoder in(bytes);
+  const bool is_one_put = in.u8() == command_tag && in.u8() == operations_number && in.u32() == 0 && in.u32() == 1 &&
+                          in.u8() == put_operation_number;
+  if (!is_one_put) return std::nullopt;
+  const BytesView key = in.bytes();
+  const BytesView value = in.bytes();
+  const bool is_plain = in.i64() == 0 && !in.boolean() && !in.boolean() && !in.boolean() && in.u32() == 0;
+  return is_plain && in.ok() ? std::optional(PutView{key, value}) : std::nullopt;
+}
 
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }

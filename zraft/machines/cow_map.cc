@@ -19,6 +19,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/digest.h"
+#include "zraft/base/prefetch.h"
 
 namespace zraft::machines {
 namespace {
@@ -27,11 +28,10 @@ namespace {
 // snapshot slow. Narrow nodes need more levels. The number of comparisons is about the same.
 constexpr std::size_t slots = 32;
 constexpr std::size_t slots_min = slots / 4;
-constexpr std::size_t cache_line = 64;
 constexpr std::uint32_t key_size_max = (1U << 28) - 1;
 constexpr std::uint64_t version_max = (std::uint64_t{1} << 56) - 1;
 constexpr unsigned versions_skipped = 64;
-constexpr std::size_t loaded_bytes = 320;  // of each item that is needed soon; the processor itself loads the rest
+constexpr std::size_t loaded_bytes = 384;  // of each item that is needed soon; the processor itself loads the rest
 
 // The four bytes after the first `skip`, as a number of the same order.
 std::uint32_t head_of(BytesView key, std::size_t skip) {
@@ -231,10 +231,7 @@ std::size_t CowMap::Node::upper(BytesView key) const {
   // This was right if the key has the prefix too. All keys have it, so compare with one that is probably in the cache:
   // in a leaf the one that will be read anyway, in an inner node always the same.
   const std::size_t near = is_leaf() ? std::max<std::size_t>(high, 1) - 1 : 0;
-  if (is_leaf()) {  // the caller needs the value or the digest next
-    const char* item = reinterpret_cast<const char*>(items[near]);
-    for (std::size_t at = cache_line; at <= loaded_bytes; at += cache_line) __builtin_prefetch(item + at);
-  }
+  if (is_leaf()) prefetch(items[near], loaded_bytes);  // the caller needs the value or the digest next
   const auto order = key.substr(0, skip) <=> items[near]->key().substr(0, skip);
   if (order != 0) return order < 0 ? 0 : count;
   while (low < high) {
@@ -425,7 +422,7 @@ CowMap::Exchanged CowMap::exchange(const NewItem& fresh, const Item* below) {
 // `is_last`: the node is at the right edge of the tree. Other work has pushed most nodes out of the cache, so all parts
 // of a node are requested at once.
 CowMap::Placed CowMap::place(Node*& slot, const NewItem& fresh, const Item* below, bool is_last) {
-  for (std::size_t at = 0; at < sizeof(Node); at += cache_line) __builtin_prefetch(reinterpret_cast<char*>(slot) + at);
+  prefetch(slot, sizeof(Node));
   Node::own(slot);
   Node& node = *slot;
   if (!node.is_leaf()) {
@@ -513,14 +510,9 @@ void CowMap::Cursor::advance() {
   ++steps_[depth_ - 1].at;
   leave_full_nodes();
   if (depth_ == 0 || steps_[depth_ - 1].at != 0) return;
-  // The items of this leaf are scattered in memory. The processor can load many at a time, but the caller would wait
-  // for one after the other. Scans of a large map take a third of the time with this. Do not move the loop to a
-  // function of its own: GCC 12 drops calls of functions that only prefetch.
+  // The items of this leaf are scattered in memory. Scans of a large map take a third of the time with this.
   const Node& leaf = *steps_[depth_ - 1].node;
-  for (std::size_t i = 0; i < leaf.count; ++i) {
-    const char* item = reinterpret_cast<const char*>(leaf.items[i]);
-    for (std::size_t at = 0; at < loaded_bytes; at += cache_line) __builtin_prefetch(item + at);
-  }
+  for (std::size_t i = 0; i < leaf.count; ++i) prefetch(leaf.items[i], loaded_bytes);
 }
 
 // Moves up from exhausted nodes, one slot on, and down to the next leaf.

@@ -154,8 +154,7 @@ Result<kv::Outcome> carry_out(Entry& entry, Transaction&& command) {
 Result<kv::Outcome> decode_and_carry_out(Entry& entry, const node::Command& command) {
   const auto view = view_put(command.data);
   if (view && !view->key.empty()) {
-    const bool is_mostly_value = view->key.size() <= view->value.size() / 8;
-    return put(entry, Bytes(view->key), view->value, is_mostly_value ? command.buffer : nullptr);
+    return put(entry, Bytes(view->key), view->value, view->is_mostly_value() ? command.buffer : nullptr);
   }
   Result<kv::Command> decoded = decode_command(command.data);
   if (!decoded) return Refused{decoded.error()};

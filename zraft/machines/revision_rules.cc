@@ -240,6 +240,14 @@ OperationsResult run(Entry& entry, const Operations& operations);
 
 RangeResult run(Entry& entry, const RangeOperation& range) { return read(entry.store.values(), range); }
 
+// The event comes first, because the value may be that of the item which is replaced. Returns the new revision.
+Revision write(Entry& entry, PutView put, std::uint64_t owner, std::shared_ptr<const void> buffer = {}) {
+  entry.changes.push_back({.key = Bytes(put.key), .event = encode_put_event(entry.version, owner, put.value)});
+  static_cast<void>(entry.store.put(
+      {.version = entry.version, .key = put.key, .value = put.value, .owner = owner, .buffer = std::move(buffer)}));
+  return entry.store.values().revision();
+}
+
 PutResult run(Entry& entry, const PutOperation& put) {
   PutResult result;
   BytesView value = put.value;
@@ -252,10 +260,7 @@ PutResult run(Entry& entry, const PutOperation& put) {
       if (put.wants_previous) result.previous = stored_of(*item);
     }
   }
-  // The event comes first, because `value` may be that of the item which is replaced.
-  entry.changes.push_back({.key = put.key, .event = encode_put_event(entry.version, owner, value)});
-  static_cast<void>(entry.store.put({.version = entry.version, .key = put.key, .value = value, .owner = owner}));
-  result.revision = entry.store.values().revision();
+  result.revision = write(entry, {put.key, value}, owner);
   return result;
 }
 
@@ -306,6 +311,14 @@ RevisionOutcome carry_out(Entry& entry, const Operations& operations) {
   if (const auto why = Check(values, path).run(operations)) return refusal_of(*why, values);
   entry.path = path.begin();
   return run(entry, operations);
+}
+
+// The most frequent operations. They cannot be refused, and need no copy of the value.
+RevisionOutcome carry_out_put(Entry& entry, PutView put, const std::shared_ptr<const void>& buffer) {
+  const Revision revision = write(entry, put, 0, put.is_mostly_value() ? buffer : nullptr);
+  OperationsResult result{.revision = revision, .has_held = true};
+  result.results.emplace_back().what.emplace<PutResult>().revision = revision;
+  return result;
 }
 
 RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
@@ -501,10 +514,14 @@ Result<> admit_revision_command(BytesView command, const KvLimits& limits) {
 
 node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
   store.values().begin_history();
+  Entry entry{.store = store, .version = command.index.value};
+  if (const auto put = view_revision_put(command.data)) {
+    Bytes result = encode(carry_out_put(entry, *put, command.buffer));
+    return {.result = std::move(result), .changes = std::move(entry.changes)};
+  }
   const auto decoded = decode_revision_command(command.data);
   // admit() keeps invalid commands out of the log. If it contains one anyway, it changes nothing at any member.
   if (!decoded) return {encode(RevisionOutcome(refusal_of(Refusal::Why::no_revisions, store.values())))};
-  Entry entry{.store = store, .version = command.index.value};
   const RevisionOutcome outcome = std::visit([&entry](const auto& any) { return carry_out(entry, any); }, *decoded);
   return {.result = encode(outcome), .changes = std::move(entry.changes)};
 }
