@@ -19,10 +19,6 @@ namespace {
 constexpr int connect_attempts = 3;
 constexpr std::size_t old_frames_max = 32;
 
-bool may_be_lost(node::FrameKind kind) {
-  return kind == node::FrameKind::peer || kind == node::FrameKind::beat;
-}
-
 SharedBytes join(const Pieces& pieces) {
   Bytes joined;
   joined.reserve(size_of(pieces));

@@ -148,8 +148,7 @@ bool Host::MovedLink::may_serve(const net::RequestBody& request) {
 void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   const std::size_t size = body->size() + posted_frame_bytes;
   if (known_.load->bytes_to_host > host_.options_.link_queue_bytes_max) {
-    const bool may_be_lost = kind == node::FrameKind::peer || kind == node::FrameKind::beat;
-    if (!may_be_lost) refuse("it sends faster than this node serves it (link_queue_bytes_max is reached)");
+    if (!may_be_lost(kind)) refuse("it sends faster than this node serves it (link_queue_bytes_max is reached)");
     return;
   }
   known_.load->bytes_to_host += size;

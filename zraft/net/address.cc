@@ -70,6 +70,8 @@ Result<Address> parse_address(BytesView text) {
   return Address{std::string(host), static_cast<std::uint16_t>(port)};
 }
 
+bool is_plain_host(BytesView text) { return is_host(text, false); }
+
 std::string to_text(const Address& address) {
   const bool is_ipv6_host = address.host.find(':') != std::string::npos;
   return (is_ipv6_host ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);

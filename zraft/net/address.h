@@ -15,6 +15,9 @@ namespace zraft::net {
 // Whether this can be the name of a node, a client or a cluster: 1 to 64 of the characters a-z A-Z 0-9 . _ -
 [[nodiscard]] bool is_name(BytesView text);
 
+// Whether this can be the host of an address without brackets: a DNS name or an IPv4 address.
+[[nodiscard]] bool is_plain_host(BytesView text);
+
 struct Address {
   std::string host;        // without brackets
   std::uint16_t port = 0;  // 0: the listener chooses a free port

@@ -101,8 +101,7 @@ Result<> check_certificate_name(const std::string& name) {
 }
 
 Result<> check_certificate_address(const std::string& address) {
-  const bool is_host = !address.contains('[') && parse_address(address + ":1").has_value();
-  if (is_ip(address) || (is_host && !has_numeric_end(address))) return {};
+  if (is_ip(address) || (is_plain_host(address) && !has_numeric_end(address))) return {};
   return fail(Code::bad_request, "invalid address \"" + address +
                                      "\": use a DNS name or an IP address, without a port, for example 192.0.2.1");
 }

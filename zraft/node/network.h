@@ -35,6 +35,9 @@ enum class FrameKind : std::uint8_t {
   watch_event = 8,  // host to client: a watched key changed
 };
 
+// The sender repeats what is important in these frames. All others arrive, in order, unless the link breaks.
+[[nodiscard]] constexpr bool may_be_lost(FrameKind kind) { return kind == FrameKind::peer || kind == FrameKind::beat; }
+
 // An open file that is being sent. Its contents never change. Any thread may read it.
 class SendableFile {
  public:
