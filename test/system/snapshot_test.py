@@ -145,7 +145,14 @@ class Snapshots(SnapshotTest):
                  "--snapshot_rate", str(rate))
         self.start_group(3, *flags)
         self.fill()
-        wait.until("everybody has a snapshot", self.all_have_snapshots)
+
+        # A member skips a snapshot that is due while it writes the one before.
+        def all_have_the_same():
+            self.zraft("snapshot", "take", GROUP, timeout=PATIENCE)
+            rows = self.all_have_snapshots()
+            return rows and len({row["snapshot"] for row in rows.values()}) == 1
+
+        wait.until("everybody has the same snapshot", all_have_the_same, PATIENCE)
         self.start_writers()
         leader = self.wait_for_leader()
         victim = next(node for node in self.nodes if node is not leader)
