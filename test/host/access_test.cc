@@ -130,6 +130,34 @@ TEST_F(AccessToHost, ByAPrefixFollowsTheKeysThatTheStateMachineNames) {
 }
 
 // A node that moved had a member at its former address.
+TEST_F(AccessToHost, FollowsTheRolesAtOnceWhereTheirGroupHasAFollower) {
+  HostWorld second(world_, "n2");
+  second.backends = world_.backends;
+  second.must_start();
+  const raft::Membership members = raft::membership_of({{{101}, "n1@n1:1"}, {{102}, "n2@n2:1"}});
+  for (const raft::Member& one : members.members) {
+    const net::StartPeer start{.group = roles::roles_group,
+                               .group_id = {78},
+                               .backend = "memory",
+                               .self = one.id,
+                               .peer = one.peer,
+                               .membership = members};
+    ASSERT_EQ((one.id == members.voters[0] ? world_ : second).told(start).error.code, Code::ok);
+  }
+  world_.run(Duration::seconds(2));
+  // Several times, because a heartbeat may bring the commit by chance.
+  for (const bool may_write : {false, true, false, true, false}) {
+    const kv::Command command = kv::Put{roles::roles_key, may_write ? "ops admin\nalice write\n" : "ops admin\n"};
+    const net::Propose change{roles::roles_group, kv::encode(command)};
+    ASSERT_TRUE(world_.told(change).error.code == Code::ok || second.told(change).error.code == Code::ok);
+    world_.run(Duration::milliseconds(5));
+    for (HostWorld* one : {&world_, &second}) {
+      net::RequestBody request = put("x");
+      EXPECT_EQ(one->host().authorise({.names = {"alice"}}, "test", request).has_value(), may_write);
+    }
+  }
+}
+
 TEST_F(AccessToHost, IsLimitedWhileOneMemberOfTheRolesIsHere) {
   const raft::Membership both = raft::membership_of({{{101}, "p1@n1:1"}, {{102}, "p2@n1:1"}});
   for (const raft::Member& one : both.members) {

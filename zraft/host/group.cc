@@ -109,6 +109,7 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
   entry_.peer = current_peer();
   if (callbacks.roles_read) {
     role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read));
+    node_.set_awaited(true);  // new roles are in force at once
   }
 }
 
@@ -307,7 +308,7 @@ void Group::query_changes(raft::Index after, Bytes query, Instant deadline, node
 }
 
 void Group::answer_waiting() {
-  node_.set_awaited(false);
+  node_.set_awaited(role_reader_ != nullptr);
   for (Waiting& one : std::exchange(waiting_, {})) {
     node_.query(std::move(one.query), node::ReadMode::stale, one.deadline, std::move(one.done));
   }

@@ -66,10 +66,10 @@ MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
 
 // --- requests ---
 
-void MachineRunner::feed(const std::vector<raft::Record>& records) {
-  if (records.empty() || state_ == State::stopped) return;
-  for (const raft::Record& record : records) queue_.push_back(record);
-  pump();
+void MachineRunner::feed(std::vector<raft::Record> records, bool may_wait) {
+  if (state_ == State::stopped) return;
+  for (raft::Record& record : records) queue_.push_back(std::move(record));
+  if (!may_wait && !queue_.empty()) pump();
 }
 
 void MachineRunner::ask(Bytes query, Answer answer) {

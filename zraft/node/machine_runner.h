@@ -68,8 +68,9 @@ class MachineRunner {
   MachineRunner(const MachineRunner&) = delete;
   MachineRunner& operator=(const MachineRunner&) = delete;
 
-  // Adds committed entries, which follow each other. Entries that the machine contains already are skipped.
-  void feed(const std::vector<raft::Record>& records);
+  // Adds committed entries, which follow each other. Entries that the machine contains already are skipped. With
+  // `may_wait`, they remain in the queue until a call without it, or until the machine is needed for another task.
+  void feed(std::vector<raft::Record> records, bool may_wait = false);
   // Queries the machine, now or after more entries. An exception becomes bad_request.
   void ask(Bytes query, Answer answer);
   // Checks an entry before it is proposed. Errors: those of the machine.

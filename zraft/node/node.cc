@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/prefetch.h"
 #include "zraft/node/refusals.h"
 
 namespace zraft::node {
@@ -20,7 +21,7 @@ constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
-constexpr std::size_t cache_line = 64;
+constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
 bool is_the_same_elsewhere(Code error) { return error != Code::loading; }
@@ -145,8 +146,7 @@ void Node::want_turn() {
   if (turn_is_wanted_ || stopped_) return;
   turn_is_wanted_ = true;
   // With many groups, this object has left the cache, and the turn would wait for one part of it after the other.
-  const char* const object = reinterpret_cast<const char*>(this);
-  for (std::size_t at = 0; at < sizeof(Node); at += cache_line) __builtin_prefetch(object + at);
+  prefetch(this, sizeof(Node));
   seams_.loop.post([this, life = lifetime_.watch()] {
     if (!life.is_over()) turn();
   });
@@ -235,7 +235,8 @@ void Node::perform(raft::Output output) {
   for (const raft::Answer& answer : output.answers) take(answer);
   if (output.fetch && !stopped_) fetch(*output.fetch);
   is_performing_ = true;
-  runner_.feed(output.apply);
+  applies_later_ = may_apply_later();
+  runner_.feed(std::move(output.apply), applies_later_);
   is_performing_ = false;
   const auto has = [&output](raft::Event::Kind kind) {
     return std::ranges::find(output.events, kind, &raft::Event::kind) != output.events.end();
@@ -243,6 +244,16 @@ void Node::perform(raft::Output output) {
   if (has(raft::Event::Kind::quiesces)) runner_.on_idle();
   if (has(raft::Event::Kind::is_removed) && !stopped_) seams_.observer.on_removed();
 }
+
+// A follower under load collects the entries of several turns, if nobody waits for them here. That takes a quarter
+// less of its time in user space.
+bool Node::may_apply_later() const {
+  const bool is_needed = core_.is_leader() || !core_.leader() || !requests_.empty() || is_awaited_;
+  const bool do_more_follow = runner_.applied() < core_.commit() && core_.commit() < core_.log().last().index;
+  return !is_needed && do_more_follow && turn_began_ < next_batch_due();
+}
+
+Instant Node::next_batch_due() const { return runner_.last_batch().ended + pause_between_batches; }
 
 void Node::start(raft::Write write) {
   const bool may_be_buffered = sync_mode_ == SyncMode::dirty ||
@@ -474,6 +485,7 @@ void Node::watch_leadership() {
 
 void Node::set_awaited(bool is_awaited) {
   is_awaited_ = is_awaited;
+  if (is_awaited_ && applies_later_) want_turn();
   if (is_awaited_) ask_for_commit();
 }
 
@@ -507,7 +519,9 @@ bool Node::may_tick(Instant now) {
   return false;
 }
 
-Instant Node::next_due() const { return std::min(next_tick(), sweep_due_); }
+Instant Node::next_due() const {
+  return std::min({next_tick(), sweep_due_, applies_later_ ? next_batch_due() : Instant::never()});
+}
 
 // If the next deadline has moved further away, the old timer remains. It finds nothing to do, and is armed again.
 void Node::arm_timer() {

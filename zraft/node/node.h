@@ -181,6 +181,8 @@ class Node final : private MachineRunner::Owner {
   void want_turn();
   void turn();
   void perform(raft::Output output);
+  [[nodiscard]] bool may_apply_later() const;
+  [[nodiscard]] Instant next_batch_due() const;
   void start(raft::Write write);
   void fetch(const raft::Fetch& wanted);
   void on_applied(const raft::Record& record, Outcome outcome) override;
@@ -225,6 +227,7 @@ class Node final : private MachineRunner::Owner {
   bool turn_is_wanted_ = false;
   Instant turn_began_;
   bool is_performing_ = false;  // the current turn continues anyway
+  bool applies_later_ = false;  // committed entries wait in the runner until next_batch_due()
   std::uint64_t last_request_ = 0;
   Requests requests_;
   Instant sweep_due_ = Instant::never();  // no request passes its deadline before

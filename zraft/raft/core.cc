@@ -271,6 +271,7 @@ void Core::commit_to(Index index) {
 
 void Core::hand_over_committed() {
   const Index end = std::min({commit_, promises_.durable(), handed_ + apply_batch_max});
+  if (handed_ < end) out_.apply.reserve(end - handed_);
   while (handed_ < end) {
     handed_ = next(handed_);
     out_.apply.push_back(log_.at(handed_));
