@@ -3,6 +3,9 @@
 // Returns free memory to the system after a burst. The allocator itself does so only while other memory is freed, so an
 // idle process would keep it for ever. Trimming scans the heap and blocks allocations meanwhile, and a busy process
 // needs the memory again soon. So the heap is trimmed only while the process is idle.
+//
+// The heap asks for no huge pages. On a virtual machine, they make puts of 64 KiB a tenth faster and those of 4 KiB a
+// tenth slower, and the kernel would fill the holes that trimming has made.
 #pragma once
 
 #include <memory>
