@@ -129,7 +129,6 @@ TEST_F(AccessToHost, ByAPrefixFollowsTheKeysThatTheStateMachineNames) {
   EXPECT_EQ(code_of("alice/!"), Code::denied) << "an exception";
 }
 
-// A node that moved had a member at its former address.
 TEST_F(AccessToHost, FollowsTheRolesAtOnceWhereTheirGroupHasAFollower) {
   HostWorld second(world_, "n2");
   second.backends = world_.backends;
@@ -158,6 +157,7 @@ TEST_F(AccessToHost, FollowsTheRolesAtOnceWhereTheirGroupHasAFollower) {
   }
 }
 
+// A node that moved had a member at its former address.
 TEST_F(AccessToHost, IsLimitedWhileOneMemberOfTheRolesIsHere) {
   const raft::Membership both = raft::membership_of({{{101}, "p1@n1:1"}, {{102}, "p2@n1:1"}});
   for (const raft::Member& one : both.members) {
