@@ -265,6 +265,41 @@ TEST(Revisions, AResultThatIsTooLargeIsRefusedBeforeAnythingIsWritten) {
   EXPECT_EQ(count, 33U);
 }
 
+// 40 small values, and after them 40 of a megabyte.
+class LargeResults : public testing::Test {
+ protected:
+  LargeResults() {
+    for (int i = 10; i < 50; ++i) member_.run(put("a" + std::to_string(i), "small"));
+    first_large_ = static_cast<Revision>(member_.index) + 1;
+    for (int i = 10; i < 50; ++i) member_.run(put("b" + std::to_string(i), Bytes(std::size_t{1} << 20, 'x')));
+  }
+  bool is_refused(std::vector<Operation> operations) {
+    const RevisionOutcome outcome = member_.apply(RevisionCommand(Operations{.then = std::move(operations)}));
+    return std::holds_alternative<Refusal>(outcome) && why(outcome) == Refusal::Why::result_too_large;
+  }
+
+  Member member_;
+  Revision first_large_ = 0;
+};
+
+TEST_F(LargeResults, AreRefusedWhateverChoosesTheirKeys) {
+  EXPECT_TRUE(is_refused({{RangeOperation{.keys = all, .limit = 40, .is_descending = true}}}));
+  EXPECT_TRUE(is_refused({{RangeOperation{.keys = all, .limit = 40, .changed_min = first_large_}}}));
+  const DeleteOperation small_ones{.keys = {.key = "a", .end = "b"}};
+  EXPECT_TRUE(is_refused({{small_ones}, {RangeOperation{.keys = all, .limit = 40}}}));
+  std::vector<Operation> touches;
+  for (int i = 10; i < 50; ++i) touches.push_back({PutOperation{.key = "b" + std::to_string(i), .keeps_value = true}});
+  touches.push_back({RangeOperation{.keys = all, .changed_min = static_cast<Revision>(member_.index) + 1}});
+  EXPECT_TRUE(is_refused(touches));
+}
+
+TEST_F(LargeResults, DoNotIncludeWhatIsLeftOut) {
+  EXPECT_EQ(member_.read({.keys = all, .without_values = true}).items.size(), 80U);
+  EXPECT_EQ(member_.read({.keys = all, .changed_max = first_large_}).items.size(), 41U);
+  const RangeOperation oldest{.keys = all, .limit = 41, .sorted_by = RangeOperation::SortedBy::changed};
+  EXPECT_EQ(member_.read(oldest).items.back().key, "b10");
+}
+
 // --- leases ---
 
 TEST(Revisions, ALeaseEndsWithItsKeysUnlessItWasRenewedMeanwhile) {

@@ -13,6 +13,7 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/kv/put_view.h"
+#include "zraft/machines/ranges.h"
 
 namespace zraft::machines {
 
@@ -20,23 +21,10 @@ using namespace kv;  // NOLINT: this file implements these messages
 
 namespace {
 
-constexpr std::size_t item_overhead = 64;        // of an item in a result, besides its key and value
-constexpr std::size_t freed_at_once = 100'000;   // old versions; takes some 5 ms
-constexpr std::size_t changes_read = 20'000;     // by one query
-constexpr std::ptrdiff_t sorted_at_least = 100;  // items at a time
+constexpr std::size_t freed_at_once = 100'000;  // old versions; takes some 5 ms
+constexpr std::size_t changes_read = 20'000;    // by one query
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 constexpr std::size_t etcd_value_bytes_max = std::size_t{1536} << 10;
-
-Stored stored_of(const CowMap::Item& item, bool without_value = false) {
-  return {.key = Bytes(item.key()),
-          .value = without_value ? Bytes() : Bytes(item.value()),
-          .created = static_cast<Revision>(item.created()),
-          .changed = static_cast<Revision>(item.version()),
-          .writes = static_cast<std::int64_t>(item.writes()),
-          .owner = item.owner()};
-}
-
-std::size_t size_of(const CowMap::Item& item) { return item_overhead + item.key().size() + item.value().size(); }
 
 const std::vector<Operation>& branch_of(const Operations& operations, bool has_held) {
   return has_held ? operations.then : operations.otherwise;
@@ -122,31 +110,31 @@ class Check {
     if (revision != 0 && revision < values_.compacted()) return Refusal::Why::compacted;
     ++ranges_;
     if (range.only_count || range.page_bytes != 0) return std::nullopt;
-    add_size(range.keys, revision <= 0 ? values_.revision() : revision, range.limit);
+    add_size(range);
     return std::nullopt;
   }
   std::optional<Refusal::Why> check(const PutOperation& put) {
     bytes_written_ += item_overhead + put.key.size() + put.value.size();
+    has_written_ = true;
     const bool has_lease =
         put.keeps_owner || put.lease == 0 || (values_.has_history() && values_.leases().find(put.lease));
     if (!has_lease) return Refusal::Why::lease_not_found;
     if (!put.keeps_value && !put.keeps_owner && !put.wants_previous) return std::nullopt;
     const CowMap::Item* item = values_.now().find(put.key);
     if ((put.keeps_value || put.keeps_owner) && item == nullptr) return Refusal::Why::key_not_found;
+    if (put.keeps_value) bytes_written_ += item->value().size();
     if (put.wants_previous && item != nullptr) bytes_read_ += size_of(*item);
     return std::nullopt;
   }
   std::optional<Refusal::Why> check(const DeleteOperation& erase) {
-    if (erase.wants_previous) add_size(erase.keys, values_.revision(), 0);
+    if (erase.wants_previous) add_size({.keys = erase.keys});
+    has_written_ = true;
     return std::nullopt;
   }
 
-  void add_size(const KeyRange& keys, Revision revision, std::int64_t limit) {
-    std::int64_t count = 0;
-    values_.visit(keys, revision, [&](const CowMap::Item& item) {
-      bytes_read_ += size_of(item);
-      return ++count != limit && bytes_read_ <= result_bytes_max;
-    });
+  void add_size(const RangeOperation& range) {
+    if (bytes_read_ > result_bytes_max) return;
+    bytes_read_ += result_size(values_, range, has_written_, result_bytes_max - bytes_read_);
   }
 
   const VersionedMap& values_;
@@ -154,77 +142,8 @@ class Check {
   std::size_t bytes_read_ = 0;
   std::size_t bytes_written_ = 0;
   std::size_t ranges_ = 0;
+  bool has_written_ = false;
 };
-
-// --- ranges ---
-
-bool is_wanted(const RangeOperation& range, const CowMap::Item& item) {
-  const auto changed = static_cast<Revision>(item.version());
-  const auto created = static_cast<Revision>(item.created());
-  return (range.changed_max == 0 || changed <= range.changed_max) &&
-         (range.changed_min == 0 || changed >= range.changed_min) &&
-         (range.created_max == 0 || created <= range.created_max) &&
-         (range.created_min == 0 || created >= range.created_min);
-}
-
-bool is_before(const Stored& a, const Stored& b, RangeOperation::SortedBy by) {
-  switch (by) {
-    case RangeOperation::SortedBy::key: return a.key < b.key;
-    case RangeOperation::SortedBy::writes: return a.writes < b.writes;
-    case RangeOperation::SortedBy::created: return a.created < b.created;
-    case RangeOperation::SortedBy::changed: return a.changed < b.changed;
-    case RangeOperation::SortedBy::value: return a.value < b.value;
-  }
-  return false;
-}
-
-// Equal items stay in the order of their keys.
-void sort(std::vector<Stored>& items, RangeOperation::SortedBy by, bool is_descending) {
-  std::ranges::sort(items, [by, is_descending](const Stored& a, const Stored& b) {
-    const bool is_less = is_before(a, b, by);
-    const bool is_greater = is_before(b, a, by);
-    return is_less == is_greater ? a.key < b.key : is_less != is_descending;
-  });
-}
-
-RangeResult read(const VersionedMap& values, const RangeOperation& range) {
-  RangeResult result{.revision = values.revision()};
-  const Revision revision = range.revision <= 0 ? result.revision : range.revision;
-  if (!range.without_count) result.count = values.count(range.keys, revision);
-  if (range.only_count) return result;
-  const bool is_in_order = range.sorted_by == RangeOperation::SortedBy::key && !range.is_descending;
-  const bool has_limit = range.limit > 0;
-  std::size_t bytes = 0;
-  values.visit(range.keys, revision, [&](const CowMap::Item& item) {
-    if (!is_wanted(range, item)) return true;
-    if (is_in_order && has_limit && std::ssize(result.items) == range.limit) {
-      result.has_more = true;
-      return false;
-    }
-    bytes += size_of(item);
-    if (range.page_bytes != 0 && bytes > range.page_bytes && !result.items.empty()) {
-      result.is_cut = true;
-      return false;
-    }
-    result.items.push_back(stored_of(item, range.without_values && range.sorted_by != RangeOperation::SortedBy::value));
-    // Of many keys, few may be wanted. One more than the limit shows that there are more.
-    if (has_limit && (std::ssize(result.items) - sorted_at_least) / 2 > range.limit) {
-      sort(result.items, range.sorted_by, range.is_descending);
-      result.items.resize(static_cast<std::size_t>(range.limit) + 1);
-    }
-    return !(has_limit && range.has_limit_first) || std::ssize(result.items) <= range.limit;
-  });
-  if (is_in_order) return result;
-  sort(result.items, range.sorted_by, range.is_descending);
-  if (has_limit && std::ssize(result.items) > range.limit) {
-    result.items.resize(static_cast<std::size_t>(range.limit));
-    result.has_more = true;
-  }
-  if (range.without_values) {
-    for (Stored& item : result.items) item.value.clear();
-  }
-  return result;
-}
 
 // --- operations ---
 
