@@ -25,8 +25,15 @@ class FollowerBatches : public NodeBench {
   }
 };
 
-TEST_F(FollowerBatches, AreAppliedAfterAShortTimeWithoutAnotherMessage) {
+TEST_F(FollowerBatches, AreAppliedWithTheFirstMessageAfterAShortTime) {
   loop.advance(Duration::milliseconds(5));
+  EXPECT_EQ(machine.all, "x") << "a batch needs no turn of its own";
+  append(6, 5);
+  EXPECT_EQ(machine.all, "xxxx");
+}
+
+TEST_F(FollowerBatches, AreAppliedIfTheLeaderIsSilent) {
+  loop.advance(Duration::milliseconds(5) + node->core().config().heartbeat_interval);
   EXPECT_EQ(machine.all, "xxx");
 }
 

@@ -519,8 +519,11 @@ bool Node::may_tick(Instant now) {
   return false;
 }
 
+// Under load, a message starts the turn that applies the next batch. A timer for next_batch_due() would add a turn for
+// each batch. So this one is only for a leader that has become silent.
 Instant Node::next_due() const {
-  return std::min({next_tick(), sweep_due_, applies_later_ ? next_batch_due() : Instant::never()});
+  const Instant batch = applies_later_ ? next_batch_due() + core_.config().heartbeat_interval : Instant::never();
+  return std::min({next_tick(), sweep_due_, batch});
 }
 
 // If the next deadline has moved further away, the old timer remains. It finds nothing to do, and is armed again.

@@ -227,7 +227,7 @@ class Node final : private MachineRunner::Owner {
   bool turn_is_wanted_ = false;
   Instant turn_began_;
   bool is_performing_ = false;  // the current turn continues anyway
-  bool applies_later_ = false;  // committed entries wait in the runner until next_batch_due()
+  bool applies_later_ = false;  // committed entries wait in the runner for a turn after next_batch_due()
   std::uint64_t last_request_ = 0;
   Requests requests_;
   Instant sweep_due_ = Instant::never();  // no request passes its deadline before
