@@ -40,6 +40,17 @@ TEST(Queue, BehavesLikeADeque) {
   }
 }
 
+TEST(Queue, AppendsToWhatIsLeft) {
+  Queue<int> queue;
+  queue.append({1});
+  queue.pop_front();
+  queue.append({2, 3, 4});
+  queue.pop_front();
+  queue.append({});
+  queue.append({5, 6});
+  EXPECT_EQ(std::vector<int>(queue.begin(), queue.end()), (std::vector{3, 4, 5, 6}));
+}
+
 TEST(LongQueue, BehavesLikeADeque) {
   Random random(7);
   LongQueue<int> queue;

@@ -15,7 +15,9 @@ namespace {
 using Entries = std::map<raft::Index, std::vector<node::Change>>;
 
 void add(ChangeHistory& history, raft::Index index, const std::vector<node::Change>& changes) {
-  history.add({.index = index, .changes = std::make_shared<const std::vector<node::Change>>(changes)});
+  const auto shared = std::make_shared<const std::vector<node::Change>>(changes);
+  EXPECT_EQ(index.value % 2 == 0 ? history.add(index, changes) : history.add({.index = index, .changes = shared}),
+            counted_size(changes));
 }
 
 Entries entries_after(const ChangeHistory& history, raft::Index after, BytesView prefix = {}) {

@@ -28,6 +28,13 @@ class Queue {
   void emplace_back(Args&&... args) {
     items_.emplace_back(std::forward<Args>(args)...);
   }
+  void append(std::vector<T> items) {
+    if (!empty()) {
+      for (T& item : items) items_.push_back(std::move(item));
+    } else if (!items.empty()) {
+      items_ = std::move(items);
+    }
+  }
   void pop_front() {
     items_[head_] = T{};  // release its resources now
     ++head_;

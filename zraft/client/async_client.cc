@@ -96,7 +96,7 @@ RequestNumber AsyncClient::repeat(Repeat repeat) {
   return is_watch ? RequestNumber{} : number;
 }
 
-RequestNumber AsyncClient::begin(Request request) {
+RequestNumber AsyncClient::begin(Request&& request) {
   const std::uint64_t id = ++last_id_;
   const bool is_too_many = requests_.size() >= settings_.requests_max;
   requests_.emplace(id, std::move(request));
@@ -119,7 +119,7 @@ void AsyncClient::cancel(RequestNumber number) {
     error = {Code::timeout_unknown_outcome, "cancelled before " + request.host + " answered: it may have been applied"};
   }
   loop_.post([request = std::move(request), error = std::move(error), life = lifetime_.watch()]() mutable {
-    if (!life.is_over()) tell(std::move(request), {.id = {}, .error = std::move(error), .leader = {}, .body = {}});
+    if (!life.is_over()) tell(request, {.id = {}, .error = std::move(error), .leader = {}, .body = {}});
   });
 }
 
@@ -218,14 +218,10 @@ void AsyncClient::wake_waiting() {
 }
 
 void AsyncClient::end(std::uint64_t id, net::Reply reply) {
-  const auto found = requests_.find(id);
-  if (found == requests_.end()) return;
-  Request request = std::move(found->second);
-  requests_.erase(found);
-  tell(std::move(request), std::move(reply));
+  if (const auto taken = requests_.extract(id)) tell(taken.mapped(), std::move(reply));
 }
 
-void AsyncClient::tell(Request request, net::Reply reply) {
+void AsyncClient::tell(Request& request, net::Reply reply) {
   request.done({.reply = std::move(reply),
                 .is_in_doubt = request.is_in_doubt,
                 .sent = request.first_sent,

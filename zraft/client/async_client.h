@@ -132,13 +132,13 @@ class AsyncClient {
     Error last_failure;             // of the newest attempt
   };
 
-  RequestNumber begin(Request request);
+  RequestNumber begin(Request&& request);
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);
   void try_again(std::uint64_t id, Error why, Duration pause);
   void end(std::uint64_t id, net::Reply reply);
   void end(std::uint64_t id, Code code, std::string text);
-  static void tell(Request request, net::Reply reply);
+  static void tell(Request& request, net::Reply reply);
   void on_reply(const std::string& host, net::Reply reply);
   void on_served(const std::string& leader);
   void learn_members(const std::string& host);

@@ -68,7 +68,7 @@ MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
 
 void MachineRunner::feed(std::vector<raft::Record> records, bool may_wait) {
   if (state_ == State::stopped) return;
-  for (raft::Record& record : records) queue_.push_back(std::move(record));
+  queue_.append(std::move(records));
   if (!may_wait && !queue_.empty()) pump();
 }
 

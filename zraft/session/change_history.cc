@@ -27,13 +27,27 @@ std::size_t counted_size(const std::vector<node::Change>& changes) {
   return bytes;
 }
 
-void ChangeHistory::add(const Changed& entry) {
+std::size_t ChangeHistory::add(const Changed& entry) {
   const std::size_t size = counted_size(*entry.changes);
   if (size <= packed_max) {
-    pack(entry, size);
+    pack(entry.index, *entry.changes, size);
   } else {
     blocks_.push_back({.packed = {}, .large = entry.changes, .last = entry.index, .counted = size});
   }
+  count(size);
+  return size;
+}
+
+std::size_t ChangeHistory::add(raft::Index index, std::vector<node::Change> changes) {
+  const std::size_t size = counted_size(changes);
+  if (size > packed_max) return add({index, std::make_shared<const std::vector<node::Change>>(std::move(changes))});
+  pack(index, changes, size);
+  count(size);
+  return size;
+}
+
+// Forgets the oldest blocks if the history is full.
+void ChangeHistory::count(std::size_t size) {
   for (counted_ += size; counted_ > bytes_max_; blocks_.pop_front()) {
     known_from_ = blocks_.front().last;
     counted_ -= blocks_.front().counted;
@@ -41,7 +55,7 @@ void ChangeHistory::add(const Changed& entry) {
 }
 
 // Only a block after a full one gets its memory at once, because there may be many groups with few changes.
-void ChangeHistory::pack(const Changed& entry, std::size_t size) {
+void ChangeHistory::pack(raft::Index index, const std::vector<node::Change>& changes, std::size_t size) {
   const std::size_t block_size = std::min(block_max, bytes_max_ / blocks_min);
   if (blocks_.empty() || blocks_.back().large != nullptr) {
     blocks_.push_back({});
@@ -51,13 +65,13 @@ void ChangeHistory::pack(const Changed& entry, std::size_t size) {
   }
   Block& block = blocks_.back();
   Encoder to(block.packed);
-  to.u64(entry.index.value);
-  to.u32(static_cast<std::uint32_t>(entry.changes->size()));
-  for (const node::Change& change : *entry.changes) {
+  to.u64(index.value);
+  to.u32(static_cast<std::uint32_t>(changes.size()));
+  for (const node::Change& change : changes) {
     to.bytes(change.key);
     to.bytes(change.event);
   }
-  block.last = entry.index;
+  block.last = index;
   block.counted += size;
 }
 

@@ -35,8 +35,9 @@ class ChangeHistory {
   // All changes after this index are stored.
   [[nodiscard]] raft::Index known_from() const { return known_from_; }
 
-  // Requires: the indexes rise.
-  void add(const Changed& entry);
+  // Both return counted_size(). Requires: the indexes rise.
+  std::size_t add(const Changed& entry);
+  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // that nobody shares
   // Forgets everything. The next changes are those after `index`.
   void begin_after(raft::Index index);
 
@@ -53,7 +54,8 @@ class ChangeHistory {
     std::size_t counted = 0;
   };
 
-  void pack(const Changed& entry, std::size_t size);
+  void pack(raft::Index index, const std::vector<node::Change>& changes, std::size_t size);
+  void count(std::size_t size);
 
   const std::size_t bytes_max_;
   Queue<Block> blocks_;

@@ -145,12 +145,13 @@ std::map<WatchId, Changed> Watches::Listeners::parts_of(const Changed& what) con
 void Watches::on_applied(raft::Index index, std::vector<node::Change> changes) {
   applied_ = index;
   if (changes.empty()) return;
-  const Changed what{index, std::make_shared<const std::vector<node::Change>>(std::move(changes))};
-  if (set_ != nullptr) {
+  if (set_ == nullptr) {
+    told_bytes_ += history_.add(index, std::move(changes));
+  } else {
+    const Changed what{index, std::make_shared<const std::vector<node::Change>>(std::move(changes))};
     for (const auto& [watch, part] : set_->listeners.parts_of(what)) tell(watch, part);
+    told_bytes_ += history_.add(what);
   }
-  history_.add(what);
-  told_bytes_ += counted_size(*what.changes);
   if (told_bytes_ >= history_.bytes_max() / 2) tell_progress();
 }
 
