@@ -239,6 +239,32 @@ TEST_F(Links, RejectMessagesInTheNameOfAnotherHostsMember) {
   EXPECT_TRUE(was_said("another node's member"));
 }
 
+// A host remembers that a connection may speak for a member.
+TEST_F(Links, RejectMessagesForAMemberThatHasMovedToAnotherHost) {
+  net::StartPeer member = lone_peer("kv");
+  member.peer = "p1@n1:1";
+  member.membership = raft::membership_of({{{101}, "p1@n1:1"}, {{102}, "p2@n2:1"}, {{103}, "p3@n3:1"}});
+  EXPECT_EQ(world_.told(member).error.code, Code::ok);
+  const raft::Core& core = world_.host().find_peer({{77}, {101}})->node().core();
+  Caller caller(world_);
+  caller.greet(net::Hello::Role::host, "n2:1");
+  member.membership.members[1].peer = "p2@n4:1";
+  const raft::Position last = core.log().last();
+  Bytes members;
+  encode(member.membership, members);
+  const auto moves = raft::Record::make({77}, {{1'000}, next(last.index)}, raft::EntryType::membership, {}, members);
+  net::PeerFrame frame = heartbeat_of(77, 101);
+  frame.message.body = raft::Append{.previous = last, .commit = {}, .entries = {moves}};
+  caller.send(FrameKind::peer, joined(net::encode(frame)));
+  caller.run(Duration::milliseconds(20));
+  ASSERT_EQ(core.membership(), member.membership);
+  frame.message.term = {2'000};
+  caller.send(FrameKind::peer, joined(net::encode(frame)));
+  caller.run(Duration::milliseconds(20));
+  EXPECT_EQ(core.term(), raft::Term{1'000});
+  EXPECT_TRUE(was_said("another node's member"));
+}
+
 TEST_F(Links, FromHostsNeedACertificateWithTheirName) {
   const std::vector<std::pair<node::Principal, std::string>> wrong = {
       {{.names = {"a test"}, .may_be_host = false}, "its name is a test, but its certificate is only for clients"},

@@ -203,13 +203,26 @@ std::string Group::difference() const {
          entry_.group + " " + entry_.peer + " " + entry_.peer + ". If all members but one report it, replace that one";
 }
 
+void Group::on_members_may_differ() {
+  entry_.peer = current_peer();
+  senders_ = {};
+}
+
+// Reading the membership for each message would miss the cache three times if there are many groups.
+bool Group::is_known_sender(Sender sender) const { return std::ranges::find(senders_, sender) != senders_.end(); }
+
+void Group::add_known_sender(Sender sender) {
+  std::shift_right(senders_.begin(), senders_.end(), 1);
+  senders_.front() = sender;
+}
+
 void Group::on_event(const raft::Event& event) {
   if (const bool leads = node_.core().is_leader(); leads != std::exchange(leads_, leads)) {
     keeper_.on_leadership(leads);
     if (!leads) watches_.end_all({Code::leader_changed, entry_.peer + " is no longer the leader"});
     if (leadership_) leadership_(entry_.group, leads);
   }
-  entry_.peer = current_peer();
+  if (!is_of_traces(event.kind)) on_members_may_differ();
   if (watcher_ != nullptr) watcher_->on_event(entry_, event);
   if (is_of_traces(event.kind)) return;
   const std::string peer = peer_of(event.peer);
@@ -258,6 +271,7 @@ void Group::on_ended(const node::RequestTimes& times) {
 }
 
 void Group::on_installed(const raft::SnapshotMeta& snapshot) {
+  on_members_may_differ();
   watches_.on_installed(snapshot.last.index);
   answer_waiting();
   comparison_.on_installed();

@@ -4,10 +4,12 @@
 // the member. Everything that it had acknowledged is on disk.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/directories/catalogue.h"
@@ -112,6 +114,11 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] std::string difference() const;
   // "name@host:port" of a member; empty if there is no such member.
   [[nodiscard]] std::string peer_of(std::optional<raft::NodeId> id) const;
+  // A connection and a member. Remembers a few of those for which the connection was found to come from the member's
+  // host, as long as the members stay the same. Requires: the id of the connection is not 0.
+  using Sender = std::pair<std::uint64_t, raft::NodeId>;
+  [[nodiscard]] bool is_known_sender(Sender sender) const;
+  void add_known_sender(Sender sender);
 
  private:
   void on_event(const raft::Event& event) override;
@@ -130,6 +137,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer);
 
   void answer_waiting();
+  void on_members_may_differ();
 
   [[nodiscard]] const std::string& current_peer() const;
 
@@ -146,6 +154,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   monitoring::SlowRequests& slow_requests_;
   node::Loop& loop_;
   monitoring::LeaderHistory history_;
+  std::array<Sender, 4> senders_{};  // newest first
   Parts parts_;
   session::Watches watches_;
   node::Node node_;

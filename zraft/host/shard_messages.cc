@@ -76,12 +76,14 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   }
   if (found == nullptr) return turn_away(frame, link);
   Group& peer = *found;
-  const raft::Member* from = peer.node().core().membership().find(frame.message.from);
+  const bool is_known = peer.is_known_sender({link, frame.message.from});
+  const raft::Member* from = is_known ? nullptr : peer.node().core().membership().find(frame.message.from);
   if (from != nullptr && !is_host_of(sender, from->peer)) {
     return turn_away(frame, link,
                      "node " + sender.name + " at " + sender.address + " sent a message of " + from->peer +
                          ", which is another node's member");
   }
+  if (from != nullptr) peer.add_known_sender({link, frame.message.from});
   peer.transport().hear(frame.message.from, sender.address);
   hand_over(peer, std::move(frame.message), sender);
 }

@@ -209,12 +209,17 @@ class PeerMesh::GroupTransport final : public node::Transport {
  public:
   GroupTransport(PeerMesh& mesh, MemberKey self, Deliver deliver)
       : mesh_(mesh), self_(self), deliver_(std::move(deliver)), neighbours_(mesh.transports_[self.first]) {
-    CHECK(!is_here(self_.second), "a member can have only one transport");
+    CHECK(!is_neighbour(self_.second), "a member can have only one transport");
+    if (!neighbours_.empty()) ++mesh_.further_members_;
     neighbours_.insert(std::ranges::lower_bound(neighbours_, self_.second, {}, &GroupTransport::id), this);
   }
   ~GroupTransport() override {
     std::erase(neighbours_, this);
-    if (neighbours_.empty()) mesh_.transports_.erase(self_.first);
+    if (neighbours_.empty()) {
+      mesh_.transports_.erase(self_.first);
+    } else {
+      --mesh_.further_members_;
+    }
     for (const auto& [id, link] : routes_) mesh_.unuse(*link);
     for (const auto& [id, link] : learned_) mesh_.unuse(*link);
   }
@@ -242,8 +247,12 @@ class PeerMesh::GroupTransport final : public node::Transport {
     const auto route = std::ranges::find(routes, member, &Routes::value_type::first);
     return route == routes.end() ? nullptr : route->second;
   }
-  [[nodiscard]] bool is_here(raft::NodeId member) const {
+  [[nodiscard]] bool is_neighbour(raft::NodeId member) const {
     return std::ranges::find(neighbours_, member, &GroupTransport::id) != neighbours_.end();
+  }
+  // With many groups, the list is not in the cache.
+  [[nodiscard]] bool is_here(raft::NodeId member) const {
+    return mesh_.further_members_ == 0 ? member == id() : is_neighbour(member);
   }
   [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
   void learn(raft::NodeId member, const std::string& address);

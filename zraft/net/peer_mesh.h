@@ -139,6 +139,7 @@ class PeerMesh {
   std::map<std::string, std::unique_ptr<HostLink>> links_;
   using Neighbours = std::vector<GroupTransport*>;  // the members of one group in this process, by id
   std::map<raft::GroupId, Neighbours> transports_;
+  std::size_t further_members_ = 0;  // transports besides the first of their group; usually there are none
   node::Lifetime lifetime_;
 };
 
