@@ -17,9 +17,9 @@
 #include "bench/drivers/tally.h"
 #include "zraft/base/random.h"
 #include "zraft/host/embed.h"
-#include "zraft/host/host.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/net/wire.h"
 
 namespace zraft {
 namespace {
@@ -61,16 +61,9 @@ class Cluster {
 
   [[nodiscard]] std::size_t groups() const { return leaders_.size(); }
 
-  // `done` runs on a thread of the leader's host.
-  void send(host::EmbeddedHost& host, net::RequestBody body, std::move_only_function<void(const net::Reply&)> done) {
-    host.post([body = std::move(body), done = std::move(done)](host::Host& on) mutable {
-      net::Request request{
-          .id = 0, .timeout_ms = static_cast<std::uint32_t>(timeout.to_milliseconds()), .body = std::move(body)};
-      on.serve(std::move(request), [done = std::move(done)](const net::Reply& reply) mutable { done(reply); });
-    });
-  }
-  void propose(std::size_t group, Bytes command, std::move_only_function<void(const net::Reply&)> done) {
-    send(*leaders_[group], net::Propose{std::to_string(group), std::move(command)}, std::move(done));
+  // As EmbeddedHost::propose(), without blocking. `done` runs on a thread of the leader's host.
+  void propose(std::size_t group, Bytes command, std::move_only_function<void(net::Reply)> done) {
+    leaders_[group].load()->submit(net::Propose{std::to_string(group), std::move(command)}, timeout, std::move(done));
   }
 
  private:
@@ -88,7 +81,7 @@ class Cluster {
                                     .self = {i + 1},
                                     .peer = members[i].peer,
                                     .membership = raft::membership_of(members)};
-        send(*hosts_[i], wanted, [&](const net::Reply& reply) {
+        hosts_[i]->submit(wanted, timeout, [&](const net::Reply& reply) {
           if (reply.error.code != Code::ok) give_up(reply.error.text);
           created.release();
         });

@@ -30,7 +30,7 @@ class SimLink : public node::Link, private node::LinkHandler {
   [[nodiscard]] std::string remote() const override { return remote_; }
   [[nodiscard]] const node::Principal* principal() const override { return fabric_.principal_at(wire_, 1 - side_); }
   [[nodiscard]] bool suspend() override { return is_suspended_ = true; }
-  void resume(node::Network& network, node::LinkHandler* handler) override;
+  void resume(node::Loop& loop, node::Network& network, node::LinkHandler* handler) override;
 
   void attach(std::uint64_t wire) { wire_ = wire; }
   [[nodiscard]] node::LinkHandler* handler() { return is_suspended_ ? this : handler_; }

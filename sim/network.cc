@@ -417,7 +417,7 @@ void Fabric::stop_listening(Process process, const std::string& address) {
   if (found != listening_.end() && found->second.process == process) listening_.erase(found);
 }
 
-void SimLink::resume(node::Network& /*network*/, node::LinkHandler* handler) {
+void SimLink::resume(node::Loop& /*loop*/, node::Network& /*network*/, node::LinkHandler* handler) {
   handler_ = handler;
   fabric_.post(process_, [this, life = lifetime_.watch()] {
     if (!life.is_over()) catch_up();

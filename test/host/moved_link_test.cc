@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "test/host/caller.h"
 #include "test/net/join.h"
@@ -58,6 +59,10 @@ class MovedLinks : public ::testing::Test {
     return {.group = group, .data = kv::encode(kv::Command(kv::Put{key, value}))};
   }
   static net::Query get(const Bytes& key) { return {.group = "kv", .data = kv::encode(kv::Query(kv::Get{key}))}; }
+  static net::Watch watch(const std::string& group = "kv") {
+    return {.group = group, .is_persistent = true, .query = get("x").data};
+  }
+  std::size_t watches_of(std::uint64_t group) { return world_.host().find_peer({{group}, {101}})->watches(); }
   static Bytes heartbeat(std::uint64_t group, std::uint64_t term) {
     return net::test::join(net::encode(net::PeerFrame{
         .group = {group}, .message = {.from = {102}, .to = {101}, .term = {term}, .body = raft::Heartbeat{}}}));
@@ -91,11 +96,69 @@ TEST_F(MovedLinks, StillReachTheHostAndOtherShards) {
   EXPECT_EQ(code_of(caller, net::GetStatus{}), Code::ok);
   EXPECT_EQ(code_of(caller, put("x", "1", "other")), Code::ok);
   EXPECT_EQ(code_of(caller, put("x", "1", "none")), Code::not_found);
-  EXPECT_EQ(code_of(caller, net::Watch{.group = "kv", .is_persistent = true, .query = get("x").data}), Code::ok);
+  EXPECT_EQ(code_of(caller, watch()), Code::ok);
   EXPECT_EQ(code_of(caller, put("x")), Code::ok);
   EXPECT_EQ(caller.events.size(), 1U);
   EXPECT_EQ(code_of(caller, net::DestroyPeer{"kv", {77}, {101}}), Code::ok);
   EXPECT_EQ(code_of(caller, put("x")), Code::not_found);
+}
+
+TEST_F(MovedLinks, HaveWatchesAtAllShardsUntilTheyAreCancelledOrClosed) {
+  start();
+  create("first", 78);
+  create("other", 79);
+  Caller caller(world_);
+  caller.greet();
+  const std::map<std::uint64_t, std::string> groups{{77, "kv"}, {78, "first"}, {79, "other"}};
+  for (const auto& [id, group] : groups) {
+    for (const std::uint64_t request : {id, id + 10}) caller.request(request, watch(group));
+  }
+  caller.run();
+  EXPECT_EQ(moved(), 1U);
+  EXPECT_EQ(world_.host().load().requests, 0U);
+  for (const auto& [id, group] : groups) {
+    EXPECT_EQ(code_of(caller, net::CancelWatch{id + 10}), Code::ok);
+    EXPECT_EQ(watches_of(id), 1U);
+    EXPECT_EQ(code_of(caller, put("x", "1", group)), Code::ok);
+    ASSERT_EQ(caller.events.size(), 1U) << group;
+    EXPECT_EQ(std::exchange(caller.events, {}).front().watch, id);
+  }
+  caller.hang_up();
+  caller.run();
+  for (const auto& [id, group] : groups) EXPECT_EQ(watches_of(id), 0U) << group;
+}
+
+// A watch of a session waits for a write, which proves that the session is alive.
+TEST_F(MovedLinks, LeaveNoWatchThatIsSetAfterTheyHaveClosed) {
+  start();
+  Caller caller(world_);
+  move(caller);
+  net::Watch wanted = watch();
+  const net::Reply opened = world_.told(net::OpenSession{.group = "kv", .session_timeout_ms = 10'000});
+  wanted.session = std::get<net::SessionOpened>(opened.body).session;
+  world_.disk.gate().close();
+  caller.request(1, wanted);
+  caller.run(Duration::milliseconds(5));
+  caller.hang_up();
+  caller.run(Duration::milliseconds(5));
+  ASSERT_EQ(moved(), 0U);
+  ASSERT_TRUE(caller.replies.size() == 1 && watches_of(77) == 0) << "it is not set yet";
+  world_.disk.gate().open();
+  caller.run();
+  EXPECT_EQ(watches_of(77), 0U);
+}
+
+TEST_F(MovedLinks, WithWatchesAreClosedWhenTheirRightsChange) {
+  start();
+  create(roles::roles_group, 78);
+  set_roles("ops admin\nalice write\n");
+  world_.fabric.set_principal(world_.other, {.names = {"alice"}});
+  Caller alice(world_);
+  move(alice);
+  EXPECT_EQ(code_of(alice, watch()), Code::ok);
+  set_roles("ops admin\nalice none\n");
+  EXPECT_TRUE(alice.is_closed());
+  EXPECT_EQ(watches_of(77), 0U);
 }
 
 TEST_F(MovedLinks, OfHostsCarryTheMessagesOfAllShards) {
@@ -186,7 +249,7 @@ TEST_F(MovedLinks, LoseTheirWatchesIfTheOtherSideDoesNotRead) {
   start();
   Caller caller(world_);
   move(caller);
-  EXPECT_EQ(code_of(caller, net::Watch{.group = "kv", .is_persistent = true, .query = get("x").data}), Code::ok);
+  EXPECT_EQ(code_of(caller, watch()), Code::ok);
   world_.world.pause(world_.other, Duration::seconds(5));
   for (int n = 0; n < 10; ++n) EXPECT_EQ(world_.told(put("x", Bytes(100'000, 'x'))).error.code, Code::ok);
   world_.run(Duration::seconds(6));

@@ -223,6 +223,16 @@ TEST(SendQueue, ReturnsFilesAndBytesInTheOrderOfTheirAddition) {
   }
 }
 
+TEST(SendQueue, FramesPlainBytesOfAnySize) {
+  SendQueue queue;
+  Bytes expected;
+  for (const std::size_t size : {std::size_t{0}, SendQueue::copied_max, SendQueue::copied_max + 1, std::size_t{1}}) {
+    queue.push_bytes(FrameKind::reply, Bytes(size, 'x'));
+    expected += encode_frame(FrameKind::reply, Bytes(size, 'x'));
+  }
+  EXPECT_EQ(drain(queue, 4, 100), expected);
+}
+
 TEST(SendQueue, JoinsSmallFramesAlsoWhileTheyAreWritten) {
   SendQueue queue;
   queue.push(FrameKind::peer, {piece_of("head"), piece_of("record")});

@@ -97,6 +97,26 @@ TEST_F(InnerLinkTest, ASideCanLeaveWhileItReceives) {
   EXPECT_EQ(far_.told.wait([](const Told&) { return true; }).frames, std::vector<std::string>{"a!"});
 }
 
+// The task that delivers "a" waits on the former loop.
+TEST_F(InnerLinkTest, ASideCanMoveToAnotherLoop) {
+  begin(near_);
+  begin(far_);
+  far_.loop.on_loop([this] {
+    send(near_, "a");
+    EXPECT_TRUE(far_.link->suspend());
+  });
+  send(near_, "b");
+  far_.loop.on_loop([] {});
+  EXPECT_TRUE(far_.told.wait([](const Told&) { return true; }).frames.empty());
+  near_.loop.on_loop([this] {
+    TcpNetwork network(*near_.loop, {});
+    far_.link->resume(*near_.loop, network, &far_);
+  });
+  const Told told = far_.told.wait([](const Told& all) { return all.frames.size() == 2; });
+  EXPECT_EQ(told.frames, (std::vector<std::string>{"a!", "b!"}));
+  near_.loop.on_loop([this] { far_.link.reset(); });
+}
+
 TEST_F(InnerLinkTest, ASideThatNeverComesIsGone) {
   begin(near_);
   far_.link.reset();

@@ -63,7 +63,7 @@ TEST_P(MovingLink, LosesNoFrameInEitherDirection) {
       EXPECT_EQ(networks_[here_]->inbound(), 0U);
     });
     here_ = 1 - here_;
-    loops_[here_].on_loop([&] { accepted_->resume(*networks_[here_], &server_); });
+    loops_[here_].on_loop([&] { accepted_->resume(*loops_[here_], *networks_[here_], &server_); });
   }
   const auto requests = server_.wait_frames(1 + moves);
   const auto replies = client_.wait_frames(moves);
@@ -86,7 +86,7 @@ TEST_P(MovingLink, LearnsAfterwardsThatTheOtherSideHasClosed) {
     dialled_.reset();
   });
   here_ = 1;
-  loops_[1].on_loop([this] { accepted_->resume(*networks_[1], &server_); });
+  loops_[1].on_loop([this] { accepted_->resume(*loops_[1], *networks_[1], &server_); });
   EXPECT_EQ(server_.wait_closed().code, Code::io);
 }
 

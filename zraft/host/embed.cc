@@ -15,6 +15,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <future>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -22,10 +23,12 @@
 
 #include "zraft/base/check.h"
 #include "zraft/host/host.h"
+#include "zraft/host/link_rules.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
 #include "zraft/node/guarded.h"
+#include "zraft/roles/access.h"
 #include "zraft/storage/real_files.h"
 
 namespace zraft::host {
@@ -34,6 +37,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds busy_pause{20};
+constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
 
 // Supplies one reply to a waiting thread: the error `stopped`, if it is destroyed without a reply.
 class Waiter {
@@ -140,6 +144,9 @@ struct EmbeddedHost::World {
   [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& log_sink);
   [[nodiscard]] Result<> run_loops();
   void post(node::Task task);
+  void submit(net::Request request, Host::Answer answer);
+  void serve_at_host(net::Request request, Host::Answer answer);
+  void serve_at_shard(std::size_t number, net::Request request, Host::Answer answer);
   void end(Result<> how);
   void stop();
 
@@ -148,12 +155,13 @@ struct EmbeddedHost::World {
   std::shared_ptr<net::TlsContext> tls;
 
   std::mutex stopping;  // held by the call that stops the host; others wait for it
-  std::mutex mutex;     // guards the next five members
+  std::mutex mutex;     // guards the next six members
   std::vector<std::thread::id> threads;  // of the loops and workers
   std::condition_variable has_news;      // about `loading` or `ending`
   bool has_loop = false;
   std::optional<Result<>> loading;  // how it went
   std::optional<Result<>> ending;
+  std::map<std::string, std::size_t> known_shards;  // of groups that were called, unless they are on the first
 
   std::mutex speaking;  // for the log sink, which gets one line at a time
   std::vector<ShardWorld> shards;
@@ -265,6 +273,43 @@ void EmbeddedHost::World::post(node::Task task) {
   if (has_loop) shards.front().loop->post(std::move(task));
 }
 
+// Only the first call to a group passes through the loop of the host, which knows its shard.
+void EmbeddedHost::World::submit(net::Request request, Host::Answer answer) {
+  const std::lock_guard lock(mutex);
+  if (!has_loop) return;
+  const auto known = known_shards.find(roles::group_of(request.body));
+  const std::size_t number = known != known_shards.end() && is_for_member(request.body) ? known->second : 0;
+  shards[number].loop->post([this, number, request = std::move(request), answer = std::move(answer)]() mutable {
+    if (number == 0) return serve_at_host(std::move(request), std::move(answer));
+    serve_at_shard(number, std::move(request), std::move(answer));
+  });
+}
+
+void EmbeddedHost::World::serve_at_host(net::Request request, Host::Answer answer) {
+  if (host == nullptr) return;
+  const std::string& group = roles::group_of(request.body);
+  if (const std::size_t number = host->shard_of(group); number != 0) {
+    const std::lock_guard lock(mutex);
+    if (known_shards.size() >= known_shards_max) known_shards.clear();
+    known_shards.insert_or_assign(group, number);
+  }
+  host->serve(std::move(request), std::move(answer));
+}
+
+// The group may have been destroyed, and created again on another shard.
+void EmbeddedHost::World::serve_at_shard(std::size_t number, net::Request request, Host::Answer answer) {
+  Shard& shard = host->shard(number);
+  const std::string& group = roles::group_of(request.body);
+  if (shard.keys_of(group)) return shard.serve(std::move(request), std::move(answer));
+  {
+    const std::lock_guard lock(mutex);
+    known_shards.erase(group);
+  }
+  post([this, request = std::move(request), answer = std::move(answer)]() mutable {
+    serve_at_host(std::move(request), std::move(answer));
+  });
+}
+
 void EmbeddedHost::World::end(Result<> how) {
   const std::lock_guard lock(mutex);
   if (!ending) ending = std::move(how);
@@ -350,14 +395,15 @@ void EmbeddedHost::post(std::move_only_function<void(Host&)> task) {
   });
 }
 
+void EmbeddedHost::submit(net::RequestBody body, Duration timeout, std::move_only_function<void(net::Reply)> done) {
+  world_->submit({.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)}, std::move(done));
+}
+
 net::Reply EmbeddedHost::call(net::RequestBody body, Duration timeout) {
   if (const Result<> good = world_->check_wait(!world_->is_own_thread()); !good) return reply_of(good);
   auto waiter = std::make_unique<Waiter>();
   std::future<net::Reply> answer = waiter->future();
-  net::Request request{.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)};
-  post([request = std::move(request), waiter = std::move(waiter)](Host& host) mutable {
-    host.serve(std::move(request), [waiter = std::move(waiter)](net::Reply reply) { waiter->give(std::move(reply)); });
-  });
+  submit(std::move(body), timeout, [waiter = std::move(waiter)](net::Reply reply) { waiter->give(std::move(reply)); });
   return answer.get();
 }
 

@@ -97,7 +97,10 @@ class EmbeddedHost {
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(std::move_only_function<void(Host&)> task);
-  // Serves a request as if it came from a client, and blocks until it is answered. Error: stopped.
+  // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
+  // stops first. Requests may overtake each other. Requires: this is not a child of fork().
+  void submit(net::RequestBody body, Duration timeout, std::move_only_function<void(net::Reply)> done);
+  // The same, but blocks until it is answered. Error: stopped.
   [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
   // Lets any thread report the outcome of a request that Host::authorise has allowed. Null stays null.
   [[nodiscard]] std::move_only_function<void(const Error&)> from_any_thread(

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/host/inbound.h"
+#include "zraft/host/link_watches.h"
 #include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
@@ -72,13 +73,14 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
       run_(random_.next() | 1),
       moved_(seams_.size()),
       audit_(seams_.front().loop, options_.audit, log_sink_),
-      bulk_rate_(seams_.front().loop, options_.snapshot_rate) {}
+      bulk_rate_(seams_.front().loop, options_.snapshot_rate),
+      last_told_(seams_.size()) {}
 
 Host::~Host() {
   listener_.reset();
   bulk_listener_.reset();
   inbound_.clear();
-  moved_.clear();
+  for (auto& links : moved_) links.clear();
   shards_.clear();
 }
 
@@ -147,9 +149,7 @@ Result<> Host::open_shards() {
     const auto turned_away = [this, number, life = lifetime_.watch()](std::uint64_t link, net::TurnedAway told) {
       at_home(number, life, [this, link, told = std::move(told)] { turn_away(link, told); });
     };
-    const auto tell_watch = [this, number, life = lifetime_.watch()](WatchTold told) {
-      at_home(number, life, [this, told = std::move(told)] { this->tell_watch(told); });
-    };
+    const auto tell_watch = [this, number](const WatchTold& told) { LinkWatches::deliver(*this, number, told); };
     around.roles_read = [this, number, life = lifetime_.watch()](roles::KnownRoles roles) {
       at_home(number, life, [this, roles = std::move(roles)]() mutable { set_roles(std::move(roles)); });
     };
@@ -271,17 +271,10 @@ void Host::turn_away(std::uint64_t link, const net::TurnedAway& told) {
   if (const auto found = inbound_.find(link); found != inbound_.end()) found->second->turn_away(told);
 }
 
-void Host::tell_watch(const WatchTold& told) {
-  if (const auto found = inbound_.find(told.watch.link); found != inbound_.end()) found->second->tell(told);
-}
-
-const Piece& Host::encoded(const std::shared_ptr<const std::vector<node::Change>>& changes) {
-  if (last_told_.changes != changes) last_told_ = {.changes = changes, .bytes = net::encode_changes(*changes)};
-  return last_told_.bytes;
-}
-
-void Host::unwatch(const std::string& group, session::WatchId watch) {
-  at(shard_of(group), [group, watch](Shard& shard) { shard.unwatch(group, watch); });
+const Piece& Host::encoded(std::size_t shard, const std::shared_ptr<const std::vector<node::Change>>& changes) {
+  Told& last = last_told_[shard];
+  if (last.changes != changes) last = {.changes = changes, .bytes = net::encode_changes(*changes)};
+  return last.bytes;
 }
 
 // A heartbeat of another host counts for the groups of all shards, although one shard of that host sent it.
@@ -300,8 +293,12 @@ void Host::heard_at(const std::string& address) {
 // --- shards ---
 
 void Host::at(std::size_t number, Task task) {
+  if (number == 0) return task(*shards_.front());
+  post_to(number, std::move(task));
+}
+
+void Host::post_to(std::size_t number, Task task) {
   Shard& shard = *shards_[number];
-  if (number == 0) return task(shard);
   shard.loop().post([&shard, life = shard.watch(), task = std::move(task)]() mutable {
     if (!life.is_over()) task(shard);
   });
@@ -354,7 +351,7 @@ void Host::settle(const std::string& group, std::set<raft::GroupId> there) {
 
 // --- requests ---
 
-void Host::serve(net::Request request, Answer answer, std::uint64_t link) {
+void Host::serve(net::Request request, Answer answer) {
   if (is_loading() && is_of_creation(request.body)) return answer(still_loading());
   if (std::holds_alternative<net::GetStatus>(request.body)) {
     answer = [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
@@ -395,13 +392,13 @@ void Host::serve(net::Request request, Answer answer, std::uint64_t link) {
       });
     }
   }
-  if (shard == 0) return shards_.front()->serve(std::move(request), std::move(answer), link);
-  serve_at(shard, std::move(request), std::move(answer), link);
+  if (shard == 0) return shards_.front()->serve(std::move(request), std::move(answer));
+  serve_at(shard, std::move(request), std::move(answer));
 }
 
-void Host::serve_at(std::size_t number, net::Request request, Answer answer, std::uint64_t link) {
-  at(number, [request = std::move(request), answer = to_here(number, std::move(answer)), link](Shard& shard) mutable {
-    shard.serve(std::move(request), std::move(answer), link);
+void Host::serve_at(std::size_t number, net::Request request, Answer answer) {
+  at(number, [request = std::move(request), answer = to_here(number, std::move(answer))](Shard& shard) mutable {
+    shard.serve(std::move(request), std::move(answer));
   });
 }
 

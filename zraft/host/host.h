@@ -44,9 +44,9 @@ class Host {
   Host& operator=(const Host&) = delete;
 
   using Answer = Shard::Answer;
-  // Serves one request from the network or from this process. The caller sets the id of the reply. `link`: the
-  // connection of the request; watches require one.
-  void serve(net::Request request, Answer answer, std::uint64_t link = 0);
+  // Serves one request from the network or from this process. The caller sets the id of the reply.
+  // Watches need a connection.
+  void serve(net::Request request, Answer answer);
 
   // Serves a connection. Connections from this process need no socket: see embedded_network.h.
   void accept(std::unique_ptr<node::Link> link);
@@ -70,6 +70,10 @@ class Host {
 
   [[nodiscard]] monitoring::Load load() const;
 
+  [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
+  // Any thread may call it. Use the result only on the loop of this shard.
+  [[nodiscard]] Shard& shard(std::size_t number) const { return *shards_[number]; }
+
   // For tests and the simulator, where all shards are on one loop.
   [[nodiscard]] const std::vector<std::unique_ptr<Shard>>& shards() const { return shards_; }
   [[nodiscard]] std::size_t links_moved_to(std::size_t shard) const { return moved_[shard].size(); }
@@ -78,6 +82,7 @@ class Host {
 
  private:
   class Inbound;
+  class LinkWatches;
   class MovedLink;
   // The shard of a group, by the name of the group.
   struct Place {
@@ -111,22 +116,21 @@ class Host {
   [[nodiscard]] net::Hello hello() const;
   [[nodiscard]] net::Reply still_loading() const;
   void turn_away(std::uint64_t link, const net::TurnedAway& told);
-  void tell_watch(const WatchTold& told);
-  [[nodiscard]] const Piece& encoded(const std::shared_ptr<const std::vector<node::Change>>& changes);
-  void unwatch(const std::string& group, session::WatchId watch);
+  [[nodiscard]] const Piece& encoded(std::size_t shard,
+                                     const std::shared_ptr<const std::vector<node::Change>>& changes);
   void heard_beat(const net::Beat& beat);
   void heard_at(const std::string& address);
   void say(LogLevel level, const std::string& text) const;
 
   using Task = std::move_only_function<void(Shard&)>;
   void at(std::size_t shard, Task task);
+  void post_to(std::size_t shard, Task task);  // from any loop
   void at_home(std::size_t from, const node::Lifetime::Watch& life, node::Task task);
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
-  [[nodiscard]] std::size_t shard_of(const std::string& group) const;
   [[nodiscard]] Answer to_here(std::size_t shard, Answer answer);
   void serve_of_all(net::Request request, Answer answer);
-  void serve_at(std::size_t shard, net::Request request, Answer answer, std::uint64_t link = 0);
+  void serve_at(std::size_t shard, net::Request request, Answer answer);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
   using Change = std::move_only_function<void(Shard&, Answer)>;
   void change(std::size_t shard, const std::string& group, Change change, Answer answer);
@@ -153,10 +157,11 @@ class Host {
   roles::KnownRoles roles_;
   AuditLog audit_;
   snapshots::RateLimiter bulk_rate_;
-  struct {
+  struct Told {
     std::shared_ptr<const std::vector<node::Change>> changes;
     Piece bytes;
-  } last_told_;  // cached, because one change often goes to many watches
+  };
+  std::vector<Told> last_told_;  // by shard, like moved_. Cached, because one change often goes to many watches
   std::unique_ptr<node::Listener> listener_;
   std::unique_ptr<node::Listener> bulk_listener_;  // null: snapshots use the main listener
   node::Lifetime lifetime_;

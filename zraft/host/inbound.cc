@@ -9,13 +9,11 @@
 
 #include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
-#include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
 namespace {
 
-constexpr const char* roles_have_changed = "the roles of its client have changed";
 constexpr std::size_t hello_bytes_max = std::size_t{4} << 10;
 
 // A host that listens on all interfaces is reached at the address from which it connected.
@@ -59,7 +57,7 @@ void Host::Inbound::on_closed(const Error& why) {
 
 void Host::Inbound::close() {
   host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
-  unwatch_all();
+  watches_.end_all();
   if (fetch_ != nullptr) fetch_->give_up();
   fetch_.reset();
   snapshots_.reset();
@@ -97,14 +95,19 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
 void Host::Inbound::place(std::size_t shard) {
   is_placed_ = true;
   if (shard == 0) return;
+  after_move_.emplace();
   host_.seams_.front().loop.post([this, shard, life = lifetime_.watch()] {
-    if (!life.is_over()) move_to(shard);
+    if (life.is_over()) return;
+    move_to(shard);
+    auto waiting = std::exchange(after_move_, std::nullopt);
+    for (LinkWatches::Task& task : *waiting) with_watches(std::move(task));
   });
 }
 
 void Host::Inbound::move_to(std::size_t shard) {
   if (link_ == nullptr || snapshots_ != nullptr || fetch_ != nullptr) return;  // transfers refer to the link
   MovedLink::Known known{.id = id_,
+                         .remote = remote_,
                          .is_host = theirs_->role == net::Hello::Role::host,
                          .is_front_end = is_front_end(),
                          .version = version_,
@@ -151,19 +154,26 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
          .body = {}});
     return {};
   }
-  if (const auto* cancel = std::get_if<net::CancelWatch>(&request->body)) return cancel_watch(*cancel, id);
+  if (const auto* cancel = std::get_if<net::CancelWatch>(&request->body)) {
+    cancel_watch(cancel->watch, id);
+    return {};
+  }
   if (const Result<> allowed = host_.check(rights_, link_->principal(), remote_, request->body); !allowed) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return {};
   }
   roles::sign(rights_, link_->principal(), request->body);
-  if (!is_placed_ && is_for_member(request->body)) place(host_.shard_of(roles::group_of(request->body)));
+  const bool is_watch = std::holds_alternative<net::Watch>(request->body);
+  if (!is_placed_ && (is_watch || is_for_member(request->body))) place(host_.shard_of(roles::group_of(request->body)));
   ++load_->requests;
+  if (is_watch) {
+    watch(std::move(*request));
+    return {};
+  }
   Answer done = [this, id, life = lifetime_.watch()](net::Reply reply) {
     if (life.is_over()) return;
-    --load_->requests;
     reply.id = id;
-    answer(reply);
+    end_request(reply);
   };
   if (host_.audit_.includes(link_->principal(), request->body) && !is_front_end()) {
     done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request->body)](
@@ -174,10 +184,8 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
   }
   if (auto* peer = std::get_if<net::RestorePeer>(&request->body)) {
     restore(std::move(*peer), std::move(done));
-  } else if (std::holds_alternative<net::Watch>(request->body)) {
-    watch(std::move(*request), std::move(done));
   } else {
-    host_.serve(std::move(*request), std::move(done), id_);
+    host_.serve(std::move(*request), std::move(done));
   }
   return {};
 }
@@ -194,99 +202,34 @@ void Host::Inbound::update_rights() {
   if (now == rights_) return;
   const bool were_known = std::exchange(rights_, std::move(now)).kind != roles::Rights::Kind::unknown;
   if (shard_ != 0) MovedLink::set_rights(host_, shard_, id_, rights_);
-  if (were_known && (!watches_.empty() || snapshots_ != nullptr)) refuse(roles_have_changed);
+  if (!were_known) return;
+  if (snapshots_ != nullptr) return refuse(roles_have_changed);
+  with_watches([](LinkWatches* watches) {
+    if (watches != nullptr) watches->on_rights_changed();
+  });
 }
 
-// A watch that is set after its connection has closed is removed again.
-void Host::Inbound::watch(net::Request request, Answer answer) {
-  const std::string group = std::get<net::Watch>(request.body).group;
-  const session::WatchId watch{id_, request.id};
-  host_.serve(
-      std::move(request),
-      [this, &host = host_, group, watch, host_life = host_.lifetime_.watch(), life = lifetime_.watch(),
-       allowed_by = rights_, answer = std::move(answer)](net::Reply reply) mutable {
-        const bool is_set = reply.error.code == Code::ok;
-        if (life.is_over() || link_ == nullptr) {
-          if (!is_set || host_life.is_over()) return;
-          // Posted, because the watch is set after this callback has returned.
-          return host.seams_.front().loop.post([&host, group, watch, life = host_life] {
-            if (!life.is_over()) host.unwatch(group, watch);
-          });
-        }
-        if (is_set) watches_.insert_or_assign(watch.request, group);
-        if (is_set && allowed_by != rights_) return refuse(roles_have_changed);
-        answer(std::move(reply));
-      },
-      id_);
+// Watches never move. Those of a connection that is about to move wait until it has arrived.
+void Host::Inbound::with_watches(LinkWatches::Task task) {
+  if (link_ == nullptr) return task(nullptr);
+  if (after_move_) return after_move_->push_back(std::move(task));
+  if (shard_ == 0) return task(&watches_);
+  MovedLink::with_watches(host_, shard_, id_, std::move(task));
 }
 
-Result<> Host::Inbound::cancel_watch(const net::CancelWatch& cancel, std::uint64_t id) {
-  if (const auto found = watches_.find(cancel.watch); found != watches_.end()) {
-    host_.unwatch(found->second, {id_, cancel.watch});
-    watches_.erase(found);
-  }
-  answer({.id = id, .error = {}, .leader = {}, .body = {}});
-  return {};
+void Host::Inbound::watch(net::Request request) {
+  const std::size_t shard = host_.shard_of(roles::group_of(request.body));
+  with_watches([request = std::move(request), shard](LinkWatches* watches) mutable {
+    if (watches != nullptr) watches->set(std::move(request), shard);
+  });
 }
 
-void Host::Inbound::tell(const WatchTold& told) {
-  const auto found = watches_.find(told.watch.request);
-  if (found == watches_.end() || link_ == nullptr) return;  // it has ended, and the client knows
-  if (link_->queued_bytes() > host_.options_.watch_queue_bytes_max) return cut_off_watches();
-  if (told.is_last) watches_.erase(found);
-  send_event(told);
-}
-
-// Posted, because the caller may be iterating over its watches.
-void Host::Inbound::unwatch_all() {
-  if (watches_.empty()) return;
-  host_.seams_.front().loop.post(
-      [&host = host_, life = host_.lifetime_.watch(), link = id_, watches = std::exchange(watches_, {})] {
-        if (life.is_over()) return;
-        for (const auto& [request, group] : watches) host.unwatch(group, {link, request});
-      });
-}
-
-void Host::Inbound::cut_off_watches() {
-  host_.say(LogLevel::warning, remote_ + " reads watch events too slowly; its " +
-                                   std::to_string(watches_.size()) + " watches were closed");
-  for (const auto& [request, group] : watches_) {
-    send_event({.watch = {id_, request},
-                .what = net::WatchEvent::What::closed,
-                .is_last = true,
-                .index = {},
-                .changes = nullptr,
-                .error = {Code::busy, "watch events are read too slowly (watch_queue_bytes_max is reached); "
-                                      "watch again from the last index received"}});
-  }
-  unwatch_all();
-}
-
-void Host::Inbound::send_event(const WatchTold& told) {
-  net::WatchEvent event{.watch = told.watch.request,
-                        .what = told.what,
-                        .is_last = told.is_last,
-                        .index = told.index,
-                        .changes = {},
-                        .error = told.error};
-  Pieces body = told.changes == nullptr ? Pieces{piece_of(net::encode(event))}
-                                        : net::encode(event, host_.encoded(told.changes));
-  if (size_of(body) > net::frame_body_max) {
-    event.what = net::WatchEvent::What::closed;
-    event.is_last = true;
-    event.error = {Code::too_large, "one write has changed " + std::to_string(size_of(body)) +
-                                        " bytes that are watched, more than a message can have; read them, and watch "
-                                        "again"};
-    body = {piece_of(net::encode(event))};
-    if (const auto found = watches_.extract(told.watch.request); !found.empty()) {
-      // Posted, because the caller may be iterating over its watches.
-      host_.seams_.front().loop.post(
-          [&host = host_, life = host_.lifetime_.watch(), watch = told.watch, group = found.mapped()] {
-            if (!life.is_over()) host.unwatch(group, watch);
-          });
-    }
-  }
-  link_->send(node::FrameKind::watch_event, std::move(body));
+// A moved connection sends the answer after it has cancelled the watch, so no event follows the answer.
+void Host::Inbound::cancel_watch(std::uint64_t watch, std::uint64_t request) {
+  with_watches([watch](LinkWatches* watches) {
+    if (watches != nullptr) watches->cancel(watch);
+  });
+  answer({.id = request, .error = {}, .leader = {}, .body = {}});
 }
 
 void Host::Inbound::restore(net::RestorePeer body, Answer answer) {
@@ -342,10 +285,19 @@ void Host::Inbound::turn_away(const net::TurnedAway& told) {
   link_->send(node::FrameKind::turned_away, {piece_of(net::encode(told))});
 }
 
+void Host::Inbound::send(node::FrameKind kind, Pieces body) {
+  if (link_ != nullptr) link_->send(kind, std::move(body));
+}
+
+void Host::Inbound::end_request(const net::Reply& reply) {
+  --load_->requests;
+  answer(reply);
+}
+
 void Host::Inbound::answer(const net::Reply& reply) {
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  link_->send(node::FrameKind::reply, frame_of(reply, version_));
+  link_->send_bytes(node::FrameKind::reply, frame_of(reply, version_));
 }
 
 }  // namespace zraft::host

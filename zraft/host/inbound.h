@@ -7,18 +7,19 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "zraft/host/host.h"
 #include "zraft/host/link_rules.h"
+#include "zraft/host/link_watches.h"
 #include "zraft/snapshots/inbound_fetch.h"
 
 namespace zraft::host {
 
-class Host::Inbound final : private node::LinkHandler {
+class Host::Inbound final : private node::LinkHandler, private LinkWatches::Connection {
  public:
   Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link> link);
   ~Inbound() override { host_.seams_.front().loop.cancel(hello_timer_); }
@@ -27,11 +28,12 @@ class Host::Inbound final : private node::LinkHandler {
   void on_closed(const Error& why) override;
   [[nodiscard]] bool is_open() const { return link_ != nullptr; }
   // Closes the connection and logs the reason.
-  void refuse(const std::string& why);
+  void refuse(const std::string& why) override;
   void turn_away(const net::TurnedAway& told);
-  // Sends an event of a watch that was set over this connection. A client that reads too slowly loses all its watches
-  // and gets an error for each. A slow client therefore never slows down the group.
-  void tell(const WatchTold& told);
+  // Runs the task where the watches of this connection are.
+  void with_watches(LinkWatches::Task task);
+  // Null: the connection is closed, has moved, or is about to.
+  [[nodiscard]] LinkWatches* watches_here() { return is_open() && shard_ == 0 && !after_move_ ? &watches_ : nullptr; }
   // The roles have changed. Closes the connection of a client that lost or gained rights if it has watches or is
   // receiving a snapshot, because these were allowed by its previous roles. The client requests them again.
   void update_rights();
@@ -40,24 +42,23 @@ class Host::Inbound final : private node::LinkHandler {
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
   [[nodiscard]] std::size_t requests() const { return load_->requests; }
-  [[nodiscard]] std::size_t queued_bytes() const { return link_ == nullptr ? 0 : link_->queued_bytes(); }
+  [[nodiscard]] std::size_t queued_bytes() const override { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 
  private:
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
   [[nodiscard]] Result<> serve(const SharedBytes& body);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
-  [[nodiscard]] Result<> cancel_watch(const net::CancelWatch& cancel, std::uint64_t id);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
   void place(std::size_t shard);
   void move_to(std::size_t shard);
   void restore(net::RestorePeer body, Answer answer);
-  void watch(net::Request request, Answer answer);
+  void watch(net::Request request);
+  void cancel_watch(std::uint64_t watch, std::uint64_t request);
+  void send(node::FrameKind kind, Pieces body) override;
+  void end_request(const net::Reply& reply) override;
   void answer(const net::Reply& reply);
-  void send_event(const WatchTold& told);
-  void cut_off_watches();
-  void unwatch_all();
   void close();
 
   Host& host_;
@@ -75,7 +76,8 @@ class Host::Inbound final : private node::LinkHandler {
   const std::shared_ptr<LinkLoad> load_ = std::make_shared<LinkLoad>();
   bool is_placed_ = false;  // the shard for this connection is chosen
   std::size_t shard_ = 0;   // where its socket is
-  std::map<std::uint64_t, std::string> watches_;  // group names, by the id of the request that set the watch
+  std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending
+  LinkWatches watches_{host_, 0, id_, remote_, *this};        // unless it has moved
   node::Lifetime lifetime_;
 };
 

@@ -18,7 +18,7 @@ bool is_for_member(const net::RequestBody& request) {
          std::holds_alternative<net::CloseSession>(request);
 }
 
-Pieces frame_of(const net::Reply& reply, std::uint16_t version) {
+Bytes frame_of(const net::Reply& reply, std::uint16_t version) {
   Bytes body = net::encode(reply, version);
   if (body.size() > net::frame_body_max) {
     // The empty data tells the client that a retry does not help.
@@ -28,7 +28,7 @@ Pieces frame_of(const net::Reply& reply, std::uint16_t version) {
                                          "; ask for less at a time. If this was a write, it was applied"};
     body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version);
   }
-  return {piece_of(std::move(body))};
+  return body;
 }
 
 }  // namespace zraft::host

@@ -19,12 +19,13 @@ struct LinkLoad {
   std::atomic<std::size_t> queued_bytes = 0;  // at the shard, a short time ago
 };
 
+constexpr const char* roles_have_changed = "the roles of its client have changed";
 constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_queue_bytes_max is reached)";
 
 // True for the requests that a running member serves by itself: reads, writes and those of sessions.
 [[nodiscard]] bool is_for_member(const net::RequestBody& request);
 
 // The body of a frame with this reply, or with an error if the reply is too large for one.
-[[nodiscard]] Pieces frame_of(const net::Reply& reply, std::uint16_t version);
+[[nodiscard]] Bytes frame_of(const net::Reply& reply, std::uint16_t version);
 
 }  // namespace zraft::host

@@ -21,13 +21,12 @@ constexpr std::size_t posted_frame_bytes = 256;  // the memory of a task and a b
 
 class Host::MovedLink::StandIn final : public node::Link {
  public:
-  StandIn(Host& host, std::size_t shard, const Known& known, std::string remote,
-          std::optional<node::Principal> principal)
+  StandIn(Host& host, std::size_t shard, const Known& known, std::optional<node::Principal> principal)
       : host_(host),
         shard_(shard),
         id_(known.id),
         load_(known.load),
-        remote_(std::move(remote)),
+        remote_(known.remote),
         principal_(std::move(principal)) {}
   ~StandIn() override {
     host_.at(shard_, [&links = host_.moved_[shard_], id = id_](Shard&) { links.erase(id); });
@@ -58,13 +57,11 @@ class Host::MovedLink::StandIn final : public node::Link {
 };
 
 bool Host::MovedLink::move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Known known) {
-  std::string remote = link->remote();
   std::optional<node::Principal> principal;
   if (link->principal() != nullptr) principal = *link->principal();
   known.load->queued_bytes = link->queued_bytes();
   if (!link->suspend()) return false;
-  auto real =
-      std::exchange(link, std::make_unique<StandIn>(host, shard, known, std::move(remote), std::move(principal)));
+  auto real = std::exchange(link, std::make_unique<StandIn>(host, shard, known, std::move(principal)));
   host.at(shard, [&host, shard, real = std::move(real), known = std::move(known)](Shard&) mutable {
     const std::uint64_t id = known.id;
     host.moved_[shard].emplace(id, std::make_unique<MovedLink>(host, shard, std::move(real), std::move(known)));
@@ -75,6 +72,13 @@ bool Host::MovedLink::move(Host& host, std::size_t shard, std::unique_ptr<node::
 void Host::MovedLink::set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights) {
   at_shard(host, shard, id,
            [rights = std::move(rights)](MovedLink& link) mutable { link.known_.rights = std::move(rights); });
+}
+
+void Host::MovedLink::with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task) {
+  host.at(shard, [&links = host.moved_[shard], id, task = std::move(task)](Shard&) mutable {
+    const auto found = links.find(id);
+    task(found == links.end() ? nullptr : &found->second->watches_);
+  });
 }
 
 void Host::MovedLink::at_shard(Host& host, std::size_t shard, std::uint64_t id,
@@ -88,11 +92,14 @@ void Host::MovedLink::at_shard(Host& host, std::size_t shard, std::uint64_t id,
 
 Host::MovedLink::MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Known known)
     : host_(host), number_(shard), shard_(*host.shards_[shard]), link_(std::move(link)), known_(std::move(known)) {
-  link_->resume(host_.seams_[number_].network, this);
+  link_->resume(shard_.loop(), host_.seams_[number_].network, this);
   publish_queue();
 }
 
-Host::MovedLink::~MovedLink() { shard_.loop().cancel(queue_timer_); }
+Host::MovedLink::~MovedLink() {
+  shard_.loop().cancel(queue_timer_);
+  watches_.end_all();
+}
 
 void Host::MovedLink::at_inbound(std::move_only_function<void(Inbound&)> task) {
   host_.at_home(number_, host_.lifetime_.watch(), [&host = host_, id = known_.id, task = std::move(task)]() mutable {
@@ -126,11 +133,10 @@ bool Host::MovedLink::serve(const SharedBytes& body) {
   ++known_.load->requests;
   Answer done = [this, id = request->id, life = lifetime_.watch()](net::Reply reply) {
     if (life.is_over()) return;
-    --known_.load->requests;
     reply.id = id;
-    answer(reply);
+    end_request(reply);
   };
-  shard_.serve(std::move(*request), std::move(done), known_.id);
+  shard_.serve(std::move(*request), std::move(done));
   return true;
 }
 
@@ -158,9 +164,12 @@ void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   });
 }
 
-void Host::MovedLink::answer(const net::Reply& reply) {
-  if (link_ != nullptr && link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  send(node::FrameKind::reply, frame_of(reply, known_.version));
+void Host::MovedLink::end_request(const net::Reply& reply) {
+  --known_.load->requests;
+  if (link_ == nullptr) return;
+  if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
+  link_->send_bytes(node::FrameKind::reply, frame_of(reply, known_.version));
+  publish_queue();
 }
 
 void Host::MovedLink::send(node::FrameKind kind, Pieces body) {
@@ -171,7 +180,7 @@ void Host::MovedLink::send(node::FrameKind kind, Pieces body) {
 
 // A link does not report that its queue has become shorter.
 void Host::MovedLink::publish_queue() {
-  const std::size_t bytes = link_ == nullptr ? 0 : link_->queued_bytes();
+  const std::size_t bytes = queued_bytes();
   known_.load->queued_bytes = bytes;
   if (bytes == 0 || queue_timer_ != node::TimerId{}) return;
   queue_timer_ = shard_.loop().wake_at(shard_.loop().now() + queue_interval, [this] {
@@ -180,9 +189,9 @@ void Host::MovedLink::publish_queue() {
   });
 }
 
-void Host::MovedLink::refuse(std::string why) {
+void Host::MovedLink::refuse(const std::string& why) {
   link_.reset();
-  at_inbound([why = std::move(why)](Inbound& inbound) { inbound.refuse(why); });
+  at_inbound([why](Inbound& inbound) { inbound.refuse(why); });
 }
 
 }  // namespace zraft::host

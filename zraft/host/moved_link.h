@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An incoming connection that has moved to the shard of its groups. Their messages, reads and writes then need no other
-// thread. All other frames go on to its Inbound at the host, which sends through a stand-in for the link.
+// An incoming connection that has moved to the shard of its groups. Their messages, reads, writes and events then need
+// no other thread. All other frames go on to its Inbound at the host, which sends through a stand-in for the link.
 //
-//   socket <--> MovedLink <--> Shard n     messages and requests for the members there
-//                   '--------> Inbound     watches, snapshots, status, administration, other shards, refusals
+//   socket <--> MovedLink <--> Shard n     messages and requests for the members there, and their events
+//                   '--------> Inbound     new watches, snapshots, status, administration, other shards, refusals
 //
 // Only the host refuses a request. If anything is in doubt here, the frame goes to it.
 #pragma once
@@ -18,14 +18,16 @@
 
 #include "zraft/host/host.h"
 #include "zraft/host/link_rules.h"
+#include "zraft/host/link_watches.h"
 
 namespace zraft::host {
 
-class Host::MovedLink final : private node::LinkHandler {
+class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Connection {
  public:
   // What the Inbound knows about the other side.
   struct Known {
     std::uint64_t id = 0;
+    std::string remote;
     bool is_host = false;
     bool is_front_end = false;
     std::uint16_t version = 0;
@@ -34,15 +36,18 @@ class Host::MovedLink final : private node::LinkHandler {
     std::shared_ptr<LinkLoad> load;
   };
 
-  // These two run on the loop of the host. The first replaces `link` by a stand-in, or returns false if it cannot move.
+  // These run on the loop of the host. The first replaces `link` by a stand-in, or returns false if it cannot move.
   [[nodiscard]] static bool move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Known known);
   static void set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights);
+  static void with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task);
 
   // Requires: `link` is suspended.
   MovedLink(Host& host, std::size_t shard, std::unique_ptr<node::Link> link, Known known);
   ~MovedLink() override;
   MovedLink(const MovedLink&) = delete;
   MovedLink& operator=(const MovedLink&) = delete;
+
+  [[nodiscard]] LinkWatches& watches() { return watches_; }
 
  private:
   class StandIn;
@@ -57,16 +62,18 @@ class Host::MovedLink final : private node::LinkHandler {
   [[nodiscard]] bool serve(const SharedBytes& body);
   [[nodiscard]] bool may_serve(const net::RequestBody& request);
   void pass_on(node::FrameKind kind, const SharedBytes& body);
-  void answer(const net::Reply& reply);
-  void send(node::FrameKind kind, Pieces body);
+  [[nodiscard]] std::size_t queued_bytes() const override { return link_ == nullptr ? 0 : link_->queued_bytes(); }
+  void send(node::FrameKind kind, Pieces body) override;
+  void end_request(const net::Reply& reply) override;
   void publish_queue();
-  void refuse(std::string why);
+  void refuse(const std::string& why) override;
 
   Host& host_;
   const std::size_t number_;  // of the shard
   Shard& shard_;
   std::unique_ptr<node::Link> link_;  // null: closed. The Inbound then removes this object
   Known known_;
+  LinkWatches watches_{host_, number_, known_.id, known_.remote, *this};
   node::TimerId queue_timer_;
   node::Lifetime lifetime_;
 };

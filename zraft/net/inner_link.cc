@@ -19,7 +19,7 @@ struct InnerLink::Channel {
   InnerLink* reader = nullptr;  // used on its loop only
 
   std::mutex mutex;            // guards the members below
-  node::Loop* loop = nullptr;  // of the reader; null: there is none yet, or it has left
+  node::Loop* loop = nullptr;  // of the reader; null: there is none yet, it is suspended, or it has left
   bool is_left = false;        // by the reader
   std::vector<Frame> frames;
   std::size_t bytes = 0;  // of the frames
@@ -56,16 +56,30 @@ InnerLink::~InnerLink() {
 // Requires: the mutex is held.
 void InnerLink::wake(const std::shared_ptr<Channel>& channel) {
   if (channel->loop == nullptr || std::exchange(channel->is_woken, true)) return;
-  channel->loop->post([channel] { deliver(*channel); });
+  channel->loop->post([channel, loop = channel->loop] { deliver(*channel, loop); });
+}
+
+// A task that still waits on the former loop delivers nothing.
+void InnerLink::set_loop(node::Loop* loop) {
+  const std::lock_guard lock(in_->mutex);
+  in_->loop = loop;
+  in_->is_woken = false;
+  wake(in_);
+}
+
+bool InnerLink::suspend() {
+  set_loop(nullptr);
+  return true;
+}
+
+void InnerLink::resume(node::Loop& loop, node::Network& /*network*/, node::LinkHandler* handler) {
+  handler_ = handler;
+  set_loop(&loop);
 }
 
 void InnerLink::read_on(node::Loop& loop) {
   in_->reader = this;
-  {
-    const std::lock_guard lock(in_->mutex);
-    in_->loop = &loop;
-    wake(in_);
-  }
+  set_loop(&loop);
   const std::lock_guard lock(out_->mutex);
   out_->has_opened = true;
   wake(out_);
@@ -75,7 +89,11 @@ void InnerLink::send(node::FrameKind kind, Pieces body) {
   Bytes whole;
   whole.reserve(size_of(body));
   for (const Piece& piece : body) whole += piece.bytes;
-  auto shared = std::make_shared<const Bytes>(std::move(whole));
+  send_bytes(kind, std::move(whole));
+}
+
+void InnerLink::send_bytes(node::FrameKind kind, Bytes body) {
+  auto shared = std::make_shared<const Bytes>(std::move(body));
   const std::lock_guard lock(out_->mutex);
   if (out_->is_left) return;
   out_->bytes += shared->size();
@@ -89,12 +107,13 @@ std::size_t InnerLink::queued_bytes() const {
 }
 
 // Each callback may destroy the reader.
-void InnerLink::deliver(Channel& channel) {
+void InnerLink::deliver(Channel& channel, const node::Loop* loop) {
   std::vector<Channel::Frame> frames;
   bool has_opened = false;
   bool has_ended = false;
   {
     const std::lock_guard lock(channel.mutex);
+    if (channel.loop != loop) return;
     channel.is_woken = false;
     channel.bytes = 0;
     frames.swap(channel.frames);

@@ -34,15 +34,19 @@ class InnerLink final : public node::Link {
 
   void set_handler(node::LinkHandler* handler) override { handler_ = handler; }
   void send(node::FrameKind kind, Pieces body) override;
+  void send_bytes(node::FrameKind kind, Bytes body) override;
   [[nodiscard]] std::size_t queued_bytes() const override;
   [[nodiscard]] std::string remote() const override { return "this process"; }
   [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }
+  [[nodiscard]] bool suspend() override;
+  void resume(node::Loop& loop, node::Network& network, node::LinkHandler* handler) override;
 
  private:
   struct Channel;
   InnerLink(std::shared_ptr<Channel> in, std::shared_ptr<Channel> out);
+  void set_loop(node::Loop* loop);
   static void wake(const std::shared_ptr<Channel>& channel);
-  static void deliver(Channel& channel);
+  static void deliver(Channel& channel, const node::Loop* loop);
 
   const std::shared_ptr<Channel> in_;
   const std::shared_ptr<Channel> out_;

@@ -3,6 +3,7 @@
 // See send_queue.h. A part is removed with its last byte, so the first part always has bytes left.
 #include "zraft/net/send_queue.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -15,12 +16,12 @@ constexpr std::size_t buffer_max = std::size_t{32} << 10;
 
 }  // namespace
 
-void SendQueue::copy(BytesView bytes) {
+void SendQueue::copy(BytesView bytes, std::size_t following) {
   Bytes* buffer = parts_.empty() ? nullptr : std::get_if<Bytes>(&parts_.back());
   if (bytes.empty()) return;
   if (buffer == nullptr || buffer->size() + bytes.size() > buffer_max) {
     buffer = &std::get<Bytes>(parts_.emplace_back());
-    buffer->reserve(buffer_min);
+    buffer->reserve(std::clamp(bytes.size() + following, buffer_min, buffer_max));
   }
   buffer->append(bytes);
 }
@@ -34,7 +35,9 @@ BytesView SendQueue::bytes_of(const Part& part) {
 void SendQueue::push(node::FrameKind kind, Pieces body) {
   const FrameHeader header = frame_header(kind, body);
   bytes_ += header.size() + size_of(body);
-  copy({header.data(), header.size()});
+  std::size_t copied = 0;
+  for (const Piece& piece : body) copied += piece.bytes.size() <= copied_max ? piece.bytes.size() : 0;
+  copy({header.data(), header.size()}, copied);
   for (Piece& piece : body) {
     if (piece.bytes.size() <= copied_max) {
       copy(piece.bytes);
@@ -42,6 +45,14 @@ void SendQueue::push(node::FrameKind kind, Pieces body) {
       parts_.emplace_back(std::move(piece));
     }
   }
+}
+
+void SendQueue::push_bytes(node::FrameKind kind, Bytes body) {
+  if (body.size() > copied_max) return push(kind, {piece_of(std::move(body))});
+  const FrameHeader header = frame_header_of_bytes(kind, body);
+  bytes_ += header.size() + body.size();
+  copy({header.data(), header.size()}, body.size());
+  copy(body);
 }
 
 void SendQueue::push(Bytes bytes) {

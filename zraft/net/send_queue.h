@@ -27,6 +27,7 @@ class SendQueue {
   };
 
   void push(node::FrameKind kind, Pieces body);
+  void push_bytes(node::FrameKind kind, Bytes body);
   void push(Bytes bytes);  // as they are. Requires: they are not empty
   void push_file(node::FrameKind kind, Bytes head, node::FilePart part);
 
@@ -45,7 +46,7 @@ class SendQueue {
  private:
   using Part = std::variant<Bytes, Piece, node::FilePart>;  // none is empty
 
-  void copy(BytesView bytes);
+  void copy(BytesView bytes, std::size_t following = 0);  // `following`: bytes that are copied next
   [[nodiscard]] static BytesView bytes_of(const Part& part);  // empty: it is a file
 
   std::deque<Part> parts_;

@@ -81,6 +81,7 @@ class LinkHandler {
   virtual void on_closed(const Error& why) = 0;
 };
 
+class Loop;
 class Network;
 
 // Destroying a link closes it without on_closed. Frames already sent are still flushed if this needs no waiting.
@@ -94,6 +95,8 @@ class Link {
   // Never blocks. Frames that the other side does not receive yet are queued. The caller checks queued_bytes() and
   // pauses.
   virtual void send(FrameKind kind, Pieces body) = 0;
+  // The same for a body that nobody shares, which needs fewer allocations.
+  virtual void send_bytes(FrameKind kind, Bytes body) { send(kind, {piece_of(std::move(body))}); }
   // Sends one frame that consists of `head` and a part of a file. If the system allows it, the file goes from the disk
   // to the socket without being copied into this process.
   virtual void send_file(FrameKind kind, Bytes head, FilePart part) {
@@ -110,8 +113,8 @@ class Link {
   // may only be resumed or destroyed, on any loop. False: it cannot move, and continues here. Requires: the caller is
   // not a callback of this link.
   [[nodiscard]] virtual bool suspend() { return false; }
-  // Requires: `network` is of the same kind as the one that accepted the link, and this is its loop.
-  virtual void resume(Network& network, LinkHandler* handler) { (void)network, (void)handler; }
+  // Requires: this runs on `loop`, whose network is of the same kind as that of the former loop.
+  virtual void resume(Loop& loop, Network& network, LinkHandler* handler) { (void)loop, (void)network, (void)handler; }
 };
 
 class Listener {

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The watches that were set over one connection. They are kept on the loop that has its socket, so the events of that
+// shard need no other thread. The host only admits the requests that set and cancel them.
+//
+// The answer to a Watch and all events of a group take the same way, so they arrive in order. An event of progress
+// relies on this: it speaks for all watches of the connection.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "zraft/host/host.h"
+
+namespace zraft::host {
+
+class Host::LinkWatches {
+ public:
+  // Its functions have no effect once it is closed.
+  class Connection {
+   public:
+    virtual ~Connection() = default;
+    [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+    virtual void send(node::FrameKind kind, Pieces body) = 0;
+    virtual void end_request(const net::Reply& reply) = 0;  // answers one that counts as in progress
+    virtual void refuse(const std::string& why) = 0;        // closes the connection
+  };
+  using Task = std::move_only_function<void(LinkWatches*)>;  // null: the connection is closed
+
+  // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
+  // slowly loses all its watches, and gets an error for each. So it never slows down the group.
+  static void deliver(Host& host, std::size_t from, const WatchTold& told);
+
+  // `home`: the shard on whose loop this object is used. `remote`: for the log.
+  LinkWatches(Host& host, std::size_t home, std::uint64_t link, std::string remote, Connection& connection);
+
+  // Serves and answers a Watch. `shard`: that of its group.
+  void set(net::Request request, std::size_t shard);
+  void cancel(std::uint64_t watch);
+  // Closes the connection if it has watches, because the previous roles allowed them. The client sets them again.
+  void on_rights_changed();
+  void end_all();
+
+ private:
+  struct Place {
+    std::size_t shard = 0;
+    std::string group;
+  };
+
+  // Null: they are not on the loop of this shard, on which the caller runs.
+  [[nodiscard]] static LinkWatches* find(Host& host, std::size_t shard, std::uint64_t link);
+  // Runs the task on the loop that has the watches of this connection.
+  static void reach(Host& host, std::size_t from, std::uint64_t link, Task task);
+  static void unwatch_later(Host& host, Place place, session::WatchId watch);
+  void at(std::size_t shard, Host::Task task);
+  void tell(const WatchTold& told);
+  void cut_off();
+  void send_event(const WatchTold& told);
+
+  Host& host_;
+  const std::size_t home_;
+  const std::uint64_t link_;
+  const std::string remote_;
+  Connection& connection_;
+  std::map<std::uint64_t, Place> places_;  // by the id of the request that set the watch
+  std::size_t unanswered_ = 0;
+};
+
+}  // namespace zraft::host
