@@ -11,6 +11,7 @@
 #include "test/net_real/real_world.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/embedded_network.h"
+#include "zraft/host/host.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/net/wire.h"
