@@ -125,13 +125,13 @@ void RevisionChecker::check_ended(kv::Revision index, const std::vector<node::Ch
 
 // --- revisions ---
 
-// The keys that exist already have no known past.
+// The keys that exist already have no known past, and neither has a restored group.
 void RevisionChecker::begin_history(kv::Revision index) {
   if (std::exchange(has_history_, true)) return;
   past_.clear();
   changes_.clear();
   revision_ = 1;
-  if (keys_.empty()) return;
+  if (keys_.empty() && std::cmp_less(index, raft::indexes_skipped_min)) return;
   revision_ = compacted_ = index;
   for (const auto& [key, stored] : keys_) past_[key][0] = stored;
 }

@@ -57,7 +57,8 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"changes", ReadChanges{.from = 2, .keys = {.key = "k"}, .wants_previous = true, .page_bytes = 100}},
           {"lease", ReadLease{.lease = 7, .wants_keys = true}},
           {"leases", ReadLeases{}},
-          {"overview", ReadOverview{}}};
+          {"overview", ReadOverview{}},
+          {"lease_start", ReadLeaseStart{7}}};
 }
 
 std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
@@ -66,7 +67,8 @@ std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
           {"changes", Changes{.revision = 12, .next = 13, .changes = {{.now = item, .previous = item}}}},
           {"leases",
            Leases{.revision = 12, .count = 1, .leases = {{.lease = 7, .seconds = 5, .renewed = 2}}, .keys = {"k"}}},
-          {"overview", Overview{.revision = 12, .compacted = 4, .keys = 1, .has_history = true}}};
+          {"overview", Overview{.revision = 12, .compacted = 4, .keys = 1, .has_history = true}},
+          {"lease_start", LeaseStart{.revision = 12, .time = {3'000}}}};
 }
 
 template <class Value>

@@ -13,6 +13,7 @@
 #include "zraft/base/random.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/versioned_map.h"
+#include "zraft/raft/record.h"
 
 namespace zraft::machines {
 namespace {
@@ -31,6 +32,7 @@ class Member {
   Bytes apply(const Bytes& data) {
     index += 1;
     time = time + Duration::milliseconds(100);
+    machine.begin_entry({.index = {index}, .time = {time.ns}, .version = version});
     return machine.apply({.index = {index}, .time = {time.ns}, .data = data}).result;
   }
   RevisionAnswer ask(const RevisionQuery& query) const {
@@ -45,6 +47,7 @@ class Member {
   }
 
   MemoryKv machine;
+  std::uint16_t version = raft::version_newest;
   std::uint64_t index = 100;
   Instant time;
 };
@@ -343,6 +346,67 @@ TEST(KeyRange, KnowsWhatAllItsKeysBeginWith) {
   EXPECT_EQ((KeyRange{.key = "app/a", .end = "app0"}).common_start(), "app/");
   EXPECT_EQ((KeyRange{.key = "a", .end = Bytes(no_end)}).common_start(), "");
   EXPECT_EQ(all.common_start(), "");
+}
+
+TEST(Revisions, EachLeaseIdOwnsItsOwnKeys) {
+  Member member;
+  const std::vector<std::int64_t> leases{-5, INT64_MAX - 4, 5, -1, INT64_MAX, INT64_MIN, INT64_MIN + 5};
+  for (const std::int64_t lease : leases) {
+    member.apply(GrantLease{.lease = lease, .seconds = 9});
+    member.run(put(std::to_string(lease), "", lease));
+  }
+  std::size_t left = leases.size();
+  for (const std::int64_t lease : leases) {
+    const KeyRange key{.key = std::to_string(lease)};
+    ASSERT_EQ(member.read({.keys = key}).count, 1) << lease;
+    EXPECT_EQ(id_of_owner(member.read({.keys = key}).items.at(0).owner), lease);
+    EXPECT_TRUE(member.run({.comparisons = {{.keys = key, .of = Comparison::Of::lease, .number = lease}}}).has_held);
+    member.apply(RevokeLease{lease});
+    EXPECT_EQ(member.machine.size(), --left) << lease;
+  }
+}
+
+TEST(Revisions, ANegativeLeaseOfVersion5KeepsItsKeysAfterTheUpgrade) {
+  Member member;
+  member.version = 5;
+  member.apply(GrantLease{.lease = -5, .seconds = 9});
+  member.run(put("before", "", -5));
+  EXPECT_EQ(member.read({.keys = all}).items.at(0).owner, static_cast<std::uint64_t>(-5)) << "as at older members";
+  member.version = 6;
+  member.run(put("after", "", -5));
+  EXPECT_EQ(std::get<Leases>(member.ask(ReadLease{.lease = -5, .wants_keys = true})).keys.size(), 2U);
+  member.apply(RevokeLease{-5});
+  EXPECT_EQ(member.machine.size(), 0U);
+}
+
+TEST(Revisions, ARestoreCompactsAllThatTheFormerGroupCanHaveShown) {
+  Member member;
+  const Revision before = member.run(put("kept", "1")).revision;
+  member.index += raft::indexes_skipped_min;
+  member.machine.begin_entry({.index = {member.index}, .version = 5, .begins_term = true});
+  EXPECT_EQ(member.read({.keys = all}).revision, before) << "older members of the group do not know the rule";
+  member.machine.begin_entry({.index = {++member.index}, .version = 6});
+  const auto restored = static_cast<Revision>(member.index);
+  EXPECT_EQ(std::get<Refusal>(member.ask(ReadChanges{.from = before + 9, .keys = all})),
+            (Refusal{.why = Refusal::Why::compacted, .revision = restored}));
+  EXPECT_EQ(member.read({.keys = all}).revision, restored);
+  member.run(put("later", "1"));
+  EXPECT_EQ(std::get<Changes>(member.ask(ReadChanges{.from = restored + 1, .keys = all})).changes.size(), 1U);
+  EXPECT_EQ(state_at(member, restored).size(), 1U);
+}
+
+TEST(Revisions, TheTimeOfALeaseStartsWithItsRenewalOrANewLeader) {
+  Member member;
+  const auto start = [&member] { return std::get<LeaseStart>(member.ask(ReadLeaseStart{7})).time.ns; };
+  member.apply(GrantLease{.lease = 7, .seconds = 9});
+  const std::int64_t granted = member.time.ns;
+  member.run(put("a", ""));
+  EXPECT_EQ(start(), granted);
+  member.machine.begin_entry({.index = {++member.index}, .time = {member.time.ns}, .begins_term = true});
+  EXPECT_EQ(start(), member.time.ns);
+  member.apply(RenewLeases{{7}});
+  EXPECT_EQ(start(), member.time.ns);
+  EXPECT_EQ(std::get<Refusal>(member.ask(ReadLeaseStart{8})).why, Refusal::Why::lease_not_found);
 }
 
 }  // namespace

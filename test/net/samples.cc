@@ -187,7 +187,7 @@ std::vector<Sample> replies() {
   const PeerStatus stopped{.group = "old", .group_id = GroupId{3}, .role = "stopped", .problem = "the log: io"};
   return {
       {"nothing", reply({}, "", Nothing{})},
-      {"data", reply({}, "", Data{.data = "41", .index = Index{7}})},
+      {"data", reply({}, "", Data{.data = "41", .index = Index{7}, .term = Term{2}, .time = {9}})},
       {"not_leader", reply({Code::not_leader, "ask the leader"}, "b@h:1", Nothing{})},
       {"status_none", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {}})},
       {"status", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {status_of_leader(), stopped}})},

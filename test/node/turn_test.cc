@@ -316,6 +316,22 @@ TEST_F(NodeBounded, AFollowerContactsItsLeaderOnceForManyReads) {
   EXPECT_TRUE(transport.sent.empty());
 }
 
+TEST_F(NodeBounded, AFollowerDoesNotWaitForEntriesOfALaterRead) {
+  make();
+  bring(2, 2, raft::Append{{{1}, {1}}, {2}, {entry(2, 2)}});
+  bounded("a", Duration::milliseconds(500));
+  loop.run();
+  bring(2, 2, raft::ReadIndex{sent<raft::RequestReadIndex>().at(0).attempt, {2}});
+  forget();
+  query("newer", ReadMode::follower);
+  loop.run();
+  bring(2, 2, raft::ReadIndex{sent<raft::RequestReadIndex>().at(0).attempt, {3}});
+  bounded("b", Duration::milliseconds(500));
+  loop.run();
+  EXPECT_FALSE(is_answered("newer"));
+  EXPECT_TRUE(is_answered("b"));
+}
+
 // --- quiescence ---
 
 class NodeQuiesce : public NodeBench {

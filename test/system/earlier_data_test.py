@@ -18,6 +18,8 @@ from processes import GROUP, Node, SystemTest, can_bind
 
 DATA = pathlib.Path(__file__).parent / "data"
 GROUPS = {GROUP: "memory", "disk": "rocksdb"}
+LEASES = (7, -5)
+WITHOUT_HISTORY = ("ef23f4b", "85c0f8c")
 FIRST_PORT = 23300  # of a block in processes.PORT_BLOCKS. The stored memberships name the next three
 
 
@@ -59,21 +61,32 @@ class EarlierData(SystemTest):
                         *(node.peer for node in self.nodes))
             expected = json.loads((self.place / f"{group}.expected.json").read_text())
             self.assertEqual(wait.until(f"{copy} can be read", lambda copy=copy: self.scan(copy)), expected)
-        self.check_etcd()
+        self.check_etcd(has_history=commit not in WITHOUT_HISTORY)
 
-    def range(self, key):
-        """Reads a key over the API of etcd."""
-        body = json.dumps({"key": base64.b64encode(key.encode()).decode()})
-        ran = subprocess.run(["curl", "--silent", f"http://{self.nodes[0].etcd}/v3/kv/range", "--data", body],
+    def call(self, path, **request):
+        """Calls the API of etcd. `key` is text."""
+        if "key" in request:
+            request["key"] = base64.b64encode(request["key"].encode()).decode()
+        url = f"http://{self.nodes[0].etcd}/v3/{path}"
+        ran = subprocess.run(["curl", "--silent", url, "--data", json.dumps(request)],
                              capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
         return json.loads(ran.stdout)
 
-    def check_etcd(self):
-        self.assertIn(f"run zraft upgrade {GROUP}", self.range("new").get("message", ""))
+    def range(self, key):
+        return self.call("kv/range", key=key)
+
+    def check_etcd(self, has_history):
+        if not has_history:
+            self.assertIn(f"run zraft upgrade {GROUP}", self.range("new").get("message", ""))
         self.expect(None, 0, "upgrade", GROUP)
         found = wait.until("the version has risen", lambda: self.range("new").get("kvs"))
         self.assertEqual(base64.b64decode(found[0]["value"]), b"value")
         self.assertEqual(self.range("key001")["kvs"][0]["version"], "1")
+        if has_history:
+            for lease in LEASES:
+                self.assertIn("kvs", self.range(f"leased{lease}"))
+                self.call("lease/revoke", ID=lease)
+                self.assertNotIn("kvs", self.range(f"leased{lease}"))
 
     def store(self, archive):
         """Fills two groups and stores them as this build leaves them after `kill -9`."""
@@ -84,6 +97,10 @@ class EarlierData(SystemTest):
         for group, backend in GROUPS.items():
             self.expect(None, 0, "--timeout", str(wait.PATIENCE), "create", group,
                         *(node.peer for node in self.nodes), "--backend", backend)
+            if group == GROUP:
+                for lease in LEASES:
+                    self.call("lease/grant", ID=lease, TTL=86400)
+                    self.assertIn("header", self.call("kv/put", key=f"leased{lease}", lease=lease))
             for number in range(100):
                 self.expect("ok\n", 0, "put", "--group", group, f"key{number:03}", f"value {number} of {group}")
             self.expect(None, 0, "del", "--group", group, "key007")

@@ -13,14 +13,12 @@
 namespace zraft::backup {
 namespace {
 
-constexpr std::uint64_t indexes_skipped_min = std::uint64_t{1} << 32;
-
 // The log of the new group begins above every index that the former group can have reached, because indexes are also
 // the versions of keys, the fencing tokens and the ids of sessions. A group that commits less than a million entries a
 // second never reaches the microseconds since 1970, however often it was restored. If the clock is wrong, at least
 // `indexes_skipped_min` are skipped. All these numbers fit into a double, as JavaScript needs, until 2255.
 raft::Index beginning_after(raft::Index last, std::uint64_t now) {
-  return {std::max(last.value + indexes_skipped_min, now)};
+  return {std::max(last.value + raft::indexes_skipped_min, now)};
 }
 
 // The state in the file, as that of the new group.

@@ -241,6 +241,7 @@ void AsyncClient::on_up(Connection& connection) {
 }
 
 void AsyncClient::on_reply(const std::string& host, net::Reply reply) {
+  if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
   const std::uint64_t id = reply.id;
   const auto found = requests_.find(id);
   // A late success is valid, even if the request was sent to another host meanwhile.

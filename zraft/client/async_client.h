@@ -105,6 +105,9 @@ class AsyncClient {
   [[nodiscard]] const std::string& group() const { return settings_.group; }
   [[nodiscard]] Duration attempt_timeout() const { return settings_.attempt_timeout; }
   [[nodiscard]] const std::string& leader() const { return hosts_.leader(); }  // its address; empty: unknown
+  // The latest term in an answer of a member since forget_term(), which is for a group that was created again.
+  [[nodiscard]] raft::Term term() const { return term_; }
+  void forget_term() { term_ = {}; }
   // Name of the cluster of a host, from its newest hello. Empty: any cluster, or the host has not answered yet.
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
   [[nodiscard]] std::size_t under_way() const { return requests_.size(); }
@@ -166,6 +169,7 @@ class AsyncClient {
   const Settings settings_;
   Random random_;
   Hosts hosts_;
+  raft::Term term_;
   Instant next_look_;      // next search for another leader
   Instant next_learning_;  // next update of the list of members
   std::map<std::string, std::unique_ptr<Connection>> connections_;

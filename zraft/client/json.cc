@@ -103,7 +103,7 @@ std::optional<Bytes> bytes_in(const Json& json, const std::string& name) {
 }
 
 void add_owner(Json& json, std::uint64_t owner) {
-  if ((owner & kv::lease_bit) != 0) {
+  if (kv::is_lease(owner)) {
     json["lease"] = std::to_string(kv::id_of_owner(owner));
   } else if (owner != 0) {
     json["owner"] = owner;

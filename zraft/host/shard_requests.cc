@@ -26,7 +26,7 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 net::Reply reply_of(node::Reply from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
   if (reply.error.code == Code::ok) {
-    reply.body = net::Data{std::move(from.data), from.index};
+    reply.body = net::Data{std::move(from.data), from.index, from.term, from.time};
   } else if (from.is_of_machine) {
     reply.body = net::Data{};  // tells the client that a retry does not help
   } else if (group != nullptr) {

@@ -15,12 +15,16 @@
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
+#include "zraft/base/time.h"
 
 namespace zraft::kv {
 
 using Revision = std::int64_t;
 
-constexpr std::uint16_t version_of_revisions = 5;  // of a group
+// Versions of a group.
+constexpr std::uint16_t version_of_revisions = 5;
+constexpr std::uint16_t version_of_own_leases = 6;  // a negative id owns other keys than its twin
+constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
 
 constexpr BytesView no_end{"\0", 1};
 
@@ -52,14 +56,32 @@ struct Stored {
   friend bool operator==(const Stored&, const Stored&) = default;
 };
 
-// Leases and sessions own keys in the same way. The highest bit tells them apart, because clients choose the ids of
-// leases, and those of sessions are indexes.
+// Leases and sessions own keys in the same way, so they share the numbers of owners:
+//
+//   1 to 2^53 - 1      sessions, whose ids are indexes
+//   2^53 to 2^63 - 1   leases with a negative id, since version 6 of the group
+//   above 2^63         leases with a positive id
+//
+// A negative id without a number of its own has that of its twin, which differs only in the highest bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
-constexpr std::uint64_t owner_of_lease(std::int64_t lease) {
-  return lease == 0 ? 0 : static_cast<std::uint64_t>(lease) | lease_bit;
+constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
+// Moves the ids that have no number of their own to 0xda40... to 0xda5f..., away from those that people choose.
+constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
+
+constexpr bool has_own_number(std::int64_t lease) {
+  return (static_cast<std::uint64_t>(lease) ^ negative_lease_mask) >= sessions_end;
 }
+constexpr std::uint64_t owner_of_lease(std::int64_t lease, std::uint16_t version = version_of_own_leases) {
+  const auto id = static_cast<std::uint64_t>(lease);
+  if (lease < 0 && version >= version_of_own_leases && has_own_number(lease)) return id ^ negative_lease_mask;
+  return lease == 0 ? 0 : id | lease_bit;
+}
+constexpr bool is_lease(std::uint64_t owner) { return owner >= sessions_end; }
 // Returns the id of the lease or session.
-constexpr std::int64_t id_of_owner(std::uint64_t owner) { return static_cast<std::int64_t>(owner & ~lease_bit); }
+constexpr std::int64_t id_of_owner(std::uint64_t owner) {
+  const bool is_negative = is_lease(owner) && owner < lease_bit;
+  return static_cast<std::int64_t>(is_negative ? owner ^ negative_lease_mask : owner & ~lease_bit);
+}
 
 // --- operations ---
 
@@ -286,8 +308,14 @@ struct ReadOverview {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadOverview&, const ReadOverview&) = default;
 };
+// Only the answer of the leader is exact.
+struct ReadLeaseStart {
+  std::int64_t lease = 0;
+  static void list(auto& self, auto& fields) { fields(self.lease); }
+  friend bool operator==(const ReadLeaseStart&, const ReadLeaseStart&) = default;
+};
 // Operations must not write.
-using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview>;
+using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart>;
 
 struct ChangeOfKey {
   Stored now = {};  // of a deleted key: only the key and `changed`
@@ -331,7 +359,13 @@ struct Overview {
   }
   friend bool operator==(const Overview&, const Overview&) = default;
 };
-using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview>;
+struct LeaseStart {
+  Revision revision = 0;
+  ClusterTime time = {};  // since when the time to live runs: the last renewal, or the start of the term if it is later
+  static void list(auto& self, auto& fields) { fields(self.revision, self.time); }
+  friend bool operator==(const LeaseStart&, const LeaseStart&) = default;
+};
+using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);

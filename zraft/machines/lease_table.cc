@@ -21,19 +21,20 @@ std::optional<kv::LeaseState> LeaseTable::find(std::int64_t lease) const {
   return kv::LeaseState{.lease = lease, .seconds = found->second.seconds, .renewed = found->second.renewed};
 }
 
-void LeaseTable::grant(const kv::LeaseState& lease) {
-  leases_.emplace(lease.lease, Lease{.seconds = lease.seconds, .renewed = lease.renewed});
+void LeaseTable::grant(const kv::LeaseState& lease, ClusterTime time) {
+  leases_.emplace(lease.lease, Lease{.seconds = lease.seconds, .renewed = lease.renewed, .renewed_at = time});
   by_renewal_.emplace(lease.renewed, lease.lease);
   digest_ += digest_of(lease.lease, lease.seconds, lease.renewed);
 }
 
-std::int64_t LeaseTable::renew(std::int64_t lease, kv::Revision index) {
+std::int64_t LeaseTable::renew(std::int64_t lease, kv::Revision index, ClusterTime time) {
   const auto found = leases_.find(lease);
   if (found == leases_.end()) return 0;
   Lease& state = found->second;
   digest_ -= digest_of(lease, state.seconds, state.renewed);
   auto place = by_renewal_.extract({state.renewed, lease});
   state.renewed = place.value().first = index;
+  state.renewed_at = time;
   by_renewal_.insert(std::move(place));
   digest_ += digest_of(lease, state.seconds, state.renewed);
   return state.seconds;

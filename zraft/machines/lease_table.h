@@ -23,9 +23,12 @@ class LeaseTable {
  public:
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
-  void grant(const kv::LeaseState& lease);  // requires: it does not exist
+  // When the lease was granted or renewed last. Snapshots do not contain it, so it is 0 after one. A leader does not
+  // need it then, because its term began later. Requires: the lease exists.
+  [[nodiscard]] ClusterTime renewed_at(std::int64_t lease) const { return leases_.at(lease).renewed_at; }
+  void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: it does not exist
   // Returns the time to live in seconds, 0 if there is no such lease.
-  std::int64_t renew(std::int64_t lease, kv::Revision index);
+  std::int64_t renew(std::int64_t lease, kv::Revision index, ClusterTime time = {});
   bool end(std::int64_t lease);  // false: there is no such lease
   // Calls `visit` for the leases that were renewed after this index, in order, until it returns false.
   template <class Visit>
@@ -40,6 +43,7 @@ class LeaseTable {
   struct Lease {
     std::int64_t seconds = 0;
     kv::Revision renewed = 0;
+    ClusterTime renewed_at;
   };
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Revision, std::int64_t>> by_renewal_;

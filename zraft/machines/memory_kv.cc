@@ -25,6 +25,8 @@ Result<> MemoryKv::admit(BytesView command) const {
   return kv::is_revision_command(command) ? admit_revision_command(command, limits_) : admit_command(command, limits_);
 }
 
+void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
+
 node::Applied MemoryKv::apply(const node::Command& command) {
   store_->values().begin_entry(command.index.value);
   store_->values().forget(command.time);

@@ -28,6 +28,7 @@ class MemoryKv : public node::StateMachine {
   [[nodiscard]] Result<> admit(BytesView command) const override;
   [[nodiscard]] KeyFinder key_finder() const noexcept override;
   [[nodiscard]] std::uint16_t version_needed(BytesView command) const override;
+  void begin_entry(const node::LogEntry& entry) override;
   node::Applied apply(const node::Command& command) override;
   node::Applied expire(raft::Index index, node::SessionId session) override;
   // Counting reads only a few keys, but its time grows with the number of counted keys.

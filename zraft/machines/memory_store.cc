@@ -7,6 +7,19 @@
 
 namespace zraft::machines {
 
+void MemoryStore::begin_entry(const node::LogEntry& entry) {
+  entry_ = entry;
+  if (entry.begins_term) term_began_ = entry.time;
+  values_.begin_entry(entry.index.value);
+  if (entry.version >= kv::version_of_restores) values_.compact_if_restored();
+}
+
+void MemoryStore::begin_history() {
+  if (values_.has_history()) return;
+  values_.begin_history();
+  if (entry_.version >= kv::version_of_restores) values_.compact_if_restored();
+}
+
 Result<std::optional<kv::Found>> MemoryStore::get(BytesView key) const {
   const CowMap::Item* item = values_.now().find(key);
   if (item == nullptr) return std::nullopt;

@@ -29,6 +29,12 @@ class MemoryStore final : public KvStore {
                 const std::function<bool(const KvItem&)>& visit) const override;
   [[nodiscard]] Result<std::uint64_t> count(BytesView prefix) const override;
 
+  // See node::StateMachine::begin_entry().
+  void begin_entry(const node::LogEntry& entry);
+  void begin_history();  // does nothing if there is one
+  [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
+  [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
+
   [[nodiscard]] VersionedMap& values() { return values_; }
   [[nodiscard]] const VersionedMap& values() const { return values_; }
   // Visits all keys, to find those with an owner.
@@ -39,6 +45,8 @@ class MemoryStore final : public KvStore {
   void lose(std::uint64_t owner, BytesView key);
 
   VersionedMap values_;
+  node::LogEntry entry_;
+  ClusterTime term_began_;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
 };

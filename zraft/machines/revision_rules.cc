@@ -170,7 +170,7 @@ Revision write(Entry& entry, PutView put, std::uint64_t owner, std::shared_ptr<c
 PutResult run(Entry& entry, const PutOperation& put) {
   PutResult result;
   BytesView value = put.value;
-  std::uint64_t owner = owner_of_lease(put.lease);
+  std::uint64_t owner = owner_of_lease(put.lease, entry.store.entry().version);
   if (put.keeps_value || put.keeps_owner || put.wants_previous) {
     const CowMap::Item* item = entry.store.values().now().find(put.key);
     if (item != nullptr) {
@@ -251,15 +251,26 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   }
   if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
   const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
-  leases.grant({.lease = lease, .seconds = seconds, .renewed = static_cast<Revision>(entry.version)});
+  leases.grant({.lease = lease, .seconds = seconds, .renewed = static_cast<Revision>(entry.version)},
+               entry.store.entry().time);
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
+}
+
+// The keys that a negative id got before version 6 have the number of its twin. If the twin exists, they stay with it.
+std::vector<std::uint64_t> owners_of(const VersionedMap& values, std::int64_t lease, std::uint16_t version) {
+  const std::uint64_t own = owner_of_lease(lease, version);
+  const std::uint64_t earlier = owner_of_lease(lease, version_of_revisions);
+  if (own == earlier || values.leases().find(id_of_owner(earlier))) return {own};
+  return {earlier, own};
 }
 
 // Deletes the keys of the lease.
 bool end(Entry& entry, std::int64_t lease) {
   if (!entry.store.values().leases().end(lease)) return false;
-  node::Applied applied = expire_session(entry.store, {entry.version}, node::SessionId{owner_of_lease(lease)}).value();
-  std::ranges::move(applied.changes, std::back_inserter(entry.changes));
+  for (const std::uint64_t owner : owners_of(entry.store.values(), lease, entry.store.entry().version)) {
+    node::Applied applied = expire_session(entry.store, {entry.version}, node::SessionId{owner}).value();
+    std::ranges::move(applied.changes, std::back_inserter(entry.changes));
+  }
   return true;
 }
 
@@ -271,7 +282,8 @@ RevisionOutcome carry_out(Entry& entry, const RevokeLease& revoke) {
 RevisionOutcome carry_out(Entry& entry, const RenewLeases& renew) {
   Renewed renewed{.revision = entry.store.values().revision()};
   for (const std::int64_t lease : renew.leases) {
-    renewed.seconds.push_back(entry.store.values().leases().renew(lease, static_cast<Revision>(entry.version)));
+    renewed.seconds.push_back(
+        entry.store.values().leases().renew(lease, static_cast<Revision>(entry.version), entry.store.entry().time));
   }
   return renewed;
 }
@@ -394,8 +406,21 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
   if (!state) return refusal_of(Refusal::Why::lease_not_found, values);
   Leases result{
       .revision = values.revision(), .count = static_cast<std::int64_t>(values.leases().size()), .leases = {*state}};
-  if (query.wants_keys) result.keys = store.owned_by(owner_of_lease(query.lease)).value();
+  if (!query.wants_keys) return result;
+  for (const std::uint64_t owner : owners_of(values, query.lease, version_of_own_leases)) {
+    std::vector<Bytes> keys = store.owned_by(owner).value();
+    std::ranges::move(keys, std::back_inserter(result.keys));
+  }
   return result;
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadLeaseStart& query) {
+  const VersionedMap& values = store.values();
+  if (!values.has_history() || !values.leases().find(query.lease)) {
+    return refusal_of(Refusal::Why::lease_not_found, values);
+  }
+  return LeaseStart{.revision = values.revision(),
+                    .time = std::max(values.leases().renewed_at(query.lease), store.term_began())};
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {
@@ -432,7 +457,7 @@ Result<> admit_revision_command(BytesView command, const KvLimits& limits) {
 }
 
 node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
-  store.values().begin_history();
+  store.begin_history();
   Entry entry{.store = store, .version = command.index.value};
   if (const auto put = view_revision_put(command.data)) {
     Bytes result = encode(carry_out_put(entry, *put, command.buffer));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/base/digest.h"
+#include "zraft/raft/record.h"
 
 namespace zraft::machines {
 namespace {
@@ -88,6 +89,15 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
 
 // The change at the compacted revision itself stays, because a watch may begin there.
 void VersionedMap::compact(kv::Revision revision) { history_->numbers.compacted = revision; }
+
+// A restore skips more indexes than a history can span.
+void VersionedMap::compact_if_restored() {
+  if (history_ == nullptr) return;
+  Numbers& numbers = history_->numbers;
+  const auto oldest = static_cast<std::uint64_t>(std::max<kv::Revision>(numbers.compacted, 0));
+  if (entry_ < oldest + raft::indexes_skipped_min) return;
+  numbers.revision = numbers.compacted = static_cast<kv::Revision>(entry_);
+}
 
 void VersionedMap::free_compacted(std::size_t changes_max) {
   if (history_ == nullptr) return;

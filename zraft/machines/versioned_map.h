@@ -84,6 +84,9 @@ class VersionedMap {
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   // Requires: compacted() < revision <= revision().
   void compact(kv::Revision revision);
+  // Compacts up to the present entry if the history reaches back before a restore. Clients may have seen changes of the
+  // former group that the backup lacks, so they must not continue from its revisions.
+  void compact_if_restored();
   // Frees at most this many old versions.
   void free_compacted(std::size_t changes_max);
 

@@ -230,6 +230,8 @@ struct Status {
 struct Data {
   Bytes data;
   raft::Index index = {};  // of the command; of a query: the last entry that it has seen. 0: the host does not tell it
+  raft::Term term = {};    // of the member that answers. 0: the host does not tell it
+  ClusterTime time = {};   // when a leader answered a query. 0: unknown
 };
 struct Nothing {};
 struct SessionOpened {

@@ -128,6 +128,7 @@ struct ServiceFields {
   // Fields that were added later.
   static void list_added(Is<Data> auto& self, auto& fields, std::uint16_t version) {
     if (version >= 5) fields(self.index);
+    if (version >= 6) fields(self.term, self.time);
   }
   static void list_added(Is<Status> auto& status, auto& fields, std::uint16_t version) {
     for (auto& peer : status.peers) {

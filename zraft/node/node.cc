@@ -82,15 +82,15 @@ void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duratio
                   .staleness_max = {},
                   .since = now,
                   .arrived = now};
-  const bool is_recent = mode == ReadMode::bounded && seen_ && request.since - seen_->since <= staleness_max;
-  if (is_recent || mode == ReadMode::stale) {
+  const Seen* recent = mode == ReadMode::bounded ? seen_within(staleness_max, now) : nullptr;
+  if (recent != nullptr || mode == ReadMode::stale) {
     if (!admits(request)) return;
-    if (is_recent) {
+    if (recent != nullptr) {
       request.staleness_max = staleness_max;
-      request.since = seen_->since;
+      request.since = recent->since;
     }
     // The read waits at least for the next turn, so `done` runs only after this function has returned.
-    const raft::Index index = is_recent ? seen_->index : std::max(core_.applied(), after);
+    const raft::Index index = recent != nullptr ? recent->index : std::max(core_.applied(), after);
     return keep({Stage::read, index, next_id()}, std::move(request));
   }
   const raft::RequestId id = ask(std::move(request));
@@ -99,6 +99,13 @@ void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duratio
                                  ? raft::ReadFrom::anywhere
                                                            : raft::ReadFrom::leader;
   if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, from});
+}
+
+// Prefers a read whose index is applied, because the leader may fail before this member has the entries of a later one.
+const Node::Seen* Node::seen_within(Duration staleness_max, Instant now) const {
+  if (!seen_ || now - seen_->since > staleness_max) return nullptr;
+  const bool is_earlier_enough = seen_applied_ && now - seen_applied_->since <= staleness_max;
+  return is_earlier_enough && core_.applied() < seen_->index ? &*seen_applied_ : &*seen_;
 }
 
 void Node::reconfigure(raft::Index expected, raft::Membership wanted, Instant deadline, Done done) {
@@ -368,8 +375,11 @@ void Node::settle(raft::Index index, raft::Term term, Outcome outcome) {
     if (is_his) {
       const auto& batch = runner_.last_batch();
       tell_times(request.mapped(), {.committed = commits_.of(index), .applying = batch.begun, .ended = batch.ended});
-      request.mapped().done(
-          {.error = std::move(outcome.refusal), .data = std::move(outcome.result), .leader = {}, .index = index});
+      request.mapped().done({.error = std::move(outcome.refusal),
+                             .data = std::move(outcome.result),
+                             .leader = {},
+                             .index = index,
+                             .term = core_.term()});
     } else {
       request.mapped().done(
           refusal(Code::not_leader, "another leader replaced this entry: it was not applied", core_.leader()));
@@ -407,7 +417,10 @@ void Node::take(const raft::Answer& answer) {
   } else if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) {
     request.by_lease = ready->by_lease;
     // A lease relies on clocks, so later bounded reads do not use its index.
-    if (!request.by_lease && (!seen_ || seen_->since < request.since)) seen_ = Seen{request.since, ready->index};
+    if (!request.by_lease && (!seen_ || seen_->since < request.since)) {
+      if (seen_ && seen_->index <= core_.applied()) seen_applied_ = seen_;
+      seen_ = Seen{request.since, ready->index};
+    }
     move_to({Stage::read, ready->index, id}, std::move(found));
   } else if (std::holds_alternative<raft::Completed>(answer)) {
     request.done({.error = {}, .data = {}, .leader = std::nullopt});
@@ -463,7 +476,9 @@ void Node::give_answer(raft::RequestId id, Result<Queried> answer) {
                   .data = std::move(answer->result),
                   .leader = std::nullopt,
                   .watchable = std::move(answer->watchable),
-                  .index = runner_.applied()});
+                  .index = runner_.applied(),
+                  .term = core_.term(),
+                  .time = core_.cluster_time(now).value_or(ClusterTime{})});
   }
 }
 

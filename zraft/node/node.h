@@ -33,6 +33,8 @@ struct Reply {
   std::vector<Watchable> watchable = {};  // for a query: what a watch on it observes, after `index`
   raft::Index index = {};                 // the entry of a proposal; of a query: the last entry that it has seen
   bool is_of_machine = false;  // the error is from the state machine, and would be the same at any other member
+  raft::Term term = {};        // of this member, after a proposal or a query
+  ClusterTime time = {};       // when a leader answered a query
 };
 using Done = std::move_only_function<void(Reply)>;
 
@@ -175,6 +177,7 @@ class Node final : private MachineRunner::Owner {
     raft::Index index;
   };
 
+  [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input input);
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
   void let_another_lead();
@@ -232,7 +235,8 @@ class Node final : private MachineRunner::Owner {
   Requests requests_;
   Instant sweep_due_ = Instant::never();  // no request passes its deadline before
   CommitTimes commits_;
-  std::optional<Seen> seen_;  // of the newest confirmed read
+  std::optional<Seen> seen_;          // of the newest confirmed read
+  std::optional<Seen> seen_applied_;  // of an earlier one, whose index is applied
   struct {
     Instant next;    // earliest time of the next handover because of a full log
     Duration pause;  // the pause after that attempt

@@ -37,6 +37,14 @@ struct Command {
   std::shared_ptr<const void> buffer = {};
 };
 
+// An entry of the log, with or without a command.
+struct LogEntry {
+  raft::Index index;          // of the entry
+  ClusterTime time;           // as in Command
+  std::uint16_t version = 0;  // of the group (docs/versions.md), from this entry on
+  bool begins_term = false;   // the first entry of a new leader
+};
+
 // A change of `key`, for watches. The state machine defines `event`, which is sent to the watching clients.
 struct Change {
   Bytes key;
@@ -123,6 +131,10 @@ using SnapshotTask = std::move_only_function<Result<>(SnapshotWriter&)>;
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
+
+  // Called at the start of every entry of the log, even if apply() and expire() are not called for it. For state
+  // machines whose rules depend on the version of the group.
+  virtual void begin_entry(const LogEntry& entry) { static_cast<void>(entry); }
 
   // Applies a committed command. An invalid command has an ordinary result, which is the same at every member. If this
   // function throws, the group stops at this member, and the log and `status` name the reason.

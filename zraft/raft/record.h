@@ -30,10 +30,13 @@ enum class EntryType : std::uint8_t {
   version = 5,     // u16: the later entries may have the formats of this version
 };
 
+// The log of a restored group begins at least so far after the index of its backup.
+constexpr std::uint64_t indexes_skipped_min = std::uint64_t{1} << 32;
+
 // Versions of the formats of entries and messages (net/wire.h). All members of a group use the version of the group. It
 // only rises, by an entry of its own, when all members support the later version (docs/versions.md).
 using Version = std::uint16_t;
-constexpr Version version_newest = 5;  // that this build supports
+constexpr Version version_newest = 6;  // that this build supports
 constexpr Version version_first = 3;   // of a group without such an entry; older builds cannot read one
 [[nodiscard]] Bytes encode_version(Version version);
 // Returns 0 if the bytes are invalid.

@@ -122,16 +122,20 @@ Result<> SessionMachine::admit_command(BytesView command) const {
 // --- entries ---
 
 Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
+  if (record.type() == raft::EntryType::version) {
+    const raft::Version version = std::max(table_.version(), raft::decode_version(record.payload()));
+    if (Result<> supported = set_version(version); !supported) return fail(supported);
+    table_.set_version(version);
+  }
+  machine_->begin_entry({.index = record.index(),
+                         .time = record.time(),
+                         .version = table_.version(),
+                         .begins_term = record.type() == raft::EntryType::noop});
   Result<node::Outcome> outcome;
   switch (record.type()) {
     case raft::EntryType::noop: table_.begin_term(record.time()); break;
-    case raft::EntryType::membership: break;
-    case raft::EntryType::version: {
-      const raft::Version version = std::max(table_.version(), raft::decode_version(record.payload()));
-      if (Result<> supported = set_version(version); !supported) return fail(supported);
-      table_.set_version(version);
-      break;
-    }
+    case raft::EntryType::membership:
+    case raft::EntryType::version: break;
     case raft::EntryType::session: outcome = apply_session(record); break;
     case raft::EntryType::command: {
       node::Applied applied = machine_->apply(
