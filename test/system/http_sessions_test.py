@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Sessions and locks over HTTP: a dead holder, a waiting client that gives up, and a session that outlives its node.
+import concurrent.futures
 import json
 import unittest
 
+import wait
 from admin_port import AdminTest
 
 
@@ -38,6 +40,17 @@ class HttpSessions(AdminTest):
         self.assertEqual(self.ask(node, "DELETE", f"/v1/locks/job?session={holder}")[0], 200)
         self.assertEqual(json.loads(self.ask(node, "GET", "/v1/locks/job")[1]), {"holder": None, "waiting": 0})
         self.assertEqual(self.ask(node, "DELETE", f"/v1/locks/job?session={holder}")[0], 404)
+
+    def test_a_request_that_gives_up_keeps_the_place_of_another_one(self):
+        node = self.start_with_admin(1)[0]
+        holder, other = self.open(node, 30), self.open(node, 30)
+        self.assertEqual(self.lock(node, holder)[0], 200)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiting = pool.submit(self.lock, node, other, 30)
+            wait.until("it waits", lambda: json.loads(self.ask(node, "GET", "/v1/locks/job")[1])["waiting"] == 1)
+            self.assertEqual(self.lock(node, other)[0], 409)
+            self.assertEqual(self.ask(node, "DELETE", f"/v1/locks/job?session={holder}")[0], 200)
+            self.assertEqual(waiting.result()[0], 200)
 
     def test_a_repeated_release_does_not_release_the_next_lock_of_the_session(self):
         node = self.start_with_admin(1)[0]

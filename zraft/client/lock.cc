@@ -151,16 +151,15 @@ Result<std::optional<Election::Leader>> Election::leader(Client& client, const s
                                                          Duration timeout) {
   Candidates candidates(election);
   for (bool more = true; more;) {
-    const auto answer = client.query(kv::encode(candidates.next()), timeout);
+    const auto answer = client.query(candidates.next(), timeout);
     if (!answer) return fail(answer);
-    auto decoded = kv::decode_answer(*answer);
-    auto* page = decoded ? std::get_if<kv::Page>(&*decoded) : nullptr;
-    if (page == nullptr) return std::unexpected(kv::not_a_store());
-    more = candidates.add(std::move(*page));
+    const Result<bool> has_more = candidates.add(*answer);
+    if (!has_more) return fail(has_more);
+    more = *has_more;
   }
   const kv::KeyValue* leader = candidates.holder();
   if (leader == nullptr) return std::nullopt;
-  return Leader{.name = leader->value, .token = leader->version};
+  return Leader{.name = leader->value, .token = candidates.token_of(*leader)};
 }
 
 }  // namespace zraft::client

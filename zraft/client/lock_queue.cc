@@ -9,12 +9,14 @@
 #include <utility>
 
 #include "zraft/client/async_admin.h"
+#include "zraft/kv/revisions.h"
 
 namespace zraft::client {
 namespace {
 
 // Long, because the session expires earlier if the write is not possible.
 constexpr Duration write_timeout = Duration::seconds(24 * 3600);
+constexpr std::uint32_t candidates_page_bytes = 1U << 20;
 
 }  // namespace
 
@@ -29,25 +31,75 @@ bool Candidates::is_of_first_release(const std::string& name, const kv::KeyValue
   return item.key == name + "/" + std::to_string(item.owner) && item.value == "waits";
 }
 
+bool Candidates::is_candidate(const kv::KeyValue& item) const {
+  if (!kv::is_lease(item.owner)) {
+    return item.owner != 0 && (item.key == key_of(name_, {item.owner}) || is_of_first_release(name_, item));
+  }
+  const BytesView lease = BytesView(item.key).substr(std::min(name_.size() + 1, item.key.size()));
+  return !lease.empty() && lease.find_first_not_of("-0123456789abcdef") == BytesView::npos;
+}
+
 void Candidates::clear() {
   last_read_.clear();
   candidates_.clear();
+  created_.clear();
 }
 
-bool Candidates::add(kv::Page page) {
-  if (page.items.empty()) return false;
-  last_read_ = page.items.back().key;
-  for (kv::KeyValue& item : page.items) {
-    if (item.owner == 0) continue;
-    if (item.key == key_of(name_, {item.owner}) || is_of_first_release(name_, item)) {
-      candidates_.push_back(std::move(item));
+Bytes Candidates::next() const {
+  if (!reads_creations_) return kv::encode(kv::Query(kv::Scan{name_ + "/", last_read_, 0}));
+  kv::Operations reading;
+  auto& range = reading.then.emplace_back().what.emplace<kv::RangeOperation>();
+  range.keys = {.key = last_read_.empty() ? name_ + "/" : last_read_ + '\0', .end = name_ + char{'/' + 1}};
+  range.without_count = true;
+  range.page_bytes = candidates_page_bytes;
+  return kv::encode(kv::RevisionQuery(std::move(reading)));
+}
+
+Result<bool> Candidates::add(BytesView answer) {
+  return reads_creations_ ? add_with_creations(answer) : add_scanned(answer);
+}
+
+Result<bool> Candidates::add_scanned(BytesView answer) {
+  auto decoded = kv::decode_answer(answer);
+  auto* page = decoded ? std::get_if<kv::Page>(&*decoded) : nullptr;
+  if (page == nullptr) return std::unexpected(kv::not_a_store());
+  if (page->items.empty()) return false;
+  last_read_ = page->items.back().key;
+  for (kv::KeyValue& item : page->items) {
+    if (!is_candidate(item)) continue;
+    if (kv::is_lease(item.owner)) {
+      clear();
+      return reads_creations_ = true;
     }
+    candidates_.push_back(std::move(item));
   }
-  return page.more;
+  return page->more;
+}
+
+Result<bool> Candidates::add_with_creations(BytesView answer) {
+  auto decoded = kv::decode_revision_answer(answer);
+  auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
+  const bool has_one = result != nullptr && result->results.size() == 1;
+  auto* page = has_one ? std::get_if<kv::RangeResult>(&result->results.front().what) : nullptr;
+  if (page == nullptr) return std::unexpected(kv::not_a_store());
+  for (kv::Stored& stored : page->items) {
+    last_read_ = stored.key;
+    kv::KeyValue item{static_cast<std::uint64_t>(stored.changed), stored.key, std::move(stored.value), stored.owner};
+    if (!is_candidate(item)) continue;
+    created_[item.key] = static_cast<std::uint64_t>(stored.created);
+    candidates_.push_back(std::move(item));
+  }
+  return page->is_cut;
+}
+
+std::uint64_t Candidates::token_of(const kv::KeyValue& candidate) const {
+  const auto found = created_.find(candidate.key);
+  return found == created_.end() ? candidate.version : found->second;
 }
 
 const kv::KeyValue* Candidates::holder() const {
-  const auto first = std::ranges::min_element(candidates_, {}, &kv::KeyValue::version);
+  const auto first =
+      std::ranges::min_element(candidates_, {}, [this](const kv::KeyValue& one) { return token_of(one); });
   return first == candidates_.end() ? nullptr : &*first;
 }
 
@@ -64,7 +116,7 @@ LockQueue::LockQueue(node::Loop& loop, Session& session, std::string name, Bytes
 // Reads first, because another state machine than a key-value store could misinterpret the write. Like all reads, this
 // one is repeated until the session ends.
 void LockQueue::enter() {
-  session_.query(kv::encode(queue_.next()), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
+  session_.query(queue_.next(), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
     if (life.is_over()) return;
     if (may_pass(outcome.error)) return enter();
     if (outcome.error.code != Code::ok) return fail(std::move(outcome.error));
@@ -90,7 +142,7 @@ void LockQueue::write_key() {
 }
 
 void LockQueue::look() {
-  session_.query(kv::encode(queue_.next()), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
+  session_.query(queue_.next(), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
     if (!life.is_over()) on_page(std::move(outcome));
   });
 }
@@ -101,20 +153,19 @@ void LockQueue::on_page(Outcome outcome) {
     return look();
   }
   if (outcome.error.code != Code::ok) return fail(std::move(outcome.error));
-  auto answer = kv::decode_answer(outcome.data);
-  auto* page = answer ? std::get_if<kv::Page>(&*answer) : nullptr;
-  if (page == nullptr) return fail(kv::not_a_store());
-  if (queue_.add(std::move(*page))) return look();
-  decide();
+  const Result<bool> has_more = queue_.add(outcome.data);
+  if (!has_more) return fail(has_more.error());
+  *has_more ? look() : decide();
 }
 
 void LockQueue::decide() {
   const kv::KeyValue* ahead = nullptr;
   bool is_there = false;
   for (const kv::KeyValue& other : queue_.all()) {
-    is_there |= other.version == token_;
-    if (other.version >= token_) continue;
-    if (ahead == nullptr || ahead->version < other.version) ahead = &other;
+    const std::uint64_t token = queue_.token_of(other);
+    is_there |= token == token_;
+    if (token >= token_) continue;
+    if (ahead == nullptr || queue_.token_of(*ahead) < token) ahead = &other;
   }
   if (!is_there) return fail({Code::session_expired, "the key of this candidate in the queue was deleted"});
   if (ahead == nullptr) return callbacks_.on_held(token_);

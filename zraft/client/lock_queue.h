@@ -5,12 +5,14 @@
 // the end of a holder wakes one candidate, however many wait.
 //
 //   NAME/<session, 16 hex digits> -> a value that identifies the candidate to others
+//   NAME/<lease, in hex>          -> the same for a client of etcd, which waits in this queue too
 //
-// The token is the version of the candidate's key. It increases with each holder, so the protected resource can refuse
-// a smaller token than it has seen (P82). Runs on the loop of the session. For threads: lock.h.
+// The token is the version with which the candidate's key was created. It increases with each holder, so the protected
+// resource can refuse a smaller token than it has seen (P82). Runs on the loop of the session. For threads: lock.h.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,19 +33,28 @@ class Candidates {
 
   void clear();
   // The query for the next page.
-  [[nodiscard]] kv::Query next() const { return kv::Scan{name_ + "/", last_read_, 0}; }
-  // Returns whether there is a further page.
-  bool add(kv::Page page);
+  [[nodiscard]] Bytes next() const;
+  // Takes the answer to next(). Returns whether there is a further page. Errors: unsupported (no key-value store).
+  Result<bool> add(BytesView answer);
   // Requires: all pages are added.
   [[nodiscard]] const std::vector<kv::KeyValue>& all() const { return candidates_; }
   [[nodiscard]] const kv::KeyValue* holder() const;  // null: nobody holds the lock
+  // The place of a candidate in the queue.
+  [[nodiscard]] std::uint64_t token_of(const kv::KeyValue& candidate) const;
 
  private:
   [[nodiscard]] static bool is_of_first_release(const std::string& name, const kv::KeyValue& item);
+  [[nodiscard]] bool is_candidate(const kv::KeyValue& item) const;
+  Result<bool> add_scanned(BytesView answer);
+  Result<bool> add_with_creations(BytesView answer);
 
   std::string name_;
   Bytes last_read_;
   std::vector<kv::KeyValue> candidates_;
+  // A client of etcd may write its key again, and keeps its place. Only the messages of kv/revisions.h tell when a key
+  // was created. Not every group has them, so they are used when a scan has found such a client.
+  bool reads_creations_ = false;
+  std::map<Bytes, std::uint64_t> created_;
 };
 
 class LockQueue {

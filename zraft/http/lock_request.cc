@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/http/api.h"
+#include "zraft/kv/revisions.h"
 
 namespace zraft::http {
 namespace {
@@ -16,18 +17,26 @@ constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a thir
 }  // namespace
 
 void read_candidates(Group& group, client::Candidates queue, Group::Then<Result<client::Candidates>> then) {
-  const kv::Query next = queue.next();
-  group.read(next, {}, [&group, queue = std::move(queue), then = std::move(then)](Result<kv::Answer> page) mutable {
-    if (!page) return then(fail(page));
-    const bool has_more = queue.add(std::get<kv::Page>(std::move(*page)));
-    has_more ? read_candidates(group, std::move(queue), std::move(then)) : then(std::move(queue));
-  });
+  Bytes next = queue.next();
+  group.client().query(std::move(next), {}, group.loop().now() + request_timeout,
+                       [&group, queue = std::move(queue), then = std::move(then)](client::Outcome page) mutable {
+                         if (page.error.code != Code::ok) return then(std::unexpected(std::move(page.error)));
+                         const Result<bool> has_more = queue.add(page.data);
+                         if (!has_more) return then(fail(has_more));
+                         *has_more ? read_candidates(group, std::move(queue), std::move(then)) : then(std::move(queue));
+                       });
 }
 
 client::Json holder_json(const client::Candidates& queue) {
   const kv::KeyValue* holder = queue.holder();
   if (holder == nullptr) return nullptr;
-  client::Json json{{"session", holder->owner}, {"token", holder->version}};
+  client::Json json = client::Json::object();
+  if (kv::is_lease(holder->owner)) {
+    client::add_owner(json, holder->owner);
+  } else {
+    json["session"] = holder->owner;
+  }
+  json["token"] = queue.token_of(*holder);
   client::set(json, "value", holder->value);
   return json;
 }
@@ -50,10 +59,16 @@ void LockRequest::begin() {
   watch_ =
       session_.group().watches().watch({.is_persistent = true, .query = kv::encode(kv::Query(kv::Count{name_ + "/"}))},
                                        loop_.now() + request_timeout, on_event);
-  // If the session is in the queue already, it keeps its place.
+  enter();
+}
+
+// If the session is in the queue already, it keeps its place.
+void LockRequest::enter() {
   session_.commit(kv::Transaction().if_absent(key_).put(key_, call_->request().body),
                   [self = shared_from_this()](const Result<client::Committed>& entered) {
-                    entered ? self->look() : self->end(refusal_of(entered.error()));
+                    if (!entered) return self->end(refusal_of(entered.error()));
+                    self->made_ = entered->is_applied ? entered->version : 0;
+                    self->look();
                   });
 }
 
@@ -68,19 +83,23 @@ void LockRequest::look() {
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = std::ranges::find(queue.all(), key_, &kv::KeyValue::key);
   if (own == queue.all().end()) {
+    if (made_ == 0 && !call_->is_left()) return enter();  // the request that made the place has given up
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
-  const kv::KeyValue* holder = queue.holder();
-  if (holder != nullptr && holder->key == key_) return end(response_of({{"done", true}, {"token", own->version}}));
-  if (loop_.now() >= deadline_ || call_->is_left()) return leave(holder_json(queue));
-  wait();
+  if (queue.holder()->key == key_) return end(response_of({{"done", true}, {"token", own->version}}));
+  if (loop_.now() < deadline_ && !call_->is_left()) return wait();
+  Response refusal = response_of({{"done", false}, {"holder", holder_json(queue)}}, 409);
+  own->version == made_ ? leave(*queue.holder(), std::move(refusal)) : end(std::move(refusal));
 }
 
-void LockRequest::leave(client::Json holder) {
-  session_.group().commit(kv::Transaction().remove(key_), [self = shared_from_this(), holder = std::move(holder)](
-                                                              const Result<client::Committed>& left) {
-    self->end(left ? response_of({{"done", false}, {"holder", holder}}, 409) : refusal_of(left.error()));
-  });
+// If the holder has gone meanwhile, another request of the session may have got the lock.
+void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
+  session_.group().commit(
+      kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),
+      [self = shared_from_this(), refusal = std::move(refusal)](const Result<client::Committed>& left) mutable {
+        if (!left) return self->end(refusal_of(left.error()));
+        left->is_applied ? self->end(std::move(refusal)) : self->look();
+      });
 }
 
 void LockRequest::wait() {

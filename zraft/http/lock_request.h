@@ -2,7 +2,7 @@
 //
 // A request for a lock: it waits in the queue of client/lock_queue.h, in which `zraft lock` and the C++ client wait
 // too. Meanwhile it keeps its session alive. If it does not get the lock, it leaves the queue. Otherwise the session
-// could get the lock later, when nobody expects it.
+// could get the lock later, when nobody expects it. A place that another request of the session has made stays.
 #pragma once
 
 #include <memory>
@@ -26,9 +26,10 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void begin();
 
  private:
+  void enter();
   void look();
   void decide(const client::Candidates& queue);
-  void leave(client::Json holder);
+  void leave(const kv::KeyValue& holder, Response refusal);
   void wait();
   void wake();
   void end(Response response);
@@ -38,7 +39,8 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   node::Loop& loop_;
   const Instant deadline_;
   const std::string name_;
-  const Bytes key_;  // of this candidate
+  const Bytes key_;         // of this candidate
+  std::uint64_t made_ = 0;  // the version of the key, if this request has written it
   client::WatchNumber watch_;
   node::TimerId timer_;
   bool is_waiting_ = false;
