@@ -7,6 +7,7 @@ import http.client
 import json
 import pathlib
 import re
+import socket
 import unittest
 import urllib.parse
 
@@ -26,6 +27,17 @@ class Http(AdminTest):
              {"do_a_part_of_the_work": lambda token: tokens.append(token) or len(tokens) < 3})
         self.assertEqual(len(tokens), 3)
         self.assertIn('"holder":null', self.ask(node, "GET", "/v1/locks/nightly")[1])
+
+    def test_a_write_is_not_sent_again_after_its_client_has_left(self):
+        first, *others = self.start_with_admin()
+        self.assertEqual(self.ask(first, "PUT", "/v1/kv/k", "first")[0], 200)
+        for node in others:
+            node.kill()
+        wait.until("the node has no leader", lambda: self.ask(first, "GET", "/readyz")[0] == 503)
+        with socket.create_connection(("127.0.0.1", first.admin_port), wait.PATIENCE) as client:
+            client.sendall(b"PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nlate")
+            client.shutdown(socket.SHUT_WR)
+            self.assertIn(b"cancelled", client.makefile("rb").read())
 
     def test_readiness_needs_a_majority_and_metrics_show_it(self):
         first, *others = self.start_with_admin()

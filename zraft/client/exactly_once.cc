@@ -46,7 +46,9 @@ void ExactlyOnce::on_written(std::uint64_t number, Outcome outcome) {
 
 void ExactlyOnce::cancel(std::uint64_t write) {
   const auto found = writes_.find(write);
-  if (found != writes_.end()) found->second.session->cancel_write(found->second.sequence);
+  if (found == writes_.end()) return;
+  found->second.deadline = loop_.now();  // so the write is not repeated in another session
+  found->second.session->cancel_write(found->second.sequence);
 }
 
 // A session must not be destroyed in its own callback, so old sessions are destroyed later.

@@ -14,6 +14,7 @@ namespace {
 
 // Above this number, the client that was used least recently is closed.
 constexpr std::size_t groups_max = 100;
+constexpr Duration left_check_interval = Duration::milliseconds(500);
 
 bool belongs_to(const kv::Answer& answer, const kv::Query& query) {
   if (std::holds_alternative<kv::Scan>(query)) return std::holds_alternative<kv::Page>(answer);
@@ -54,18 +55,37 @@ void Group::check_store(Then<Result<>> then) {
   });
 }
 
-void Group::commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then) {
-  check_store([this, command = kv::encode(kv::Command(transaction)), then = std::move(then)](Result<> store) mutable {
+// A client that has only closed its side of the connection looks the same, so the first attempts get some time.
+void Group::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
+  if (caller.expired()) return;
+  loop_.wake_at(loop_.now() + left_check_interval,
+                [this, life = lifetime_.watch(), caller = std::move(caller), cancel = std::move(cancel)]() mutable {
+                  const CallPtr call = caller.lock();
+                  if (life.is_over() || call == nullptr) return;
+                  call->is_left() ? cancel() : cancel_when_left(std::move(caller), std::move(cancel));
+                });
+}
+
+void Group::commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then, const CallPtr& caller) {
+  check_store([this, caller, begun = loop_.now(), command = kv::encode(kv::Command(transaction)),
+               then = std::move(then)](Result<> store) mutable {
     if (!store) return then(fail(store));
-    writes_.write(std::move(command), deadline(), [then = std::move(then)](client::Outcome outcome) mutable {
-      then(client::committed_of(client::result_of(std::move(outcome))));
-    });
+    if (caller != nullptr && caller->is_left() && loop_.now() - begun >= left_check_interval) {
+      return then(fail(Code::cancelled, "the client has closed its connection; nothing was changed"));
+    }
+    const std::uint64_t write =
+        writes_.write(std::move(command), deadline(), [then = std::move(then)](client::Outcome outcome) mutable {
+          then(client::committed_of(client::result_of(std::move(outcome))));
+        });
+    cancel_when_left(caller, [this, write] { writes_.cancel(write); });
   });
 }
 
-void Group::repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh) {
-  client_.repeat(
+void Group::repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
+                   const CallPtr& caller) {
+  const client::RequestNumber number = client_.repeat(
       {.body = std::move(request), .deadline = deadline(), .refresh = std::move(refresh), .done = std::move(then)});
+  cancel_when_left(caller, [this, number] { client_.cancel(number); });
 }
 
 void Group::status(Duration timeout, Then<std::vector<client::MemberStatus>> then) {

@@ -29,11 +29,14 @@ class Group {
 
   // `then` gets an answer of the kind that belongs to the query.
   void read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
-  void commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then);
+  // `caller`, here and below: the request is cancelled soon after its client has left. May be null.
+  void commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then,
+              const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
   void check_store(Then<Result<>> then);
   // Sends a request that the group recognizes when it is repeated. `refresh` is called before each attempt.
-  void repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr);
+  void repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr,
+              const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
 
   [[nodiscard]] node::Loop& loop() { return loop_; }
@@ -46,6 +49,7 @@ class Group {
 
  private:
   [[nodiscard]] Instant deadline() const;
+  void cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel);
 
   node::Loop& loop_;
   Random random_;
@@ -55,6 +59,7 @@ class Group {
   client::StatusReader members_;
   bool is_store_ = false;
   const std::shared_ptr<char> presence_ = std::make_shared<char>();
+  node::Lifetime lifetime_;
 };
 
 class Groups {

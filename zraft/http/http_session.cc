@@ -48,18 +48,20 @@ void HttpSession::close(Group::Then<Result<>> then) const {
                  [then = std::move(then)](const client::Repeated& answer) mutable { then(result_of(answer)); });
 }
 
-void HttpSession::commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then) const {
+void HttpSession::commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then,
+                         const CallPtr& caller) const {
   if (const Result<> good = kv::check(transaction); !good) return then(fail(good));
-  group_->check_store([self = *this, command = kv::encode(kv::Command(transaction)),
+  group_->check_store([self = *this, caller, command = kv::encode(kv::Command(transaction)),
                        then = std::move(then)](const Result<>& store) mutable {
     if (!store) return then(fail(store));
-    self.write(std::move(command), {}, std::move(then));
+    self.write(std::move(command), {}, std::move(then), caller);
   });
 }
 
 // The group refuses a number as bad_request if another node has acknowledged a later one. Its clock is then ahead of
 // the clock here.
-void HttpSession::write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then) const {
+void HttpSession::write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then,
+                        const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);
   net::SessionWrite request{.group = session_.group,
                             .session = session_.session,
@@ -67,17 +69,20 @@ void HttpSession::write(Bytes command, Duration ahead, Group::Then<Result<client
                             .is_ephemeral = true,
                             .data = command,
                             .client = session_.client};
-  auto end = [self = *this, command = std::move(command), ahead, number,
+  auto end = [self = *this, command = std::move(command), ahead, number, caller,
               then = std::move(then)](client::Repeated answered) mutable {
     self.numbers_->end(number);
     Result<Bytes> answer = data_of(std::move(answered));
     const bool is_old = !answer && answer.error().code == Code::bad_request && ahead < ahead_max;
     if (!is_old) return then(client::committed_of(std::move(answer)));
-    self.write(std::move(command), ahead * 2 + Duration::seconds(1), std::move(then));
+    self.write(std::move(command), ahead * 2 + Duration::seconds(1), std::move(then), caller);
   };
-  group_->repeat(std::move(request), std::move(end), [numbers = numbers_](net::RequestBody& body) {
-    std::get<net::SessionWrite>(body).acknowledged = numbers->acknowledged();
-  });
+  group_->repeat(
+      std::move(request), std::move(end),
+      [numbers = numbers_](net::RequestBody& body) {
+        std::get<net::SessionWrite>(body).acknowledged = numbers->acknowledged();
+      },
+      caller);
 }
 
 }  // namespace zraft::http

@@ -43,10 +43,12 @@ class HttpSession {
   // Ends the session and deletes its keys. Succeeds also if the session has ended.
   void close(Group::Then<Result<>> then) const;
   // The session owns the keys that are put.
-  void commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then) const;
+  // `caller`: see Group::commit().
+  void commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then,
+              const CallPtr& caller = nullptr) const;
 
  private:
-  void write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then) const;
+  void write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then, const CallPtr& caller) const;
 
   Group* group_;
   net::KeepAlive session_;

@@ -64,9 +64,9 @@ void SessionApi::commit(const CallPtr& call, const kv::Command& wanted, kv::Tran
   };
   groups_.open_to_write(
       call, wanted, [this, call, answer, transaction = std::move(transaction)](Group& group, net::RequestBody&) {
-        if (!call->request().has_param("session")) return group.commit(transaction, answer);
+        if (!call->request().has_param("session")) return group.commit(transaction, answer, call);
         open(call, call->request().get_param_value("session"),
-             [answer, transaction](const HttpSession& session) { session.commit(transaction, answer); });
+             [answer, transaction, call](const HttpSession& session) { session.commit(transaction, answer, call); });
       });
 }
 
