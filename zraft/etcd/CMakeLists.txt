@@ -26,7 +26,7 @@ target_compile_options(zraft_etcd_messages PRIVATE -w)
 set_target_properties(zraft_etcd_messages PROPERTIES POSITION_INDEPENDENT_CODE ON UNITY_BUILD OFF)
 
 # What the simulator runs as well: it needs neither of them.
-set(group group.cc lease_clock.cc statuses.cc watch_hub.cc)
+set(group candidate.cc group.cc lease_clock.cc statuses.cc watch_hub.cc)
 zraft_layer(etcd_group SOURCES ${group} EXPORT none DEPENDS zraft_client)
 file(GLOB calls CONFIGURE_DEPENDS *.cc)
 list(TRANSFORM group PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)

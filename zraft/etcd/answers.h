@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How a call of the etcd API ends, and the way back to its client. Needs neither protobuf nor HTTP, like group.h,
-// watch_hub.h and lease_clock.h. So the simulator runs these four.
+// watch_hub.h, lease_clock.h and candidate.h. So the simulator runs these five.
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "zraft/base/time.h"
 #include "zraft/node/network.h"
@@ -55,6 +57,19 @@ class Answers {
   [[nodiscard]] virtual std::string remote() const = 0;  // the address of the client
   // When the client stops waiting (grpc-timeout); Instant::never() if it did not say.
   [[nodiscard]] virtual Instant deadline() const = 0;
+
+  // The call is over: nobody waits for its answer any more.
+  void end_call() {
+    has_call_ended_ = true;
+    if (auto cancel = std::exchange(cancel_, nullptr)) cancel();
+  }
+  [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
+  // end_call() calls this function, which cancels the write in flight. It replaces an earlier one.
+  void set_cancel(std::move_only_function<void()> cancel) const { cancel_ = std::move(cancel); }
+
+ private:
+  bool has_call_ended_ = false;
+  mutable std::move_only_function<void()> cancel_;
 };
 
 }  // namespace zraft::etcd

@@ -10,6 +10,7 @@
 
 #include "zraft/etcd/operations.h"
 #include "zraft/etcd/statuses.h"
+#include "zraft/net/wire.h"
 
 namespace zraft::etcd {
 namespace {
@@ -28,10 +29,12 @@ kv::Revision created_in(const kv::OperationsResult& joined) {
   return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).created;
 }
 
+// Deletes the key unless it was written after its creation.
 void leave(Group& group, const Candidate::Place& place) {
-  if (place.created == 0) return;
-  const kv::DeleteOperation deletion{.keys = {.key = place.key}};
-  group.write(nullptr, if_created(place.key, place.created, deletion), [](const auto&) {});
+  kv::Operations leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
+  leaving.comparisons.push_back(
+      {.keys = {.key = place.key}, .of = kv::Comparison::Of::changed, .number = place.created});
+  group.write_patiently(std::move(leaving), [](const auto&) {});
 }
 
 }  // namespace
@@ -73,10 +76,10 @@ Candidate::Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> calle
     : group_(group), hub_(hub), caller_(std::move(caller)), wanted_(std::move(wanted)), done_(std::move(done)) {
   place_.lease = wanted_.lease;
   if (place_.lease != 0) {
-    join();
+    check_rights();
     return;
   }
-  group_.write(caller_.get(), kv::GrantLease{.seconds = seconds_of_new_lease},
+  group_.write(caller_.get(), kv::GrantLease{.lease = group_.draw_lease(), .seconds = seconds_of_new_lease},
                [this, life = lifetime_.watch()](auto outcome) {
                  if (life.is_over()) return;
                  if (!outcome) return end(std::unexpected(outcome.error()));
@@ -84,41 +87,63 @@ Candidate::Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> calle
                    return end(std::unexpected(refusal_of(*refusal)));
                  }
                  place_.lease = std::get<kv::Granted>(*outcome).lease;
-                 join();
+                 check_rights();
                });
 }
 
 Candidate::~Candidate() {
-  if (done_) group_.loop().post([&group = group_, place = place_] { leave(group, place); });
+  caller_->end_call();
+  if (done_ && has_made_) group_.loop().post([&group = group_, place = place_] { leave(group, place); });
 }
 
-// A client that has lost the answer joins again, and finds its place.
-void Candidate::join() {
+kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wanted_.value, .lease = place_.lease}; }
+
+void Candidate::check_rights() {
   place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
-  kv::Operations joining =
-      if_created(place_.key, 0, kv::PutOperation{.key = place_.key, .value = wanted_.value, .lease = place_.lease});
-  joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
-  group_.write(caller_.get(), joining,
-               [this, life = lifetime_.watch(), &group = group_, place = place_](const auto& outcome) mutable {
-                 const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
-                 if (joined != nullptr) place.created = created_in(*joined);
-                 if (life.is_over()) return leave(group, place);
-                 if (!outcome) return end(std::unexpected(outcome.error()));
-                 if (joined == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                 place_ = place;
-                 on_joined(*joined);
+  kv::Operations wanted = if_created(place_.key, 0, put());
+  group_.check(caller_.get(), net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
+               [this, life = lifetime_.watch()](Result<Group::Audited> may) {
+                 if (life.is_over()) return;
+                 may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
                });
 }
 
-void Candidate::on_joined(const kv::OperationsResult& result) {
-  const bool is_new = result.has_held;
-  if (is_new || std::get<kv::RangeResult>(result.results.at(0).what).items.at(0).value == wanted_.value) return look();
-  const kv::PutOperation put{.key = place_.key, .value = wanted_.value, .lease = place_.lease};
-  group_.write(caller_.get(), if_created(place_.key, place_.created, put),
-               [this, life = lifetime_.watch()](const auto& outcome) {
-                 if (life.is_over()) return;
-                 outcome ? look() : end(std::unexpected(outcome.error()));
-               });
+// The write outlasts the call, because only its outcome tells whether there is a place to give up.
+void Candidate::join(Group::Audited audited) {
+  const auto is_answered = std::make_shared<bool>(false);
+  group_.loop().wake_at(group_.loop().now() + Group::request_time, [this, life = lifetime_.watch(), is_answered] {
+    if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
+  });
+  kv::Operations joining = if_created(place_.key, 0, put());
+  joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
+  group_.write_patiently(std::move(joining), [this, life = lifetime_.watch(), &group = group_, place = place_,
+                                              is_answered, audited = std::move(audited)](const auto& outcome) mutable {
+    *is_answered = true;
+    if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
+    const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
+    if (joined != nullptr) place.created = created_in(*joined);
+    if (life.is_over() || !done_) {
+      if (joined != nullptr && joined->has_held) leave(group, place);
+      return;
+    }
+    if (!outcome) return end(std::unexpected(outcome.error()));
+    if (joined == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+    place_ = place;
+    has_made_ = joined->has_held;
+    has_made_ ? look() : take_over();
+  });
+}
+
+void Candidate::take_over() {
+  group_.write_allowed(caller_.get(), if_created(place_.key, place_.created, put()), nullptr,
+                       [this, life = lifetime_.watch()](const auto& outcome) {
+                         if (life.is_over()) return;
+                         if (!outcome) return end(std::unexpected(outcome.error()));
+                         const auto* taken = std::get_if<kv::OperationsResult>(&*outcome);
+                         if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+                         // Otherwise the call that made the place has given it up meanwhile.
+                         taken->has_held ? look() : join(nullptr);
+                       });
 }
 
 // Reads this key and the one before it.
@@ -139,7 +164,7 @@ void Candidate::look() {
 
 void Candidate::on_seen(const kv::RangeResult& found) {
   if (found.items.empty() || found.items[0].key != place_.key) {
-    place_.created = 0;
+    has_made_ = false;
     return end(std::unexpected(lease_has_ended));
   }
   if (found.items.size() == 1) return end(Won{.place = place_, .revision = found.revision});
@@ -148,7 +173,7 @@ void Candidate::on_seen(const kv::RangeResult& found) {
 }
 
 void Candidate::end(std::expected<Won, Status> how) {
-  if (!how) leave(group_, place_);
+  if (!how && has_made_) leave(group_, place_);
   std::exchange(done_, nullptr)(std::move(how));
 }
 

@@ -3,6 +3,11 @@
 // A place in the queue for a lock or an election of etcd. Each candidate has a key `NAME/LEASE`, with the id of its
 // lease in hexadecimal, which is deleted with the lease. The candidate whose key was created first holds. The clients
 // that make their locks by themselves, as `etcdctl lock` does, use the same keys, so all of them exclude each other.
+// The candidates of client/lock_queue.h wait in the same queue.
+//
+// A client may call again with the same lease, also at another node, while the first call still waits or is being given
+// up. The later call takes the place over by writing its key again. A call that ends without the lock deletes the key
+// only if it has created it, and nobody has written it since.
 #pragma once
 
 #include <cstdint>
@@ -59,14 +64,16 @@ class Candidate {
 
   // `caller`: whose rights are checked. Requires: the group and the hub outlive it, and `done` does not destroy it.
   Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> caller, Wanted wanted, Done done);
-  // Gives up a place in the queue, but not what it holds.
+  // Gives up a place in the queue that it has made, but not what it holds.
   ~Candidate();
   Candidate(const Candidate&) = delete;
   Candidate& operator=(const Candidate&) = delete;
 
  private:
-  void join();
-  void on_joined(const kv::OperationsResult& result);
+  void check_rights();
+  void join(Group::Audited audited);
+  void take_over();
+  [[nodiscard]] kv::PutOperation put() const;
   void look();
   void on_seen(const kv::RangeResult& found);
   void end(std::expected<Won, Status> how);
@@ -77,6 +84,7 @@ class Candidate {
   const Wanted wanted_;
   Done done_;  // null: it was called
   Place place_;
+  bool has_made_ = false;  // the place
   std::unique_ptr<NextChange> next_change_;
   node::Lifetime lifetime_;
 };

@@ -84,28 +84,35 @@ void member_list(Group& group, const pb::MemberListRequest& /*request*/, const R
 
 // --- maintenance ---
 
+void tell_status(const Group& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
+  const net::PeerStatus& member = group.member();
+  pb::StatusResponse answer;
+  group.complete(*answer.mutable_header());
+  answer.mutable_header()->set_revision(revision);
+  answer.set_version(etcd_version);
+  answer.set_storageversion("3.6.0");
+  for (const raft::Member& one : member.membership.members) {
+    if (one.peer == member.leader) answer.set_leader(one.id.value);
+  }
+  if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
+  answer.set_raftindex(member.commit.value);
+  answer.set_raftappliedindex(member.applied.value);
+  answer.set_raftterm(group.term().value);
+  answer.set_islearner(!member.membership.is_voter(member.self));
+  // etcdctl divides by the size.
+  answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
+  answer.set_dbsizeinuse(answer.dbsize());
+  reply(answer);
+}
+
+// The read comes first, because it waits for a member that has just started.
 void status(Group& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
   group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
     if (!read) return reply.refuse(read.error());
-    const net::PeerStatus& member = group.member();
-    pb::StatusResponse answer;
-    group.complete(*answer.mutable_header());
-    if (const auto* overview = std::get_if<kv::Overview>(&*read)) {
-      answer.mutable_header()->set_revision(overview->revision);
-    }
-    answer.set_version(etcd_version);
-    answer.set_storageversion("3.6.0");
-    for (const raft::Member& one : member.membership.members) {
-      if (one.peer == member.leader) answer.set_leader(one.id.value);
-    }
-    if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
-    answer.set_raftindex(member.commit.value);
-    answer.set_raftappliedindex(member.applied.value);
-    answer.set_raftterm(member.term.value);
-    answer.set_islearner(!member.membership.is_voter(member.self));
-    answer.set_dbsize(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes));
-    answer.set_dbsizeinuse(answer.dbsize());
-    reply(answer);
+    const auto* overview = std::get_if<kv::Overview>(&*read);
+    group.learn_member([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
+      tell_status(group, revision, reply);
+    });
   });
 }
 
@@ -193,8 +200,9 @@ void add_with_new_member(Methods& methods, const std::string& name, Group& group
 void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
   add_with_new_member<pb::MemberListRequest, pb::MemberListResponse>(methods, "/etcdserverpb.Cluster/MemberList", group,
                                                                      member_list);
-  add_with_new_member<pb::StatusRequest, pb::StatusResponse>(methods, "/etcdserverpb.Maintenance/Status", group,
-                                                             status);
+  add<pb::StatusRequest, pb::StatusResponse>(
+      methods, "/etcdserverpb.Maintenance/Status",
+      [&group](const auto& request, const auto& reply) { status(group, request, reply); });
   // There are no passwords. Programs that have one learn this, and go on without it.
   add<pb::AuthStatusRequest, pb::AuthStatusResponse>(methods, "/etcdserverpb.Auth/AuthStatus",
                                                      [&group](const auto&, const auto& reply) {

@@ -5,13 +5,22 @@
 //
 // The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
 // keeps none.
+//
+// The revision that clients see at a node never falls, not even when the node restarts:
+//   1. A member answers only after a leader has confirmed its state, once after each start.
+//   2. An answer of the leader waits until this node's member has applied it too, as in etcd. So this member can go on
+//      without a majority.
+//   3. If the member is behind all the same, the leader answers, or nobody.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "zraft/base/random.h"
 #include "zraft/client/async_client.h"
@@ -43,15 +52,25 @@ class Group {
   // The loop and the network must outlive it.
   Group(node::Loop& loop, node::Network& network, Options options, Random random);
 
-  // `caller`: the call for which this is done; null: this node itself. A refusal of the store is a status too, except
-  // that a refusal because of compaction also tells the compacted revision (see compacted()).
+  // A request that takes longer ends with `Unavailable`, so that its client asks another node. etcd takes 7 seconds.
+  static constexpr Duration request_time = Duration::milliseconds(6'500);
+
+  // `caller`: the call for which this is done; null: this node itself. A refusal of the store is no status. The write
+  // is not sent again after the call has ended.
   void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // The same after check() has allowed it. `audited` may be null.
+  void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
+                     Then<kv::RevisionOutcome> then);
+  // A write of this node itself that outlasts a time without a majority.
+  void write_patiently(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Sees every write that was answered before.
   void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Sees what this node has applied, and every revision that an answer of this object has named. So a client reads its
-  // own writes. Without a leader, the last ones may be missing. If the node has no member of the group, another one
-  // answers.
+  // Sees what this node has applied, and every revision that an answer of this object has named. Needs no leader. If
+  // the node has no member of the group, or one that is behind, the leader answers.
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // For what etcd serves locally, where its members know of a write sooner than ours: read() if a leader answers at
+  // once, otherwise read_here().
+  void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Waits until a change after this revision is applied here, or for some seconds.
   void read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
@@ -62,8 +81,15 @@ class Group {
   void complete(Header& header) const {
     header.set_cluster_id(member_.group_id.value);
     header.set_member_id(member_.self.value);
-    header.set_raft_term(member_.term.value);
+    header.set_raft_term(term().value);
   }
+  // At least the term of each answer so far.
+  [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
+  // The greatest revision in an answer so far, and in one of this node's own member.
+  [[nodiscard]] kv::Revision told() const { return told_; }
+  [[nodiscard]] kv::Revision applied_here() const { return applied_here_; }
+  // For a new lease. It is random, so a client cannot renew a lease of another cluster with it.
+  [[nodiscard]] std::int64_t draw_lease();
   // The member on this node; without one, that of the leader, or of another node. Refreshed every second.
   [[nodiscard]] const net::PeerStatus& member() const { return member_; }
   // Refreshes member() now.
@@ -77,13 +103,34 @@ class Group {
   [[nodiscard]] const Options& options() const { return options_; }
 
  private:
+  using Answer = std::expected<kv::RevisionAnswer, Status>;
+  struct Unapplied {
+    kv::Revision revision = 0;
+    std::move_only_function<void()> then;
+  };
+
   // Calls `then` once the history has begun and the member is known.
-  void begin(Instant deadline, std::move_only_function<void(Result<>)> then);
-  void ask(net::RequestBody request, Instant deadline, Then<kv::RevisionAnswer> then);
+  void begin(Instant deadline, Then<void> then);
+  void begin_history(Instant deadline, Then<void> then);
+  void send(const Answers* caller, Bytes command, Instant deadline, Audited audited, Then<kv::RevisionOutcome> then);
+  // Calls `then` with the encoded query if the caller may read.
+  void check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                  std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read);
+  void ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // `then` gets nothing if this node's member cannot answer in time, or only with an older revision than it should.
+  void ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+                  std::move_only_function<void(std::optional<Answer>)> then);
+  void ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  [[nodiscard]] Answer take_answer(const Error& error, BytesView data);
+  // Calls `then` when this node's member has applied the revision, or cannot do so soon.
+  void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
+  void catch_up();
+  [[nodiscard]] Instant deadline_of_member(Instant deadline) const;
   [[nodiscard]] Error too_old() const;
   [[nodiscard]] std::string another_node();
   void refresh();
-  void forget_if_idle();
+  void forget_if_idle(const kv::Overview& overview);
   [[nodiscard]] Instant deadline_of(const Answers* caller) const;
 
   node::Loop& loop_;
@@ -91,7 +138,12 @@ class Group {
   client::AsyncClient client_;
   client::ExactlyOnce writes_;
   bool has_begun_ = false;
-  kv::Revision told_ = 0;  // the greatest revision in an answer of the leader
+  Random random_;
+  kv::Revision told_ = 0;
+  kv::Revision applied_here_ = 0;
+  std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
+  bool is_catching_up_ = false;       // the member is asking the leader for them
+  bool is_current_ = false;           // the member answers in time, with all that was told
   net::PeerStatus member_;
   bool has_member_ = false;       // on this node
   bool does_leader_tell_ = true;  // false: the last answer about another member was none

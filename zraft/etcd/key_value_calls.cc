@@ -65,6 +65,12 @@ void delete_range(Group& group, const pb::DeleteRangeRequest& request, const Rep
   });
 }
 
+// As in etcd: both branches have nothing but serializable ranges.
+bool is_serializable(const pb::TxnRequest& request) {
+  const auto is_one = [](const pb::RequestOp& one) { return one.request_range().serializable(); };
+  return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
+}
+
 void txn(Group& group, const pb::TxnRequest& request, const Reply<pb::TxnResponse>& reply) {
   if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
   kv::Operations operations = operation_of(request);
@@ -73,14 +79,16 @@ void txn(Group& group, const pb::TxnRequest& request, const Reply<pb::TxnRespons
       fill(answer, std::move(std::get<kv::OperationsResult>(outcome)));
     });
   }
-  group.read(reply.caller(), std::move(operations), [&group, reply](auto result) {
+  auto then = [&group, reply](auto result) {
     if (!result) return reply.refuse(result.error());
     if (const auto* refusal = std::get_if<kv::Refusal>(&*result)) return reply.refuse(status_of(*refusal));
     pb::TxnResponse answer;
     fill(answer, std::move(std::get<kv::OperationsResult>(*result)));
     group.complete(*answer.mutable_header());
     reply(answer);
-  });
+  };
+  if (is_serializable(request)) return group.read_here(reply.caller(), std::move(operations), std::move(then));
+  group.read(reply.caller(), std::move(operations), std::move(then));
 }
 
 void compact(Group& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {

@@ -21,36 +21,38 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
+const Status reserved_id{Status::Code::invalid_argument,
+                         "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
+                         "one, or 0 to let the server choose"};
 
 void grant(Group& group, const pb::LeaseGrantRequest& request, const Reply<pb::LeaseGrantResponse>& reply) {
   if (request.ttl() > seconds_max) return reply.refuse(statuses::lease_too_long);
-  group.write(reply.caller(), kv::GrantLease{.lease = request.id(), .seconds = request.ttl()},
-              [&group, reply](auto outcome) {
-                if (!outcome) return reply.refuse(outcome.error());
-                if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
-                const auto& granted = std::get<kv::Granted>(*outcome);
-                pb::LeaseGrantResponse answer;
-                answer.mutable_header()->set_revision(granted.revision);
-                group.complete(*answer.mutable_header());
-                answer.set_id(granted.lease);
-                answer.set_ttl(granted.seconds);
-                reply(answer);
-              });
+  if (!kv::has_own_number(request.id())) return reply.refuse(reserved_id);
+  const std::int64_t id = request.id() == 0 ? group.draw_lease() : request.id();
+  group.write(reply.caller(), kv::GrantLease{.lease = id, .seconds = request.ttl()}, [&group, reply](auto outcome) {
+    if (!outcome) return reply.refuse(outcome.error());
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
+    const auto& granted = std::get<kv::Granted>(*outcome);
+    pb::LeaseGrantResponse answer;
+    answer.mutable_header()->set_revision(granted.revision);
+    group.complete(*answer.mutable_header());
+    answer.set_id(granted.lease);
+    answer.set_ttl(granted.seconds);
+    reply(answer);
+  });
 }
 
 // Operations that need the same rights as these keys of a lease.
 template <class Operation>
-kv::Operations all_of(const std::vector<Bytes>& keys) {
+kv::Operations all_of(const auto& keys) {
   kv::Operations operations;
   for (const Bytes& key : keys) operations.then.push_back({Operation{.keys = {.key = key}}});
   return operations;
 }
 
-// Ends the lease in the name of this node, which may write all keys.
 void revoke_allowed(Group& group, std::int64_t lease, Group::Audited audited,
                     const Reply<pb::LeaseRevokeResponse>& reply) {
-  group.write(nullptr, kv::RevokeLease{lease}, [&group, audited = std::move(audited), reply](auto outcome) mutable {
-    if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
+  group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
     if (!outcome) return reply.refuse(outcome.error());
     if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
     pb::LeaseRevokeResponse answer;
@@ -78,7 +80,17 @@ void revoke(Group& group, const pb::LeaseRevokeRequest& request, const Reply<pb:
   });
 }
 
-void time_to_live(Group& group, const LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
+// The client must be allowed to read the keys in the answer.
+void tell_time_to_live(Group& group, pb::LeaseTimeToLiveResponse answer,
+                       const Reply<pb::LeaseTimeToLiveResponse>& reply) {
+  const kv::RevisionQuery wanted = all_of<kv::RangeOperation>(answer.keys());
+  group.check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
+              [answer = std::move(answer), reply](const Result<Group::Audited>& may) {
+                may ? reply(answer) : reply.refuse(status_of(may.error()));
+              });
+}
+
+void time_to_live(Group& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const std::int64_t id = request.id();
   group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = request.keys()}, [&group, &clock, id, reply](auto read) {
@@ -86,22 +98,16 @@ void time_to_live(Group& group, const LeaseClock& clock, const pb::LeaseTimeToLi
     pb::LeaseTimeToLiveResponse answer;
     answer.set_id(id);
     answer.set_ttl(-1);
-    kv::RevisionQuery wanted = kv::Operations();
-    if (const auto* refusal = std::get_if<kv::Refusal>(&*read)) {
-      answer.mutable_header()->set_revision(refusal->revision);
-    } else {
-      auto& found = std::get<kv::Leases>(*read);
-      wanted = all_of<kv::RangeOperation>(found.keys);
-      answer.mutable_header()->set_revision(found.revision);
-      answer.set_grantedttl(found.leases.at(0).seconds);
-      answer.set_ttl(clock.left(found.leases.at(0)));
-      for (Bytes& key : found.keys) answer.add_keys(std::move(key));
-    }
     group.complete(*answer.mutable_header());
-    group.check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
-                [answer = std::move(answer), reply](const Result<Group::Audited>& may) {
-                  may ? reply(answer) : reply.refuse(status_of(may.error()));
-                });
+    answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision; }, *read));
+    auto* found = std::get_if<kv::Leases>(&*read);
+    if (found == nullptr) return tell_time_to_live(group, std::move(answer), reply);
+    for (Bytes& key : found->keys) answer.add_keys(std::move(key));
+    answer.set_grantedttl(found->leases.at(0).seconds);
+    clock.ask_left(found->leases.at(0), [&group, answer = std::move(answer), reply](std::int64_t seconds) mutable {
+      answer.set_ttl(seconds);
+      tell_time_to_live(group, std::move(answer), reply);
+    });
   });
 }
 
@@ -113,7 +119,7 @@ struct LeaseList {
 // Reads the leases in pages, by their last renewal.
 void list(Group& group, std::shared_ptr<LeaseList> all, kv::Revision after,
           const Reply<pb::LeaseLeasesResponse>& reply) {
-  group.read(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
+  group.read_newest(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto& page = std::get<kv::Leases>(*read);
     for (const kv::LeaseState& lease : page.leases) {

@@ -18,6 +18,13 @@ constexpr Duration grace_of_others = Duration::seconds(5);    // for the node of
 constexpr std::size_t ended_at_once = 500;
 constexpr std::size_t renewed_at_once = 10'000;
 constexpr std::size_t read_for_each_ended = 100;  // at most so many leases are read to find one that has ended
+constexpr Duration time_to_ask_leader = Duration::seconds(2);
+
+// A part of the first second is over when the client asks, even if the clock has not moved yet.
+std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
+  const Duration left = Duration::seconds(lease.seconds) - passed - Duration::milliseconds(1);
+  return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
+}
 
 }  // namespace
 
@@ -62,10 +69,26 @@ void LeaseClock::renew_waiting() {
 std::int64_t LeaseClock::left(const kv::LeaseState& lease) const {
   const auto found = leases_.find(lease.lease);
   const bool is_known = found != leases_.end() && found->second.renewed == lease.renewed;
-  const Duration passed = is_known ? clock_ - found->second.seen : Duration{};
-  // A part of the first second is over when the client asks, even if this clock has not moved yet.
-  const Duration left = Duration::seconds(lease.seconds) - passed - Duration::milliseconds(1);
-  return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
+  return seconds_left(lease, is_known && term_ == group_.term() ? clock_ - found->second.seen : Duration{});
+}
+
+// The clock of this node may have started after the last renewal, or have stood still while the node was cut off.
+void LeaseClock::ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then) {
+  if (group_.leads()) return then(left(lease));
+  group_.client().repeat(
+      {.body = net::Query{.group = group_.options().name,
+                          .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease.lease}))},
+       .deadline = group_.loop().now() + time_to_ask_leader,
+       .refresh = nullptr,
+       .done = [this, life = lifetime_.watch(), lease, then = std::move(then)](const client::Repeated& told) mutable {
+         if (life.is_over()) return;
+         const auto* data = std::get_if<net::Data>(&told.reply.body);
+         const auto answer = kv::decode_revision_answer(data == nullptr ? BytesView() : BytesView(data->data));
+         if (!answer || data == nullptr) return then(left(lease));
+         const auto* start = std::get_if<kv::LeaseStart>(&*answer);
+         if (start == nullptr) return then(0);  // it has ended meanwhile
+         then(seconds_left(lease, Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0))));
+       }});
 }
 
 void LeaseClock::look_later() {
@@ -108,7 +131,7 @@ void LeaseClock::take(const kv::Leases& leases) {
     place->second = {.seconds = lease.seconds, .renewed = lease.renewed, .seen = seen};
     newest_ = std::max(newest_, lease.renewed);
   }
-  if (std::exchange(term_, group_.member().term) == group_.member().term) return;
+  if (std::exchange(term_, group_.term()) == group_.term()) return;
   for (auto& [id, lease] : leases_) lease.seen = clock_;
 }
 

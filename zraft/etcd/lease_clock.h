@@ -27,8 +27,10 @@ class LeaseClock {
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
   void renew(std::int64_t lease, Group::Then<Renewed> then);
-  // Full seconds until the lease ends, if it is not renewed.
+  // Full seconds until the lease ends, if it is not renewed, by the clock of this node.
   [[nodiscard]] std::int64_t left(const kv::LeaseState& lease) const;
+  // The same by the clock of the leader, which ends the lease. A leader before version 6 does not tell it.
+  void ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then);
 
  private:
   struct Known {

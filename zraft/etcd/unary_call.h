@@ -37,6 +37,9 @@ void add(Methods& methods, const std::string& name, Serve serve) {
   class UnaryCall final : public Call {
    public:
     UnaryCall(std::shared_ptr<Answers> answers, Serve serve) : answers_(std::move(answers)), serve_(std::move(serve)) {}
+    ~UnaryCall() override { answers_->end_call(); }
+    UnaryCall(const UnaryCall&) = delete;
+    UnaryCall& operator=(const UnaryCall&) = delete;
     void on_message(const google::protobuf::Message& request) override {
       serve_(static_cast<const Request&>(request), Reply<Answer>(answers_));
     }

@@ -120,6 +120,7 @@ class WatchCall final : public Call {
 
   void serve_waiting();
   void serve_batch();
+  void serve_batch_at(kv::Revision revision);
   void serve(const Waiting& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
   void refuse(const std::string& why, kv::Revision revision);
@@ -162,21 +163,32 @@ void WatchCall::serve_waiting() {
   }
 }
 
+// A cancellation needs no member that answers.
 void WatchCall::serve_batch() {
-  group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
+  const auto cancels = [](const Waiting& waiting) { return waiting.request.has_cancel_request(); };
+  if (std::ranges::all_of(batch_, cancels)) {
+    return group_.loop().post([this, life = lifetime_.watch()] {
+      if (!life.is_over()) serve_batch_at(group_.told());
+    });
+  }
+  group_.read_newest(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     if (!answer) return answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);
     if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
-    for (const Waiting& waiting : batch_) {
-      // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
-      if (!waiting.may && waiting.may.error().code != Code::denied) {
-        return answers_->finish(status_of(waiting.may.error()));
-      }
-      serve(waiting, overview->revision);
-    }
-    serve_waiting();
+    serve_batch_at(overview->revision);
   });
+}
+
+void WatchCall::serve_batch_at(kv::Revision revision) {
+  for (const Waiting& waiting : batch_) {
+    // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
+    if (!waiting.may && waiting.may.error().code != Code::denied) {
+      return answers_->finish(status_of(waiting.may.error()));
+    }
+    serve(waiting, revision);
+  }
+  serve_waiting();
 }
 
 void WatchCall::serve(const Waiting& waiting, kv::Revision revision) {

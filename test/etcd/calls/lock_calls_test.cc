@@ -92,6 +92,47 @@ TEST_F(LockCalls, TheHolderGetsItsLockAgain) {
   EXPECT_EQ(lock("jobs", 1).heard->last<locks::LockResponse>().key(), first.heard->last<locks::LockResponse>().key());
 }
 
+TEST_F(LockCalls, TheHolderKeepsItsLockIfItGivesUpAnotherCall) {
+  const Running first = lock("jobs", 1);
+  const Running rival = lock("jobs", 2);
+  locks::LockRequest request;
+  request.set_name("jobs");
+  request.set_lease(1);
+  for (std::int64_t steps = 0; steps < 4; ++steps) {
+    Running again = begin_call("/v3lockpb.Lock/Lock", request);
+    for (std::int64_t step = 0; step < steps; ++step) serve();
+    again.call.reset();
+    settle();
+    EXPECT_FALSE(rival.heard->end) << steps;
+  }
+}
+
+// The client has asked again before the node of its first call notices that it has gone.
+TEST_F(LockCalls, ALaterCallTakesThePlaceOver) {
+  const Running holder = lock("jobs", 1);
+  Running first = lock("jobs", 2);
+  const Running rival = lock("jobs", 0xab);
+  const Running second = lock("jobs", 2);
+  first.call.reset();
+  settle();
+  unlock(holder);
+  EXPECT_EQ(second.heard->last<locks::LockResponse>().key(), "jobs/2");
+  EXPECT_FALSE(rival.heard->end);
+}
+
+TEST_F(LockCalls, CallsThatAreGivenUpWithoutAMajorityLeaveNoPlace) {
+  unlock(lock("jobs", 1));
+  locks::LockRequest request;
+  request.set_name("jobs");
+  request.set_lease(1);
+  for (int tries = 0; tries < 3; ++tries) {
+    const Running given_up = begin_call("/v3lockpb.Lock/Lock", request);
+    wait_ms(20);
+  }
+  settle();
+  EXPECT_EQ(store_.size(), 0U);
+}
+
 TEST_F(LockCalls, NeedALeaseThatLives) {
   EXPECT_EQ(lock("jobs", 77).heard->end->text, "etcdserver: requested lease not found");
   const Running first = lock("jobs", 1);

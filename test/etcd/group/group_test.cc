@@ -36,9 +36,15 @@ class GroupTest : public client::test::LongBench {
     leader_ = "x@" + leader;
     ++term_.value;
   }
+  // Answers the read with which the node checks that its member is current.
+  bool is_probe(const Ask& ask) {
+    if (!ask.is<net::Query>() || ask.body<net::Query>().consistency != net::Consistency::bounded) return false;
+    reply(ask, net::Data{encode(kv::RevisionAnswer(kv::Overview{.revision = 7}))});
+    return true;
+  }
   void answer_looks_for(std::int64_t ms) {
     for (; ms > 0; ms -= 10) {
-      EXPECT_TRUE(fresh().empty());
+      for (const Ask& ask : fresh()) EXPECT_TRUE(is_probe(ask));
       wait_ms(10);
     }
   }
@@ -49,6 +55,7 @@ class GroupTest : public client::test::LongBench {
       group_->read_after(1, kv::ReadOverview{}, [&is_over](const auto&) { is_over = true; });
       while (!is_over) {
         for (const Ask& ask : fresh()) {
+          if (is_probe(ask)) continue;
           const bool is_member = std::ranges::find(members_, ask.host()) != members_.end();
           reply(ask, is_member ? Error{} : Error{Code::not_found, "no member here"});
           if (is_member) return ask.host();
@@ -71,9 +78,7 @@ class GroupTest : public client::test::LongBench {
           reply(ask, net::SessionOpened{{9}});
         } else if (ask.is<net::SessionWrite>()) {
           reply(ask, net::Data{encode(kv::RevisionOutcome(kv::Applied{.revision = 8}))});
-        } else if (ask.is<net::Query>() && ask.body<net::Query>().consistency == net::Consistency::stale) {
-          reply(ask, overview(7));
-        } else if (ask.is<net::Query>()) {
+        } else if (!is_probe(ask) && ask.is<net::Query>()) {
           has_leader_ ? reply(ask, overview(8)) : reply(ask, {Code::not_leader, "there is no leader"});
         }
       }
@@ -143,9 +148,7 @@ TEST_F(GroupTest, AReadOfThisNodeSeesTheWritesOfItsClients) {
   EXPECT_EQ(read_here(), 8);
   // The leader died before it told the other members that the write is committed.
   has_leader_ = false;
-  const Instant begun = loop_.now();
-  EXPECT_EQ(read_here(), 7);
-  EXPECT_LE((loop_.now() - begun).to_milliseconds(), 20);
+  EXPECT_EQ(read_here(), 0) << "no answer is better than an older one";
 }
 
 }  // namespace

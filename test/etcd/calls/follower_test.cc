@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The calls at a node that does not lead: after its start, without a majority, and when their clients leave. The test
+// plays the member of this node, a:1, and the leader, b:1, each with a real store.
+#include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/cluster_calls.h"
+#include "zraft/etcd/key_value_calls.h"
+#include "zraft/etcd/lease_calls.h"
+#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/statuses.h"
+#include "zraft/etcd/watch_calls.h"
+
+namespace zraft::etcd {
+namespace {
+
+class AtAFollower : public client::test::LongBench {
+ protected:
+  struct Running {
+    std::shared_ptr<test::Told> heard = std::make_shared<test::Told>(nullptr);
+    std::unique_ptr<Call> call;
+  };
+
+  void SetUp() override {
+    add_key_value_calls(methods_, group_, reads_);
+    add_watch_calls(methods_, group_, watches_);
+    add_lease_calls(methods_, group_, leases_);
+    add_cluster_calls(methods_, group_, reads_);
+  }
+
+  void answer_look(const Ask& ask) override {
+    net::PeerStatus here{.group = "kv", .role = "follower", .leader = has_leader_ ? "y@b:1" : "", .term = {1}};
+    here.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}});
+    here.version = is_confirmed_ ? raft::version_newest : raft::version_first;
+    reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
+  }
+  Bytes commit(const Bytes& command) {
+    log_.push_back(command);
+    leader_.begin_entry({.index = {log_.size() + 1}, .time = time_, .version = raft::version_newest});
+    return leader_.apply({.index = {log_.size() + 1}, .data = command}).result;
+  }
+  void answer_query(const Ask& ask) {
+    const auto& query = ask.body<net::Query>();
+    const bool is_local = query.consistency == net::Consistency::stale ||
+                          (query.consistency == net::Consistency::bounded && is_confirmed_);
+    if (!is_local && !has_leader_) return reply(ask, {Code::not_leader, "there is no leader"});
+    if (query.consistency == net::Consistency::linearizable) {
+      return reply(ask, net::Data{.data = leader_.query(query.data)->result, .term = term_, .time = time_});
+    }
+    if (!is_local && is_stalled_) return;
+    for (; !is_local && applied_ < log_.size(); ++applied_) {
+      static_cast<void>(member_->apply({.index = {applied_ + 2}, .data = log_[applied_]}));
+    }
+    is_confirmed_ = is_confirmed_ || !is_local;
+    reply(ask, net::Data{.data = member_->query(query.data)->result, .term = {1}});
+  }
+  void serve_for(std::int64_t ms) {
+    for (; ms > 0; ms -= 10) {
+      for (const Ask& ask : fresh()) {
+        if (ask.is<net::Query>()) {
+          answer_query(ask);
+        } else if (ask.is<net::QueryChanges>()) {
+          continue;
+        } else if (!has_leader_) {
+          reply(ask, {Code::not_leader, "there is no leader"});
+        } else if (ask.is<net::OpenSession>()) {
+          reply(ask, net::SessionOpened{{9}});
+        } else if (ask.is<net::SessionWrite>()) {
+          reply(ask, net::Data{.data = commit(ask.body<net::SessionWrite>().data), .term = term_});
+        } else {
+          reply(ask, net::Nothing{});
+        }
+      }
+      wait_ms(10);
+    }
+  }
+  void restart_member() {
+    member_ = std::make_unique<machines::MemoryKv>();
+    applied_ = 0;
+    is_confirmed_ = false;
+  }
+
+  // Serves until the call has an answer, or for so long.
+  Running call(const std::string& method, const google::protobuf::Message& request, std::int64_t ms = 7'000) {
+    Running running;
+    running.call = methods_.at("/etcdserverpb." + method).begin(running.heard);
+    running.call->on_message(request);
+    for (; ms > 0 && !running.heard->end && running.heard->answers.empty(); ms -= 10) serve_for(10);
+    return running;
+  }
+  Running put(const std::string& key, std::int64_t ms = 7'000) {
+    etcdserverpb::PutRequest request;
+    request.set_key(key);
+    return call("KV/Put", request, ms);
+  }
+  static etcdserverpb::RangeRequest range(bool is_serializable) {
+    etcdserverpb::RangeRequest request;
+    request.set_key("k");
+    request.set_serializable(is_serializable);
+    return request;
+  }
+  // Of a read of the key "k": the number of keys, or the error.
+  std::string read(bool is_serializable) {
+    const auto heard = call("KV/Range", range(is_serializable)).heard;
+    if (!heard->answers.empty()) return std::to_string(heard->last<etcdserverpb::RangeResponse>().count());
+    return heard->end && heard->end->code == Status::Code::unavailable ? "unavailable" : "no answer in 7 s";
+  }
+
+  machines::MemoryKv leader_;
+  std::unique_ptr<machines::MemoryKv> member_ = std::make_unique<machines::MemoryKv>();
+  std::vector<Bytes> log_;
+  std::size_t applied_ = 0;
+  bool has_leader_ = true;
+  bool is_confirmed_ = false;  // the state of the member, since its start
+  bool is_stalled_ = false;    // the member applies nothing
+  raft::Term term_{1};
+  ClusterTime time_;
+  Group group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
+  PagedReads reads_{group_};
+  WatchHub watches_{group_};
+  LeaseClock leases_{group_};
+  Methods methods_;
+};
+
+TEST_F(AtAFollower, AMemberThatHasJustStartedShowsNoOldState) {
+  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "k"}}}})));
+  is_stalled_ = true;
+  EXPECT_EQ(read(true), "1") << "the leader answers";
+  EXPECT_NE(group_.problem(), "");
+  has_leader_ = false;
+  EXPECT_EQ(read(true), "unavailable");
+  EXPECT_EQ(call("Maintenance/Status", etcdserverpb::StatusRequest()).heard->end->code, Status::Code::unavailable);
+  has_leader_ = true;
+  is_stalled_ = false;
+  serve_for(1'500);
+  EXPECT_EQ(group_.problem(), "");
+  EXPECT_GT(
+      call("Maintenance/Status", etcdserverpb::StatusRequest()).heard->last<etcdserverpb::StatusResponse>().dbsize(),
+      0);
+  has_leader_ = false;
+  restart_member();
+  EXPECT_EQ(read(true), "unavailable");
+}
+
+TEST_F(AtAFollower, AMemberThatLagsShowsNothingOlderThanAnAnsweredWrite) {
+  put("other");
+  is_stalled_ = true;
+  EXPECT_EQ(put("k").heard->end->code, Status::Code::ok);
+  EXPECT_EQ(read(true), "1");
+  has_leader_ = false;
+  EXPECT_EQ(read(true), "unavailable");
+}
+
+TEST_F(AtAFollower, WithoutAMajorityServesWhatEtcdServes) {
+  const auto written = put("k").heard->last<etcdserverpb::PutResponse>().header().revision();
+  has_leader_ = false;
+  EXPECT_EQ(read(true), "1");
+  EXPECT_EQ(read(false), "unavailable");
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = range(true);
+  EXPECT_EQ(call("KV/Txn", txn).heard->end->code, Status::Code::ok);
+  *txn.add_failure()->mutable_request_range() = range(false);
+  EXPECT_EQ(call("KV/Txn", txn).heard->end->code, Status::Code::unavailable);
+  EXPECT_EQ(call("Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest()).heard->end->code, Status::Code::ok);
+
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key("k");
+  request.mutable_create_request()->set_start_revision(written);
+  const Running watch = call("Watch/Watch", request);
+  serve_for(100);
+  EXPECT_EQ(watch.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
+  restart_member();
+  request.mutable_cancel_request()->set_watch_id(watch.heard->last<etcdserverpb::WatchResponse>().watch_id());
+  watch.call->on_message(request);
+  serve_for(100);
+  EXPECT_TRUE(watch.heard->last<etcdserverpb::WatchResponse>().canceled());
+  EXPECT_FALSE(watch.heard->end);
+}
+
+TEST_F(AtAFollower, TheFirstRequestToANewGroupWaitsForItsLeader) {
+  has_leader_ = false;
+  const Running first = put("k", 3'000);
+  EXPECT_FALSE(first.heard->end);
+  has_leader_ = true;
+  serve_for(500);
+  ASSERT_TRUE(first.heard->end);
+  EXPECT_EQ(first.heard->end->code, Status::Code::ok);
+}
+
+TEST_F(AtAFollower, AWriteIsNotSentAgainAfterItsClientHasLeft) {
+  for (const char* when : {"before the history has begun", "in an open session"}) {
+    has_leader_ = false;
+    put("k", 500);
+    serve_for(10);  // refuses the last attempt
+    has_leader_ = true;
+    serve_for(1'000);
+    EXPECT_EQ(read(false), "0") << when;
+    put("other");
+  }
+}
+
+TEST_F(AtAFollower, AHeaderHasTheTermOfItsAnswer) {
+  put("k");
+  term_ = {2};
+  EXPECT_EQ(put("k").heard->last<etcdserverpb::PutResponse>().header().raft_term(), 2U);
+}
+
+TEST_F(AtAFollower, ALeaseHasTheTimeOfTheLeadersClock) {
+  commit(encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 20})));
+  time_.ns += Duration::seconds(13).ns;
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(7);
+  EXPECT_EQ(call("Lease/LeaseTimeToLive", request).heard->last<etcdserverpb::LeaseTimeToLiveResponse>().ttl(), 6);
+}
+
+// The store would choose the same id in every new group.
+TEST_F(AtAFollower, TheNodeChoosesTheIdOfALease) {
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_ttl(20);
+  const auto id = call("Lease/LeaseGrant", request).heard->last<etcdserverpb::LeaseGrantResponse>().id();
+  EXPECT_GT(id, 0);
+  EXPECT_EQ(log_.back(), encode(kv::RevisionCommand(kv::GrantLease{.lease = id, .seconds = 20})));
+  request.set_id(static_cast<std::int64_t>(kv::negative_lease_mask));
+  EXPECT_EQ(call("Lease/LeaseGrant", request).heard->end->code, Status::Code::invalid_argument);
+}
+
+}  // namespace
+}  // namespace zraft::etcd
