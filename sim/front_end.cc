@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "sim/distributions.h"
+#include "zraft/etcd/operations.h"
 
 namespace zraft::sim {
 
@@ -15,6 +16,8 @@ namespace {
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr Duration sickness_max = Duration::seconds(3);
+constexpr Duration patience_mean = Duration::milliseconds(50);
+constexpr Duration time_to_end_write = Duration::milliseconds(1'100);  // two of them outlast the wait for the member
 
 }  // namespace
 
@@ -48,6 +51,7 @@ void FrontEnd::leave() {
   if (life_ == nullptr) return;
   for (const auto& follower : followers_) follower->end();
   for (const auto& holder : life_->holders) gather(*holder);
+  life_->lockers.reset();
   world_.kill(life_->process);
   fabric_.on_end(life_->process, Ending::killed);
   life_.reset();
@@ -72,6 +76,9 @@ void FrontEnd::come_up() {
     if (is_calm_) life_->holders.back()->calm();
     life_->holders.back()->start();
   }
+  life_->lockers = std::make_unique<Lockers>(checker_, life_->group, life_->hub,
+                                             life_->holders.empty() ? nullptr : life_->holders.front().get(),
+                                             Lockers::Findings{.counts = counts_, .broken = broken_}, random_.fork());
   think();
 }
 
@@ -79,6 +86,7 @@ void FrontEnd::come_up() {
 void FrontEnd::begin_following() {
   life_->group.read(nullptr, kv::ReadOverview{}, [this](const auto& answer) {
     if (!answer) return begin_following();
+    life_->has_begun = true;
     for (const auto& follower : followers_) follower->begin(life_->loop, life_->hub);
   });
 }
@@ -131,9 +139,59 @@ void FrontEnd::act() {
     if (!is_calm_) world_.after({}, the_world, EventKind::world, host_.value, [this] { crash(); });
   } else if (is_in(options_.pause_ppm)) {
     if (!is_calm_) world_.pause(host_, draw_exponential(random_, options_.pause_mean));
+  } else if (is_in(options_.lock_ppm)) {
+    life_->lockers->act();
+  } else if (is_in(options_.give_up_ppm)) {
+    write_and_give_up();
+  } else if (is_in(options_.read_here_ppm)) {
+    read_here();
   } else {
     read();
   }
+}
+
+void FrontEnd::write_and_give_up() {
+  const kv::KeyRange keys{.key = "given up/" + world_.name_of(host_)};
+  for (const kv::Stored& item : checker_.keys_at(keys, checker_.revision())) {
+    if (never_sent_.contains(item.value)) broken_.push_back("I63: the write " + item.value + " was said to be unsent");
+  }
+  // A write that waits for the history to begin ends later.
+  if (!life_->has_begun) return;
+  const auto caller = std::make_shared<SilentCaller>();
+  const auto has_ended = std::make_shared<bool>(false);
+  const Bytes value = std::to_string(++last_value_);
+  life_->group.write(caller.get(), etcd::only(kv::PutOperation{.key = keys.key, .value = value}),
+                     [this, value, has_ended](const auto& outcome) {
+                       *has_ended = true;
+                       const auto* done = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
+                       if (done != nullptr) life_->shown = std::max(life_->shown, done->revision);
+                       if (!outcome && outcome.error().code == etcd::Status::Code::cancelled) never_sent_.insert(value);
+                     });
+  life_->loop.wake_at(life_->loop.now() + draw_exponential(random_, patience_mean), [this, caller, has_ended, value] {
+    if (!*has_ended) ++counts_["writes given up"];
+    caller->end_call();
+    life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
+      // Timers that were due during a pause run together, so the tasks that they post get one more turn.
+      life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
+        if (!*has_ended) broken_.push_back("I63: the write " + value + " goes on after its caller has left");
+      });
+    });
+  });
+}
+
+void FrontEnd::read_here() {
+  const kv::Revision least = std::max(life_->shown, shown_by_member_[node_]);
+  life_->group.read_here(nullptr, kv::ReadOverview{}, [this, least](const auto& answer) {
+    const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+    ++counts_[overview == nullptr ? "revisions: local reads refused" : "revisions: local reads"];
+    if (overview == nullptr) return;
+    if (overview->revision < least) {
+      broken_.push_back("I60: " + world_.name_of(host_) + " shows revision " + std::to_string(overview->revision) +
+                        " after " + std::to_string(least));
+    }
+    life_->shown = std::max(life_->shown, overview->revision);
+    shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.applied_here());
+  });
 }
 
 void FrontEnd::compact() {

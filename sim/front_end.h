@@ -2,21 +2,25 @@
 //
 // A node's front end of the etcd API in a simulated cluster, as a process of its own: the production etcd::Group,
 // etcd::WatchHub and etcd::LeaseClock, without the protocols in front of them. Behind it are users: followers of
-// changes, holders of leases, and one who reads old revisions and sometimes compacts them. The process is paused and
-// killed. If its health check fails for a while, its users go to the next node: one that starts without a member of the
-// group does not know where the members are.
+// changes, holders of leases and locks, and one who reads, gives writes up, and sometimes compacts. The process is
+// paused and killed. If its health check fails for a while, its users go to the next node: one that starts without a
+// member of the group does not know where the members are.
 //   I56 a read of a revision always has the same result, at every member, until the revision is compacted
+//   I60 a local read shows no older state than the front end or the node's member has shown before
+//   I63 a write ends when its caller leaves; if it says that it was not sent, it is never applied
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "sim/follower.h"
 #include "sim/lease_holder.h"
+#include "sim/locker.h"
 #include "sim/network.h"
 #include "sim/revision_checker.h"
 #include "sim/world.h"
@@ -34,10 +38,13 @@ struct FrontEndOptions {
   std::size_t followers = 2;  // the first one follows all keys
   std::size_t holders = 1;
   LeaseHolderOptions lease;
-  // Shares of the actions, in parts per million. The rest are reads.
+  // Shares of the actions, in parts per million. The rest are reads of old revisions.
   std::uint64_t compact_ppm = 20'000;
   std::uint64_t crash_ppm = 5'000;
   std::uint64_t pause_ppm = 5'000;
+  std::uint64_t lock_ppm = 200'000;
+  std::uint64_t give_up_ppm = 30'000;
+  std::uint64_t read_here_ppm = 350'000;
   Duration pause_mean = Duration::seconds(1);
 };
 
@@ -72,7 +79,10 @@ class FrontEnd {
     etcd::WatchHub hub;
     etcd::LeaseClock clock;
     std::vector<std::unique_ptr<LeaseHolder>> holders;
-    Instant healthy;  // the last time
+    std::unique_ptr<Lockers> lockers;
+    Instant healthy;         // the last time
+    bool has_begun = false;  // the history, as far as the group knows
+    kv::Revision shown = 0;  // the greatest in an answer
   };
 
   void come_up();
@@ -84,6 +94,8 @@ class FrontEnd {
   void think();
   void act();
   void compact();
+  void write_and_give_up();
+  void read_here();
   void read();
   void on_read(const kv::RangeOperation& range, bool is_newest, const kv::RevisionAnswer& answer);
 
@@ -95,7 +107,10 @@ class FrontEnd {
   Random random_;
   std::vector<std::unique_ptr<Follower>> followers_;
   std::unique_ptr<Life> life_;
-  std::size_t node_ = 0;  // its address in the options
+  std::size_t node_ = 0;                                 // its address in the options
+  std::map<std::size_t, kv::Revision> shown_by_member_;  // by node; outlasts the process
+  std::set<Bytes> never_sent_;                           // values of writes that were given up
+  std::uint64_t last_value_ = 0;
   bool is_calm_ = false;
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;

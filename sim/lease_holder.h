@@ -31,6 +31,7 @@ class LeaseHolder {
   void start() { grant(); }
   // To be called after the faults are healed.
   void calm() { is_calm_ = true; }
+  [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0: none
   // Its lease, if it was renewed since calm(). 0: none.
   [[nodiscard]] std::int64_t kept() const { return is_kept_ ? lease_ : 0; }
   [[nodiscard]] std::map<std::string, std::uint64_t> take_counts() { return std::exchange(counts_, {}); }

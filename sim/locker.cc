@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See locker.h. The checker knows every entry that some member has applied, so it is never behind an answer.
+#include "sim/locker.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/etcd/operations.h"
+
+namespace zraft::sim {
+namespace {
+
+constexpr const char* lock_name = "lock";
+constexpr std::size_t lock_calls_max = 2;
+constexpr Duration lock_session_time = Duration::seconds(2);
+
+}  // namespace
+
+Lockers::Lockers(const RevisionChecker& checker, etcd::Group& group, etcd::WatchHub& hub, const LeaseHolder* holder,
+                 Findings findings, Random random)
+    : checker_(checker), group_(group), hub_(hub), holder_(holder), findings_(findings), random_(random) {}
+
+void Lockers::act() { holder_ != nullptr&& random_.chance(700'000) ? act_with_lease() : act_with_session(); }
+
+std::vector<kv::Stored> Lockers::candidates() const {
+  return checker_.keys_at(etcd::keys_of_candidates(lock_name), checker_.revision());
+}
+
+void Lockers::on_held(const Bytes& key, kv::Revision created) {
+  for (const kv::Stored& other : candidates()) {
+    if (other.created >= created) continue;
+    findings_.broken.push_back("I61: " + key + " gets the lock, but " + other.key + " came earlier");
+  }
+}
+
+// --- a client of etcd ---
+
+void Lockers::act_with_lease() {
+  if (is_unlocking_) return;
+  if (held_ && checker_.leases().contains(held_->lease)) {
+    const auto is_held = [this](const kv::Stored& one) { return one.created == held_->created; };
+    if (std::ranges::none_of(candidates(), is_held)) {
+      findings_.broken.push_back("I62: the key " + held_->key + " was deleted while it held the lock");
+    }
+  }
+  if (held_ && random_.chance(300'000)) return unlock();
+  if (calls_.size() < lock_calls_max && random_.chance(600'000)) return call();
+  if (calls_.empty()) return;
+  ++findings_.counts["locks: calls ended by their caller"];
+  random_.chance(500'000) ? calls_.pop_front() : calls_.pop_back();
+}
+
+void Lockers::call() {
+  if (holder_->lease() == 0) return;
+  calls_.push_back(std::make_unique<etcd::Candidate>(
+      group_, hub_, std::make_shared<SilentCaller>(),
+      etcd::Candidate::Wanted{.name = lock_name, .lease = holder_->lease()}, [this](const auto& won) {
+        if (!won) return;
+        ++findings_.counts["locks: held with a lease"];
+        on_held(won->place.key, won->place.created);
+        held_ = won->place;
+      }));
+}
+
+void Lockers::unlock() {
+  if (!held_) return;
+  is_unlocking_ = true;
+  calls_.clear();
+  const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
+  group_.write_patiently(etcd::if_created(held_->key, held_->created, deletion), [this](const auto& outcome) {
+    if (!outcome) return;  // then this user stops, because the write may still be applied
+    held_.reset();
+    is_unlocking_ = false;
+  });
+}
+
+// --- a client of zraft ---
+
+void Lockers::act_with_session() {
+  node::Loop& loop = group_.loop();
+  if (is_closed_) {
+    queue_.reset();
+    session_.reset();
+    is_closing_ = is_closed_ = false;
+  }
+  if (session_ == nullptr) {
+    session_ = std::make_unique<client::Session>(loop, group_.client(),
+                                                 client::SessionOptions{.timeout = lock_session_time}, random_.fork());
+  } else if (queue_ == nullptr && !is_closing_ && session_->state() == client::SessionState::connected) {
+    const auto held = [this](std::uint64_t token) {
+      ++findings_.counts["locks: held with a session"];
+      on_held(client::Candidates::key_of(lock_name, session_->id()), static_cast<kv::Revision>(token));
+    };
+    queue_ = std::make_unique<client::LockQueue>(
+        loop, *session_, lock_name, "", lock_session_time,
+        client::LockQueue::Callbacks{.on_held = held, .on_waiting = nullptr, .on_failed = [](const Error&) {}});
+    queue_->enter();
+  } else if (!is_closing_ && random_.chance(400'000)) {
+    is_closing_ = true;
+    session_->close(loop.now() + lock_session_time, [this](const Result<>&) { is_closed_ = true; });
+  }
+}
+
+}  // namespace zraft::sim

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Users of one lock at a front end, of both kinds: with the production etcd::Candidate and a lease, and with the
+// production client::LockQueue and a session. A client of etcd gives calls up, and calls again while an earlier call
+// waits or while it holds the lock.
+//   I61 nobody gets a lock while an earlier candidate of either kind exists
+//   I62 the key of a holder exists until it unlocks or its lease ends
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/lease_holder.h"
+#include "sim/revision_checker.h"
+#include "zraft/client/lock_queue.h"
+#include "zraft/etcd/candidate.h"
+
+namespace zraft::sim {
+
+// A client of a call that takes no answers.
+class SilentCaller final : public etcd::Answers {
+ public:
+  void send(const google::protobuf::Message& /*answer*/) override {}
+  void finish(etcd::Status /*status*/) override {}
+  [[nodiscard]] std::size_t queued_bytes() const override { return 0; }
+  [[nodiscard]] const node::Principal* client() const override { return nullptr; }
+  [[nodiscard]] std::string remote() const override { return {}; }
+  [[nodiscard]] Instant deadline() const override { return Instant::never(); }
+};
+
+class Lockers {
+ public:
+  struct Findings {
+    std::map<std::string, std::uint64_t>& counts;
+    std::vector<std::string>& broken;
+  };
+  // `holder`: of the lease; null: there is no client of etcd. Requires: the referenced objects outlive this one.
+  Lockers(const RevisionChecker& checker, etcd::Group& group, etcd::WatchHub& hub, const LeaseHolder* holder,
+          Findings findings, Random random);
+
+  // One of the two users takes a step.
+  void act();
+
+ private:
+  void act_with_lease();
+  void call();
+  void unlock();
+  void act_with_session();
+  void on_held(const Bytes& key, kv::Revision created);
+  [[nodiscard]] std::vector<kv::Stored> candidates() const;
+
+  const RevisionChecker& checker_;
+  etcd::Group& group_;
+  etcd::WatchHub& hub_;
+  const LeaseHolder* holder_;
+  Findings findings_;
+  Random random_;
+  std::deque<std::unique_ptr<etcd::Candidate>> calls_;
+  std::optional<etcd::Candidate::Place> held_;
+  bool is_unlocking_ = false;
+  std::unique_ptr<client::Session> session_;
+  std::unique_ptr<client::LockQueue> queue_;
+  bool is_closing_ = false;
+  bool is_closed_ = false;
+};
+
+}  // namespace zraft::sim
