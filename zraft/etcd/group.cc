@@ -78,6 +78,7 @@ void Group::check(const Answers* caller, net::RequestBody request,
 // A member knows the version of its group only when its state is confirmed. So this reads first.
 void Group::begin(Instant deadline, Then<void> then) {
   if (has_begun_) return then({});
+  is_used_ = true;
   ask_here(encode(kv::RevisionQuery(kv::ReadOverview{})), deadline,
            [this, deadline, then = std::move(then)](Answer answer) mutable {
              const bool is_of_store = answer || answer.error().code == Status::Code::invalid_argument ||
@@ -331,10 +332,11 @@ void Group::learn_member(std::move_only_function<void()> then) {
     // A member that was removed knows no others, and one that has stopped knows no leader.
     const net::PeerStatus& there = status->peers.front();
     if (there.membership.members.empty() || there.role == "stopped") return false;
-    // The group was destroyed and created again, and its history has not begun.
+    // The group was destroyed, and created or restored again.
     const bool is_another = member_.group_id.value != 0 && member_.group_id != there.group_id;
     if (is_another) {
       has_begun_ = false;
+      is_replaced_ = true;
       told_ = applied_here_ = 0;
       client_.forget_term();
     }
@@ -373,6 +375,12 @@ void Group::refresh() {
                   });
   };
   learn_member([this, again] {
+    // A group that has replaced the former one may have no history, and watches that wait send no request.
+    if (is_used_ && std::exchange(is_replaced_, false)) {
+      begin(loop_.now() + request_time, [this](const auto& begun) {
+        is_replaced_ = is_replaced_ || (!begun && begun.error().code == Status::Code::unavailable);
+      });
+    }
     if (!has_member_) return again();
     ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded, loop_.now() + request_time,
                [this, again](const std::optional<Answer>& answer) {

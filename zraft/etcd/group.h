@@ -138,6 +138,8 @@ class Group {
   client::AsyncClient client_;
   client::ExactlyOnce writes_;
   bool has_begun_ = false;
+  bool is_used_ = false;      // by a client of this API
+  bool is_replaced_ = false;  // by a group whose history is yet to begin
   Random random_;
   kv::Revision told_ = 0;
   kv::Revision applied_here_ = 0;

@@ -52,6 +52,10 @@ void LeaseClock::renew_waiting() {
   group_.write(nullptr, std::move(command),
                [this, life = lifetime_.watch(), all = std::move(all)](auto outcome) mutable {
                  if (life.is_over()) return;
+                 // The renewals that wait would fail too, but only after twice the time of a request.
+                 if (!outcome) {
+                   for (Waiting& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
+                 }
                  const auto* renewed = outcome ? std::get_if<kv::Renewed>(&*outcome) : nullptr;
                  for (std::size_t i = 0; i < all.size(); ++i) {
                    if (renewed != nullptr && i < renewed->seconds.size()) {

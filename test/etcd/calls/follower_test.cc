@@ -30,13 +30,14 @@ class AtAFollower : public client::test::LongBench {
   void answer_look(const Ask& ask) override {
     net::PeerStatus here{.group = "kv", .role = "follower", .leader = has_leader_ ? "y@b:1" : "", .term = {1}};
     here.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}});
+    here.group_id = group_id_;
     here.version = is_confirmed_ ? raft::version_newest : raft::version_first;
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
   }
   Bytes commit(const Bytes& command) {
     log_.push_back(command);
-    leader_.begin_entry({.index = {log_.size() + 1}, .time = time_, .version = raft::version_newest});
-    return leader_.apply({.index = {log_.size() + 1}, .data = command}).result;
+    leader_->begin_entry({.index = {log_.size() + 1}, .time = time_, .version = raft::version_newest});
+    return leader_->apply({.index = {log_.size() + 1}, .data = command}).result;
   }
   void answer_query(const Ask& ask) {
     const auto& query = ask.body<net::Query>();
@@ -44,7 +45,7 @@ class AtAFollower : public client::test::LongBench {
                           (query.consistency == net::Consistency::bounded && is_confirmed_);
     if (!is_local && !has_leader_) return reply(ask, {Code::not_leader, "there is no leader"});
     if (query.consistency == net::Consistency::linearizable) {
-      return reply(ask, net::Data{.data = leader_.query(query.data)->result, .term = term_, .time = time_});
+      return reply(ask, net::Data{.data = leader_->query(query.data)->result, .term = term_, .time = time_});
     }
     if (!is_local && is_stalled_) return;
     for (; !is_local && applied_ < log_.size(); ++applied_) {
@@ -105,13 +106,14 @@ class AtAFollower : public client::test::LongBench {
     return heard->end && heard->end->code == Status::Code::unavailable ? "unavailable" : "no answer in 7 s";
   }
 
-  machines::MemoryKv leader_;
+  std::unique_ptr<machines::MemoryKv> leader_ = std::make_unique<machines::MemoryKv>();
   std::unique_ptr<machines::MemoryKv> member_ = std::make_unique<machines::MemoryKv>();
   std::vector<Bytes> log_;
   std::size_t applied_ = 0;
   bool has_leader_ = true;
   bool is_confirmed_ = false;  // the state of the member, since its start
   bool is_stalled_ = false;    // the member applies nothing
+  raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
   Group group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
@@ -196,6 +198,26 @@ TEST_F(AtAFollower, AWriteIsNotSentAgainAfterItsClientHasLeft) {
     EXPECT_EQ(read(false), "0") << when;
     put("other");
   }
+}
+
+// Otherwise its watches would miss the writes of other protocols.
+TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
+  put("k");
+  ++group_id_.value;
+  log_.clear();
+  leader_ = std::make_unique<machines::MemoryKv>();
+  restart_member();
+  serve_for(2'000);
+  EXPECT_EQ(log_, std::vector{encode(kv::RevisionCommand(kv::KeepHistory{}))});
+}
+
+TEST_F(AtAFollower, EachRenewalEndsWithinTheTimeOfARequest) {
+  put("k");
+  has_leader_ = false;
+  const Running first = call("Lease/LeaseKeepAlive", etcdserverpb::LeaseKeepAliveRequest(), 100);
+  const Running second = call("Lease/LeaseKeepAlive", etcdserverpb::LeaseKeepAliveRequest());
+  ASSERT_TRUE(first.heard->end && second.heard->end);
+  EXPECT_EQ(second.heard->end->code, Status::Code::unavailable);
 }
 
 TEST_F(AtAFollower, AHeaderHasTheTermOfItsAnswer) {
