@@ -81,6 +81,7 @@ test-etcd:
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/etcd/beside.py
+	@test/etcd/restore.py
 	@test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS))
 
 sim: build

@@ -73,11 +73,13 @@ Bytes branch(std::uint64_t page, std::span<const Child> children) {
   return pages;
 }
 
-// The end of the children that fit into one branch with the first of them.
+// The end of the children that go into one branch with the first of them. bbolt panics when it deletes below a branch
+// with one child, so the last branch gets at least two.
 std::size_t end_of_branch(std::span<const Child> children) {
   std::size_t bytes = head_size;
   const auto is_over = [&bytes](const Child& child) { return (bytes += head_size + child.key.size()) > page_size; };
-  return static_cast<std::size_t>(std::ranges::find_if(children, is_over) - children.begin());
+  const auto end = static_cast<std::size_t>(std::ranges::find_if(children, is_over) - children.begin());
+  return end + 1 == children.size() ? end - 1 : end;
 }
 
 // FNV-1a with 64 bits.

@@ -35,6 +35,9 @@ constexpr std::size_t part_items_max = 1000;                     // the same
 constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // by the client; then the call waits
 
 constexpr Duration silence_of_client_max = Duration::seconds(120);
+constexpr Duration time_for_leader = Duration::seconds(2);  // then this member tells the revision
+// Of a lease in the file that the group does not have. Nobody will renew it.
+constexpr std::int64_t seconds_of_stand_in = 5;
 
 // etcd's numbers have the highest byte first.
 void append_number(Bytes& to, std::uint64_t number) {
@@ -50,12 +53,6 @@ Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
   key += '_';
   append_number(key, number);
   return key;
-}
-
-Bytes record_of(kv::Stored&& item) {
-  mvccpb::KeyValue record;
-  fill(record, std::move(item));
-  return record.SerializeAsString();
 }
 
 class SnapshotCall final : public Call {
@@ -78,6 +75,10 @@ class SnapshotCall final : public Call {
   };
 
   void refuse(Status why);
+  void ask_leader();
+  void ask_member();
+  void begin_at(kv::Revision revision);
+  [[nodiscard]] Bytes record_of(kv::Stored&& item);
   void read_leases(kv::Revision after);
   void read_keys(Bytes from);
   void plan();
@@ -96,13 +97,15 @@ class SnapshotCall final : public Call {
   const std::shared_ptr<Answers> answers_;
   const Allowance snapshots_;
   Allowance::Share share_;
-  kv::Revision revision_ = 0;                     // of the snapshot
-  std::map<std::uint64_t, std::int64_t> leases_;  // their seconds
-  std::vector<Place> places_;                     // first by key, then in the order of the file
-  std::unique_ptr<const bolt::Tree> keys_;        // where the places are in the file
+  kv::Revision revision_ = 0;                       // of the snapshot
+  std::map<std::uint64_t, std::int64_t> leases_;    // their seconds
+  std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that stands for each
+  std::vector<Place> places_;                       // first by key, then in the order of the file
+  std::unique_ptr<const bolt::Tree> keys_;          // where the places are in the file
   std::size_t next_leaf_ = 0;
   std::size_t left_ = 0;  // bytes of the file
   Sha256 sum_;
+  bool waits_for_leader_ = false;
   bool is_reading_ = false;
   node::Lifetime lifetime_;
 };
@@ -127,19 +130,57 @@ void SnapshotCall::refuse(Status why) {
   answers_->finish(std::move(why));
 }
 
-// The leader tells the revision, so the snapshot has every write that was answered before.
 void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
   share_ = snapshots_.take(1);
   if (share_ == nullptr) {
     return answers_->finish({.code = Status::Code::resource_exhausted,
                              .text = "this node sends other snapshots now; try again later, or ask another node"});
   }
-  group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {
-    if (life.is_over()) return;
-    if (!overview) return answers_->finish(overview.error());
-    revision_ = std::get<kv::Overview>(*overview).revision;
-    read_leases(-1);
+  group_.learn_member([this, life = lifetime_.watch()] {
+    if (!life.is_over()) group_.member().leader.empty() ? ask_member() : ask_leader();
   });
+}
+
+// If the leader tells the revision, the snapshot has every write that was answered before. But a snapshot is needed
+// most when the majority is lost.
+void SnapshotCall::ask_leader() {
+  waits_for_leader_ = true;
+  group_.loop().wake_at(group_.loop().now() + time_for_leader, [this, life = lifetime_.watch()] {
+    if (!life.is_over() && std::exchange(waits_for_leader_, false)) ask_member();
+  });
+  group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {
+    if (life.is_over() || !std::exchange(waits_for_leader_, false)) return;
+    if (overview) return begin_at(std::get<kv::Overview>(*overview).revision);
+    overview.error().code == Status::Code::unavailable ? ask_member() : answers_->finish(overview.error());
+  });
+}
+
+void SnapshotCall::ask_member() {
+  read<kv::Overview>(nullptr, kv::ReadOverview{}, [this](const kv::Overview& here) { begin_at(here.revision); });
+}
+
+void SnapshotCall::begin_at(kv::Revision revision) {
+  revision_ = revision;
+  read_leases(-1);
+}
+
+// etcd never deletes a key whose lease is not in the file. So the first reading of a key adds a lease if its owner is
+//   1. a session, whose id a lease of a client may have as well, or
+//   2. a lease that has ended between the revision of the snapshot and the reading of the leases.
+Bytes SnapshotCall::record_of(kv::Stored&& item) {
+  const std::uint64_t owner = item.owner;
+  mvccpb::KeyValue record;
+  fill(record, std::move(item));
+  if (record.lease() > 0 && static_cast<std::uint64_t>(record.lease()) == owner) {
+    const auto [session, is_new] = sessions_.try_emplace(owner, record.lease());
+    while (is_new && leases_.contains(static_cast<std::uint64_t>(session->second))) ++session->second;
+    record.set_lease(session->second);
+  } else if (!leases_.contains(static_cast<std::uint64_t>(record.lease())) && leases_.contains(owner) &&
+             owner >= kv::lease_bit) {
+    record.set_lease(static_cast<std::int64_t>(owner));  // a negative id, which the key shows without its highest bit
+  }
+  if (record.lease() != 0) leases_.try_emplace(static_cast<std::uint64_t>(record.lease()), seconds_of_stand_in);
+  return record.SerializeAsString();
 }
 
 void SnapshotCall::read_leases(kv::Revision after) {

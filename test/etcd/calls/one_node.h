@@ -72,6 +72,7 @@ class OneNode : public client::test::LongBench {
       } else if (ask.is<net::SessionWrite>()) {
         reply(ask, net::Data{applied(ask.body<net::SessionWrite>().data)});
       } else if (ask.is<net::Query>()) {
+        query_ = ask.body<net::Query>().data;
         if (before_each_read_) before_each_read_();
         reply(ask, net::Data{store_.query(ask.body<net::Query>().data)->result});
       } else if (ask.is<net::QueryChanges>()) {
@@ -94,6 +95,7 @@ class OneNode : public client::test::LongBench {
 
   machines::MemoryKv store_;
   std::function<void()> before_each_read_;  // what other clients do meanwhile
+  Bytes query_;                             // of that read
   std::uint64_t index_ = 1;
   std::vector<Ask> following_;  // wait for the next change
   std::optional<Group> group_;

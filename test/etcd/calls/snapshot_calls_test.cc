@@ -12,6 +12,7 @@
 #include "zraft/etcd/operations.h"
 #include "zraft/etcd/rpc.pb.h"
 #include "zraft/etcd/sha256.h"
+#include "zraft/kv/messages.h"
 
 namespace zraft::etcd {
 namespace {
@@ -35,6 +36,7 @@ class BoltReader {
       EXPECT_TRUE(seen.insert(page + more).second) << "two ways lead to page " << page + more;
     }
     const bool is_leaf = number(start + 8, 2) == 2;
+    EXPECT_TRUE(is_leaf || number(start + 10, 2) >= 2) << "the branch " << page << " has one child";
     Items items;
     for (std::uint64_t item = 0; item < number(start + 10, 2); ++item) {
       const std::size_t head = start + 16 + item * 16;
@@ -164,6 +166,65 @@ TEST_F(SnapshotCalls, TheFileHasAllKeysAtOneRevision) {
   ASSERT_TRUE(stored.ParseFromString(buckets.at("lease")[0].value));
   EXPECT_EQ(stored.id(), lease);
   EXPECT_EQ(stored.ttl(), 60);
+}
+
+// Keys of 900 bytes make four children fill a branch, so few items give several levels.
+TEST(BoltFile, EachBranchHasTwoChildren) {
+  Items items;
+  for (int number = 100; number < 190; ++number) {
+    items.push_back({.key = Bytes(900, 'k') + std::to_string(number), .value = Bytes(2000, 'v')});
+    const bolt::Bucket bucket = bolt::bucket_of(bolt::first_page, items);
+    const Bytes file = Bytes(bolt::first_page * bolt::page_size, '\0') + bucket.pages;
+    EXPECT_EQ(BoltReader(file).read(bucket.root).size(), items.size());
+  }
+}
+
+TEST_F(SnapshotCalls, TheFileHasTheLeaseOfEachKey) {
+  for (const std::int64_t lease : {7, 20, -5}) apply(kv::GrantLease{.lease = lease, .seconds = 600});
+  put({{"leased", "x"}}, 7);  // a session has this id too
+  put({{"negative", "x"}}, -5);
+  put({{"revoked meanwhile", "x"}}, 20);
+  for (const std::uint64_t session : {7, 8}) {
+    const Bytes command = encode(kv::Command(kv::Put{.key = "session" + std::to_string(session), .value = "x"}));
+    static_cast<void>(store_.apply({.index = {++index_}, .data = command, .session = {session}, .is_ephemeral = true}));
+  }
+  before_each_read_ = [this] {
+    if (query_ == encode(kv::RevisionQuery(kv::ReadLeases{.after = -1}))) apply(kv::RevokeLease{20});
+  };
+  const auto [heard, call] = begin();
+  settle();
+  const Bytes file = file_of(*heard);
+  const auto buckets = BoltReader(file).buckets();
+  std::map<std::int64_t, std::int64_t> leases;
+  for (const bolt::Item& item : buckets.at("lease")) {
+    etcdserverpb::StoredLease stored;
+    ASSERT_TRUE(stored.ParseFromString(item.value));
+    leases[stored.id()] = stored.ttl();
+  }
+  std::map<Bytes, std::int64_t> seconds;
+  for (const bolt::Item& item : buckets.at("key")) {
+    mvccpb::KeyValue record;
+    ASSERT_TRUE(record.ParseFromString(item.value));
+    seconds[record.key()] = leases[record.lease()];
+  }
+  const decltype(seconds) wanted{
+      {"leased", 600}, {"negative", 600}, {"revoked meanwhile", 5}, {"session7", 5}, {"session8", 5}};
+  EXPECT_EQ(seconds, wanted);
+}
+
+TEST_F(SnapshotCalls, NeedsNoMajority) {
+  put({{"a", "1"}});
+  const auto [heard, call] = begin();
+  for (int steps = 0; steps < 300 && !heard->end; ++steps) {
+    for (const Ask& ask : fresh()) {
+      if (!ask.is<net::Query>() || ask.body<net::Query>().consistency != net::Consistency::stale) continue;
+      reply(ask, net::Data{store_.query(ask.body<net::Query>().data)->result});
+    }
+    wait_ms(10);
+  }
+  const Bytes file = file_of(*heard);
+  ASSERT_FALSE(file.empty());
+  EXPECT_EQ(BoltReader(file).buckets().at("key").size(), 1U);
 }
 
 TEST_F(SnapshotCalls, AnEmptyStoreHasAFileToo) {
