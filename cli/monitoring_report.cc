@@ -136,6 +136,11 @@ std::vector<HealthProblem> health_problems(const std::vector<MemberStatus>& rows
     const std::string advice = row.error.code == Code::not_found ? "" : "start this node, or ";
     problems.push_back({"", row.peer + ": " + row.error.text + "; " + advice + "check --hosts and --group"});
   }
+  // A node without groups has no row.
+  if (groups.empty() && problems.empty()) {
+    problems.push_back({"", "the nodes have no groups: if they had some, mount their disks and restart them, or run "
+                            "zraft restore; if they are new, run zraft create"});
+  }
   return problems;
 }
 

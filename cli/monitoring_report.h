@@ -19,7 +19,8 @@ struct HealthProblem {
   std::string text;   // what is wrong, and what to do
 };
 
-// Groups without a leader, voters that do not answer, and members that report a problem. Empty: all groups are healthy.
+// Groups without a leader, voters that do not answer, and members that report a problem. Empty: there are groups, and
+// all are healthy.
 [[nodiscard]] std::vector<HealthProblem> health_problems(const std::vector<client::MemberStatus>& rows);
 [[nodiscard]] std::string health_text(const std::vector<HealthProblem>& problems);
 [[nodiscard]] std::string health_json(const std::vector<HealthProblem>& problems);

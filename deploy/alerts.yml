@@ -16,6 +16,20 @@ groups:
         annotations:
           summary: "group {{ $labels.group }} has no leader"
           description: "No writes are possible. A majority of the members must run and reach each other."
+      - alert: ZraftNodeEmpty
+        expr: zraft_members == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "zraft node {{ $labels.instance }} has no member of any group"
+          description: "Its disk is not mounted or was lost, or the node is new. `zraft health` says what to do."
+      - alert: ZraftNodeNotReady
+        expr: zraft_is_ready == 0 and zraft_members > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "zraft node {{ $labels.instance }} is not ready"
+          description: "/readyz on its admin port gives the reason."
       - alert: ZraftLeaderChanges
         expr: max by (group) (changes(zraft_term[10m])) > 3
         labels: {severity: warning}

@@ -41,6 +41,10 @@ TEST(Health, NeedsALeaderAndTheAnswersOfAllVoters) {
   EXPECT_EQ(health_json({}), "{\"healthy\":true,\"problems\":[]}\n");
 }
 
+TEST(Health, NeedsAGroup) {
+  EXPECT_TRUE(health_text(health_problems({})).starts_with("the nodes have no groups: "));
+}
+
 TEST(Health, NamesASilentVoterAndWhatToDo) {
   const auto problems = health_problems({member(1), member(2), silent(3)});
   ASSERT_EQ(problems.size(), 1U) << health_text(problems);

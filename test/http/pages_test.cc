@@ -52,6 +52,17 @@ TEST(Readiness, NeedsALeaderInEachGroup) {
   EXPECT_NE(problems_of(status).find("its disk failed"), std::string::npos);
 }
 
+TEST(Readiness, NeedsAMember) {
+  net::Status status = leader_of_three();
+  EXPECT_NE(metrics_of(status).find("\nzraft_is_ready 1\n"), std::string::npos);
+  status.peers[0].role = "removed";
+  for (const net::Status& empty : {status, net::Status{}}) {
+    EXPECT_TRUE(problems_of(empty).starts_with("this node has no member of any group: "));
+    EXPECT_NE(metrics_of(empty).find("\nzraft_is_ready 0\n"), std::string::npos);
+    EXPECT_NE(metrics_of(empty).find("\nzraft_members 0\n"), std::string::npos);
+  }
+}
+
 TEST(Metrics, ContainTheLagOfEachFollower) {
   const std::string text = metrics_of(leader_of_three());
   const auto has = [&](const std::string& line) { return text.find(line + "\n") != std::string::npos; };

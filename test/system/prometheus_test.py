@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Prometheus with the files of deploy/ and shorter times: it scrapes a real cluster, and reports when the group has no
-# leader.
+# leader, or a node has lost its data.
 import json
 import pathlib
 import re
@@ -56,6 +56,11 @@ class Prometheus(AdminTest):
         for node in nodes[1:]:
             node.kill()
         wait.until("the alert fires", lambda: ("ZraftNoLeader", GROUP) in self.firing())
+        wait.until("the last node is not ready", lambda: ("ZraftNodeNotReady", None) in self.firing())
+        shutil.rmtree(nodes[1].data)
+        nodes[1].admin = f"127.0.0.1:{nodes[1].admin_port}"
+        nodes[1].start()
+        wait.until("the empty node is reported", lambda: ("ZraftNodeEmpty", None) in self.firing())
 
 
 if __name__ == "__main__":

@@ -188,9 +188,19 @@ void add_load(Metrics& metrics, const monitoring::Load& load) {
   metrics.sample({}, std::uint64_t{load.queued_bytes});
 }
 
+std::uint64_t count_members(const net::Status& status) {
+  const auto is_member = [](const net::PeerStatus& peer) { return peer.role != "removed"; };
+  return static_cast<std::uint64_t>(std::ranges::count_if(status.peers, is_member));
+}
+
 }  // namespace
 
 std::string problems_of(const net::Status& status) {
+  // A node cannot tell whether it is new or has lost its disk.
+  if (count_members(status) == 0) {
+    return "this node has no member of any group: if it had one, mount its disk and restart it, or run zraft replace; "
+           "if it is new, run zraft create or zraft add\n";
+  }
   std::string text;
   for (const net::PeerStatus& peer : status.peers) {
     if (peer.role == "removed") continue;
@@ -229,6 +239,10 @@ std::string metrics_text(const net::Status& status, const monitoring::Load& load
   Metrics metrics;
   metrics.begin("zraft_build_info", "gauge", "Version of this node.");
   metrics.sample({{"node", status.host}, {"version", status.version}}, std::uint64_t{1});
+  metrics.begin("zraft_is_ready", "gauge", "1 if /readyz answers with status 200.");
+  metrics.sample({}, std::uint64_t{problems_of(status).empty()});
+  metrics.begin("zraft_members", "gauge", "Members of groups on this node.");
+  metrics.sample({}, count_members(status));
   const std::vector<net::PeerStatus> peers = best_first(status.peers);
   for (const MemberMetric& metric : member_metrics) {
     metrics.begin(metric.name, "gauge", metric.help);

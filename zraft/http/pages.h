@@ -34,7 +34,7 @@ struct ProcessUsage {
   double started_at = 0;  // seconds since 1970
 };
 
-// Empty: every member on this node serves, and knows a leader. Otherwise one line for each problem.
+// Empty: this node has members, and each serves and knows a leader. Otherwise one line for each problem.
 [[nodiscard]] std::string problems_of(const net::Status& status);
 
 // All members, and the latest changes of all leaders, as JSON. `now_ms`: milliseconds since 1970, when the members
