@@ -356,6 +356,7 @@ void Host::serve(net::Request request, Answer answer) {
   if (std::holds_alternative<net::GetStatus>(request.body)) {
     answer = [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
       if (!life.is_over()) add_transfers(reply);
+      if (!life.is_over()) add_ports(reply);
       answer(std::move(reply));
     };
   }
@@ -394,6 +395,15 @@ void Host::serve(net::Request request, Answer answer) {
   }
   if (shard == 0) return shards_.front()->serve(std::move(request), std::move(answer));
   serve_at(shard, std::move(request), std::move(answer));
+}
+
+void Host::add_ports(net::Reply& reply) const {
+  auto* status = std::get_if<net::Status>(&reply.body);
+  if (status == nullptr || !ports_) return;
+  for (net::PeerStatus& peer : status->peers) {
+    peer.etcd_address = ports_->etcd_address;
+    if (peer.problem.empty() && peer.role != "removed") peer.problem = ports_->problem;
+  }
 }
 
 void Host::serve_at(std::size_t number, net::Request request, Answer answer) {

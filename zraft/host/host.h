@@ -60,6 +60,13 @@ class Host {
   // `done` is called when this is finished, or after two election timeouts.
   void hand_over(std::move_only_function<void()> done);
 
+  // The other ports of the process, which the status of each member shows from now on.
+  struct Ports {
+    std::string etcd_address;  // replaces Options::etcd_address
+    std::string problem;       // why a port is not open; empty: all are
+  };
+  void set_ports(Ports ports) { ports_ = std::move(ports); }
+
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] node::Loop& loop() const { return seams_.front().loop; }
   [[nodiscard]] std::string address() const;  // the address it listens on, with the actual port
@@ -106,6 +113,7 @@ class Host {
   void fetch_over(std::uint64_t link, std::size_t shard, snapshots::SnapshotFetcher::Wanted wanted,
                   Shard::Fetched fetched);
   void add_transfers(net::Reply& reply) const;
+  void add_ports(net::Reply& reply) const;
   void set_roles(roles::KnownRoles roles);
   // Whether a client may send the request, over whichever protocol. `client` null: there is no TLS.
   [[nodiscard]] Result<> check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
@@ -154,6 +162,7 @@ class Host {
   std::uint64_t last_inbound_ = 0;
   std::set<std::uint64_t> greeting_;      // links without a hello yet
   std::set<std::uint64_t> client_links_;  // links of clients
+  std::optional<Ports> ports_;
   roles::KnownRoles roles_;
   AuditLog audit_;
   snapshots::RateLimiter bulk_rate_;
