@@ -94,6 +94,7 @@ class Group {
   [[nodiscard]] const net::PeerStatus& member() const { return member_; }
   // Refreshes member() now.
   void learn_member(std::move_only_function<void()> then);
+  [[nodiscard]] bool has_member() const { return has_member_; }  // that runs on this node
   [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
   // Why this node cannot serve clients now; empty: it can.
   [[nodiscard]] std::string problem() const;
