@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "test/http/http_client.h"
+#include "zraft/host/host.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/net/wire.h"
 
@@ -75,6 +76,22 @@ class AdminServerTest : public testing::Test {
   std::unique_ptr<AdminServer> server_;
   int port_ = 0;
 };
+
+TEST_F(AdminServerTest, HeadOfAWatchHasNoBody) {
+  const std::string answers = Client(port_).all_of(
+      "HEAD /v1/watch?key=a HTTP/1.1\r\n\r\nGET http://n1/livez HTTP/1.1\r\nConnection: close\r\n\r\n");
+  EXPECT_TRUE(answers.contains("chunked\r\n\r\nHTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nDate: ")) << answers;
+  EXPECT_TRUE(answers.ends_with("\r\n\r\nok\n")) << answers;
+  wait_for("/metrics", "zraft_watches{group=\"kv\"} 0");
+}
+
+TEST_F(AdminServerTest, IsNotReadyWhileAnotherPortIsMissing) {
+  host_->post([](host::Host& host) { host.set_ports({.etcd_address = "", .problem = "no etcd port"}); });
+  EXPECT_EQ(ask("GET", "/readyz"), "503 group kv, n1@" + host_->address() + ": no etcd port\n");
+  host_->post([](host::Host& host) { host.set_ports({.etcd_address = "a:2379", .problem = ""}); });
+  wait_for("/readyz", "200 ok");
+  EXPECT_EQ(std::get<net::Status>(host_->call(net::GetStatus{"kv"}, patience).body).peers.at(0).etcd_address, "a:2379");
+}
 
 TEST_F(AdminServerTest, ForgetsClientsThatHaveGone) {
   const std::string holder = open_session();

@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/time.h"
@@ -41,6 +43,7 @@ struct HttpRequest {
   std::string coding = {};    // Content-Encoding
   std::string accepted = {};  // Accept-Encoding
   Bytes body = {};
+  bool requires_leader = false;  // the header Grpc-Metadata-hasleader
 };
 
 // Why a request is refused that cannot be read.
@@ -53,6 +56,7 @@ struct HttpContent {
   Bytes body = {};
   std::string type = "application/json";
   std::string coding = {};
+  std::vector<std::pair<std::string, std::string>> fields = {};  // further headers: name and value
 };
 
 // The way back for one request.

@@ -4,6 +4,8 @@
 #include "zraft/http/connection.h"
 
 #include <algorithm>
+#include <array>
+#include <ctime>
 #include <utility>
 
 #include "zraft/http/connections.h"
@@ -42,6 +44,15 @@ bool Connection::choose_protocol(BytesView& input) {
 void Connection::want_flush() {
   count_memory();
   flush_soon();
+}
+
+// RFC 9110, 5.6.7. The names are English, because the process never sets a locale.
+std::string Connection::date() const {
+  const std::time_t now = std::time(nullptr);
+  std::tm parts{};
+  ::gmtime_r(&now, &parts);
+  std::array<char, 32> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &parts)};
 }
 
 bool Connection::fill() {

@@ -28,6 +28,7 @@ class Connection final : public net::TcpConnection, public Outlet {
   void want_flush() override;
   [[nodiscard]] const node::Principal* client() const override { return principal(); }
   [[nodiscard]] std::string client_address() const override { return remote(); }
+  [[nodiscard]] std::string date() const override;
   [[nodiscard]] std::optional<Duration> silence() const;  // see Protocol
 
   std::size_t position = 0;  // among all connections

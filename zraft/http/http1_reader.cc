@@ -66,7 +66,8 @@ void Http1Reader::next() {
   request_ = {};
   missing_ = trailer_bytes_ = 0;
   length_.clear();
-  is_chunked_ = is_http_1_0_ = has_expectation_ = false;
+  authority_.clear();
+  has_host_ = is_chunked_ = is_http_1_0_ = has_expectation_ = false;
   keeps_alive_ = true;
 }
 
@@ -87,41 +88,33 @@ std::expected<bool, HttpProblem> Http1Reader::take(BytesView& input) {
 }
 
 Http1Reader::Taken Http1Reader::take_head(BytesView& input) {
-  constexpr BytesView end_of_head = "\r\n\r\n";
   const std::size_t before = text_.size();
-  if (before == 0 && input[0] != '\r' && !is_token(input.substr(0, 1))) {
+  if (before == 0 && input[0] != '\r' && input[0] != '\n' && !is_token(input.substr(0, 1))) {
     return refuse(400, "this is not HTTP; if the client uses TLS, it must not");
   }
-  // One byte more than allowed, to notice that there is more.
-  const std::size_t room = head_bytes_max_ + 1 - before;
-  text_ += input.substr(0, room);
-  if (text_.starts_with("\r\n")) {  // an empty line may precede a request
-    text_.clear();
-    input.remove_prefix(2 - before);
-    return {};
+  // Line by line, so that the requests that follow are not copied. One byte more than allowed shows that there is more.
+  const std::size_t line = std::min(input.find('\n'), input.size() - 1) + 1;
+  const std::size_t taken = std::min(line, head_bytes_max_ + 1 - before);
+  text_ += input.substr(0, taken);
+  input.remove_prefix(taken);
+  // RFC 9112, 2.2: a line of the head may end without CR, and an empty line may precede a request.
+  if (text_ == "\r\n" || text_ == "\n") text_.clear();
+  if (text_.ends_with("\n\r\n") || text_.ends_with("\n\n")) {
+    const Bytes head = std::exchange(text_, {});
+    return parse_head(BytesView(head).substr(0, head.rfind('\n', head.size() - 2) + 1));
   }
-  const std::size_t end = text_.find(end_of_head, before < 3 ? 0 : before - 3);
-  if (end == Bytes::npos) {
-    if (text_.size() > head_bytes_max_) {
-      if (!text_.contains('\n')) return refuse(414, "the address is too long");
-      return refuse(431, "the headers are too large");
-    }
-    input = {};
-    return {};
-  }
-  input.remove_prefix(end + end_of_head.size() - before);
-  text_.resize(end + 2);
-  const Bytes head = std::exchange(text_, {});
-  return parse_head(head);
+  if (text_.size() <= head_bytes_max_) return {};
+  if (!text_.contains('\n')) return refuse(414, "the address is too long");
+  return refuse(431, "the headers are too large");
 }
 
-// Each line ends in CRLF.
+// Each line ends in LF.
 Http1Reader::Taken Http1Reader::parse_head(std::string_view head) {
   bool is_first = true;
   while (!head.empty()) {
-    const std::size_t end = head.find("\r\n");
-    const std::string_view line = head.substr(0, end);
-    head.remove_prefix(end + 2);
+    std::string_view line = head.substr(0, head.find('\n'));
+    head.remove_prefix(line.size() + 1);
+    if (line.ends_with('\r')) line.remove_suffix(1);
     if (has_control(line)) return refuse(400, "a control character in the headers");
     Taken parsed;
     if (std::exchange(is_first, false)) {
@@ -135,7 +128,8 @@ Http1Reader::Taken Http1Reader::parse_head(std::string_view head) {
     }
     if (!parsed) return parsed;
   }
-  if (needs_host_ && request_.host.empty() && !is_http_1_0_) return refuse(400, "the header Host is missing");
+  if (needs_host_ && !has_host_ && !is_http_1_0_) return refuse(400, "the header Host is missing");
+  if (!authority_.empty()) request_.host = authority_;
   return begin_body();
 }
 
@@ -148,13 +142,30 @@ Http1Reader::Taken Http1Reader::parse_request_line(std::string_view line) {
   const std::string_view version = line.substr(last + 1);
   is_http_1_0_ = version == "HTTP/1.0";
   if (!version.starts_with("HTTP/")) return refuse(400, "the first line must be METHOD PATH HTTP/1.1");
-  if (!is_http_1_0_ && version != "HTTP/1.1") return refuse(505, "use HTTP/1.1 or HTTP/2");
+  // RFC 9110, 2.5: a later minor version counts as the latest known one.
+  const bool is_known = version.size() == 8 && version.starts_with("HTTP/1.") && version[7] >= '0' && version[7] <= '9';
+  if (!is_known) return refuse(505, "use HTTP/1.1 or HTTP/2");
   keeps_alive_ = !is_http_1_0_;
   request_.method = line.substr(0, first);
-  request_.path = line.substr(first + 1, last - first - 1);
-  const bool is_good = request_.path.starts_with('/') || request_.path == "*";
-  if (is_good && !request_.path.contains(' ') && !request_.path.contains('\t')) return {};
-  return refuse(400, "the path must begin with / and have no blank");
+  return parse_target(line.substr(first + 1, last - first - 1));
+}
+
+// RFC 9112, 3.2: a path, a whole URL, whose host replaces the header Host, or an asterisk.
+Http1Reader::Taken Http1Reader::parse_target(std::string_view target) {
+  const std::string_view scheme = target.substr(0, target.find("://"));
+  const bool is_url = scheme.size() < target.size() && (is_same(scheme, "http") || is_same(scheme, "https"));
+  if (target.contains(' ') || target.contains('\t') || !(is_url || target.starts_with('/') || target == "*")) {
+    return refuse(400, "the path must begin with / and have no blank");
+  }
+  if (is_url) {
+    target.remove_prefix(scheme.size() + 3);
+    authority_ = target.substr(0, target.find_first_of("/?"));
+    target.remove_prefix(authority_.size());
+    if (authority_.empty() || authority_.contains('@')) return refuse(400, "the URL must have a host, and no user");
+    if (!target.starts_with('/')) request_.path = "/";
+  }
+  request_.path += target;
+  return {};
 }
 
 Http1Reader::Taken Http1Reader::parse_field(std::string_view name, std::string_view value) {
@@ -164,10 +175,14 @@ Http1Reader::Taken Http1Reader::parse_field(std::string_view name, std::string_v
     field = value;
     return {};
   };
-  if (is_same(name, "host")) return value.empty() ? Taken() : set_once(request_.host);
+  if (is_same(name, "host")) {
+    if (std::exchange(has_host_, true)) return refuse(400, "the header Host is there twice");
+    request_.host = value;
+  }
+  if (is_same(name, "grpc-metadata-hasleader")) request_.requires_leader = value == "true";
   if (is_same(name, "origin")) return set_once(request_.origin);
   if (is_same(name, "grpc-timeout")) return set_once(request_.timeout);
-  if (is_same(name, "content-length")) return set_once(length_);
+  if (is_same(name, "content-length")) return !value.empty() && value == length_ ? Taken() : set_once(length_);
   const auto add_to = [&value](std::string& list) { list += (list.empty() ? "" : ", ") + std::string(value); };
   if (is_same(name, "content-type")) add_to(request_.type);
   if (is_same(name, "content-encoding")) add_to(request_.coding);

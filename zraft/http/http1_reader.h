@@ -46,6 +46,7 @@ class Http1Reader {
   [[nodiscard]] Taken begin_body();
   [[nodiscard]] Taken take_line(BytesView& input);
   [[nodiscard]] Taken parse_chunk_size(std::string_view line);
+  [[nodiscard]] Taken parse_target(std::string_view target);
   void take_body(BytesView& input);
 
   const std::size_t head_bytes_max_;
@@ -56,7 +57,9 @@ class Http1Reader {
   HttpRequest request_;
   std::size_t missing_ = 0;  // bytes of the body or of the chunk
   std::size_t trailer_bytes_ = 0;
-  std::string length_;  // the header content-length
+  std::string length_;     // the header content-length
+  std::string authority_;  // of a target in the absolute form
+  bool has_host_ = false;
   bool is_chunked_ = false;
   bool is_http_1_0_ = false;
   bool keeps_alive_ = true;

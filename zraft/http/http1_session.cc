@@ -12,7 +12,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t waiting_max = std::size_t{1} << 20;
+constexpr std::size_t waiting_share = 8;  // of Limits::memory_bytes, for the requests that wait on one connection
+constexpr std::size_t output_max = std::size_t{1} << 20;  // above it, further requests wait
 
 }  // namespace
 
@@ -49,15 +50,15 @@ Http1Session::~Http1Session() {
 }
 
 bool Http1Session::receive(BytesView input) {
-  take(input);
+  if (waiting_.empty()) take(input);
   if (is_last_ || input.empty()) return true;
   waiting_ += input;
-  return waiting_.size() <= waiting_max;
+  return waiting_.size() - taken_ <= application_.limits().memory_bytes / waiting_share;
 }
 
 // Takes requests until one is being answered.
 void Http1Session::take(BytesView& input) {
-  while (!input.empty() && exchange_ == nullptr && !is_last_) {
+  while (!input.empty() && exchange_ == nullptr && !is_last_ && output_.size() < output_max) {
     if (reader_.is_between_requests()) waited_ = {};  // not for each byte: a request has a time to arrive
     const auto taken = reader_.take(input);
     is_head_ = reader_.request().method == "HEAD";
@@ -81,7 +82,19 @@ void Http1Session::take(BytesView& input) {
   }
 }
 
+// The rest moves to the front only when most is taken, so many small requests need little copying.
+void Http1Session::take_waiting() {
+  BytesView input = BytesView(waiting_).substr(taken_);
+  take(input);
+  if (is_last_) input = {};
+  taken_ = waiting_.size() - input.size();
+  if (taken_ < input.size()) return;
+  Bytes(input).swap(waiting_);  // an assignment would keep the memory
+  taken_ = 0;
+}
+
 void Http1Session::end_request() {
+  if (is_head_ && has_parts_) exchange_->detach();  // it would go on writing
   exchange_ = nullptr;
   has_parts_ = false;
   body_size_ = 0;
@@ -103,15 +116,11 @@ std::optional<Duration> Http1Session::silence() const {
 // Runs in a task of its own, so no function of the exchange is running.
 void Http1Session::produce(Bytes& out, std::size_t /*size_max*/) {
   if (exchange_ != nullptr && is_answered_) end_request();
-  if (exchange_ == nullptr && !waiting_.empty()) {
-    const Bytes waiting = std::exchange(waiting_, {});
-    BytesView input = waiting;
-    take(input);
-    if (!is_last_) waiting_ = input;
-  }
+  if (exchange_ == nullptr && !waiting_.empty()) take_waiting();
   if (output_.empty()) return;
   out += std::exchange(output_, {});
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();
+  if (exchange_ == nullptr && !waiting_.empty()) outlet_.want_flush();
 }
 
 bool Http1Session::check(Instant now) {
@@ -129,10 +138,16 @@ void Http1Session::stop() {
   if (exchange_ != nullptr) exchange_->stop();
 }
 
-void Http1Session::respond(int status, HttpContent content) {
+void Http1Session::begin_answer(int status, const std::string& type) {
   output_ += (reader_.is_http_1_0() ? "HTTP/1.0 " : "HTTP/1.1 ") + std::to_string(status) + ' ';
   output_ += reason_of(status);
-  output_ += "\r\nContent-Type: " + content.type + "\r\n";
+  output_ += "\r\nContent-Type: " + type + "\r\n";
+  if (const std::string date = outlet_.date(); !date.empty()) output_ += "Date: " + date + "\r\n";
+}
+
+void Http1Session::respond(int status, HttpContent content) {
+  begin_answer(status, content.type);
+  for (const auto& [name, value] : content.fields) output_ += name + ": " + value + "\r\n";
   if (!content.coding.empty()) output_ += "Content-Encoding: " + content.coding + "\r\n";
   if (status == 501) output_ += "Allow: POST\r\n";
   if (is_last_) {
@@ -150,12 +165,13 @@ void Http1Session::begin_parts() {
   if (std::exchange(has_parts_, true)) return;
   // A body without a length ends with the connection.
   if (reader_.is_http_1_0()) is_last_ = true;
-  output_ += reader_.is_http_1_0() ? "HTTP/1.0 200 OK\r\n" : "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
-  output_ += "Content-Type: " + exchange_->type_of_parts() + "\r\n";
+  begin_answer(200, exchange_->type_of_parts());
+  if (!reader_.is_http_1_0()) output_ += "Transfer-Encoding: chunked\r\n";
   output_ += is_last_ ? "Connection: close\r\n\r\n" : "\r\n";
 }
 
 void Http1Session::write_part(Bytes part) {
+  if (is_head_) return end_parts();
   begin_parts();
   if (reader_.is_http_1_0()) {
     output_ += part;
@@ -171,7 +187,7 @@ void Http1Session::write_part(Bytes part) {
 
 void Http1Session::end_parts() {
   begin_parts();
-  if (!reader_.is_http_1_0()) output_ += "0\r\n\r\n";
+  if (!reader_.is_http_1_0() && !is_head_) output_ += "0\r\n\r\n";
   is_answered_ = true;
   outlet_.want_flush();
 }

@@ -48,6 +48,8 @@ class Http1Session final : public Protocol, public HttpAnswer {
   [[nodiscard]] std::string client_address() const override { return outlet_.client_address(); }
 
   void take(BytesView& input);
+  void take_waiting();
+  void begin_answer(int status, const std::string& type);
   void begin_parts();
   void end_request();
 
@@ -63,7 +65,8 @@ class Http1Session final : public Protocol, public HttpAnswer {
   bool is_leaving_ = false;  // the next answer is the last one
   bool is_input_over_ = false;
   Bytes output_;
-  Bytes waiting_;  // received while a request is being answered
+  Bytes waiting_;          // received while a request is being answered
+  std::size_t taken_ = 0;  // from its front
   Duration waited_;
 };
 

@@ -22,6 +22,8 @@ class Outlet {
   virtual void want_flush() = 0;
   [[nodiscard]] virtual const node::Principal* client() const = 0;  // null: unknown
   [[nodiscard]] virtual std::string client_address() const = 0;
+  // The value of the header Date. Empty: there is no clock.
+  [[nodiscard]] virtual std::string date() const { return {}; }
 };
 
 class Protocol {
