@@ -8,6 +8,7 @@
 #include "zraft/etcd/gateway_routes.h"
 #include "zraft/etcd/grpc_format.h"
 #include "zraft/etcd/json_format.h"
+#include "zraft/etcd/json_request.h"
 #include "zraft/http/same_site.h"
 
 namespace zraft::etcd {

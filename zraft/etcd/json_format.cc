@@ -54,16 +54,6 @@ std::string to_json(const google::protobuf::Message& message) {
   return json;
 }
 
-Result<> parse_json(std::string_view text, google::protobuf::Message& message) {
-  message.Clear();
-  if (text.find_first_not_of(space) == std::string_view::npos) return {};
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const auto parsed = google::protobuf::util::JsonStringToMessage({text.data(), text.size()}, &message, options);
-  if (parsed.ok()) return {};
-  return fail(Code::bad_request, std::string(parsed.message()));
-}
-
 std::string quote_json(std::string_view text) {
   std::string quoted = "\"";
   while (!text.empty()) {

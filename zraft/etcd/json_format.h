@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Messages and errors as JSON, as etcd's gateway writes them: names as in the .proto files, bytes in base64, numbers of
-// 64 bits as strings, and no fields with default values. Unknown fields in requests are ignored.
+// 64 bits as strings, and no fields with default values. json_request.h reads requests.
 #pragma once
 
 #include <optional>
@@ -9,14 +9,11 @@
 #include <string_view>
 
 #include "zraft/base/bytes.h"
-#include "zraft/base/result.h"
 #include "zraft/etcd/call.h"
 
 namespace zraft::etcd {
 
 [[nodiscard]] std::string to_json(const google::protobuf::Message& message);
-// Replaces the message. Empty text gives an empty message. Errors: bad_request.
-[[nodiscard]] Result<> parse_json(std::string_view text, google::protobuf::Message& message);
 
 // {"error":"...","code":5,"message":"..."}. etcd 3.5 writes these fields, and etcd 3.6 leaves out `error`.
 [[nodiscard]] std::string error_json(const Status& status);
