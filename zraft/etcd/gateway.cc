@@ -13,17 +13,41 @@
 
 namespace zraft::etcd {
 
-void GatewayCall::start(http::HttpRequest request) {
-  const std::string_view path = std::string_view(request.path).substr(0, request.path.find('?'));
+namespace {
+
+const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
+const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
+
+// A browser sends the request of a web page only if this answer allows its origin.
+http::Response options_page(const http::Request& request, bool is_allowed) {
+  http::Response page = http::content_of("", "text/plain");
+  if (!is_allowed) return page;
+  page.content.fields = {{"Access-Control-Allow-Origin", request.origin.empty() ? "*" : request.origin},
+                         {"Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"},
+                         {"Access-Control-Allow-Headers", "accept, content-type, authorization"}};
+  return page;
+}
+
+http::Response version_page(const std::string& version) {
+  const std::string cluster = version.substr(0, version.rfind('.')) + ".0";
+  return {.content = {.body = R"({"etcdserver":)" + quote_json(version) + R"(,"etcdcluster":)" + quote_json(cluster) +
+                              "}"}};
+}
+
+}  // namespace
+
+void GatewayCall::start(http::HttpRequest raw) {
+  http::Request request{std::move(raw)};
+  read_address(std::exchange(request.path, {}), request);
   // Any web page that a user opens can make the browser send requests, and text as a body needs no permission.
-  if (!http::is_same_site(request.origin, request.host, service_.options().own_names)) {
+  const bool is_allowed = http::is_same_site(request.origin, request.host, service_.options().own_names);
+  if (request.method == "OPTIONS") return respond(options_page(request, is_allowed));
+  if (!is_allowed) {
     return finish({.code = Status::Code::permission_denied,
                    .text = "refused: the request comes from a web page of another site"});
   }
-  const auto name = method_of_path(path);
-  const bool is_reading = request.method == "GET" || request.method == "HEAD";
-  if (!name && is_reading) return get(path);
-  if (!name) return finish({.code = Status::Code::not_found, .text = "Not Found"});
+  const auto name = method_of_path(request.path);
+  if (!name) return show_page(request);
   // etcd's gateway answers this with the status 501.
   if (request.method != "POST") return finish({.code = Status::Code::unimplemented, .text = "Method Not Allowed"});
   Method* const method = service_.find(*name);
@@ -32,29 +56,27 @@ void GatewayCall::start(http::HttpRequest request) {
     const auto timeout = parse_timeout(request.timeout);
     if (!timeout) return finish({.code = Status::Code::invalid_argument, .text = "invalid grpc-timeout"});
     deadline_ = service_.now() + *timeout;
+    // A client of gRPC has a timer of its own. This one has none.
+    timer_ = service_.loop().wake_at(deadline_, [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->finish(json_too_late);
+    });
   }
+  requires_leader_ = request.requires_leader;
+  if (requires_leader_ && service_.has_lost_leader()) return finish(json_no_leader);
   begin(*method, request);
 }
 
-void GatewayCall::get(std::string_view path) {
-  http::HttpAnswer& answer = *answer_;
-  const ServiceOptions& options = service_.options();
-  if (path == "/version") {
-    const std::string cluster = options.version.substr(0, options.version.rfind('.')) + ".0";
-    std::string json =
-        R"({"etcdserver":)" + quote_json(options.version) + R"(,"etcdcluster":)" + quote_json(cluster) + "}";
-    answer_ = nullptr;
-    return answer.respond(200, {.body = std::move(json)});
-  }
-  // The process lives if it answers.
-  if (path == "/health" || path == "/readyz" || path == "/livez") {
-    const std::string problem = options.problem && path != "/livez" ? options.problem() : "";
-    answer_ = nullptr;
-    const std::string health = problem.empty() ? "true" : "false";
-    return answer.respond(problem.empty() ? 200 : 503,
-                          {.body = R"({"health":")" + health + R"(","reason":)" + quote_json(problem) + "}"});
-  }
-  finish({.code = Status::Code::not_found, .text = "Not Found"});
+void GatewayCall::show_page(const http::Request& request) {
+  auto page =
+      request.path == "/version" ? version_page(service_.options().version) : answer_probe(request, service_.health());
+  if (!page) return finish({.code = Status::Code::not_found, .text = "Not Found"});
+  if (request.method == "GET" || request.method == "HEAD") return respond(std::move(*page));
+  respond(
+      {.status = 405, .content = {.body = "Method Not Allowed\n", .type = "text/plain", .fields = {{"Allow", "GET"}}}});
+}
+
+void GatewayCall::respond(http::Response response) {
+  std::exchange(answer_, nullptr)->respond(response.status, std::move(response.content));
 }
 
 void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
@@ -87,6 +109,7 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
 }
 
 void GatewayCall::detach() {
+  if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   answer_ = nullptr;
   const std::unique_ptr<Call> destroyed = std::exchange(call_, nullptr);
 }
@@ -95,10 +118,8 @@ void GatewayCall::on_sent() {
   if (answer_ != nullptr && call_ != nullptr) call_->on_drained();
 }
 
-void GatewayCall::check(Instant now) {
-  if (answer_ != nullptr && deadline_ < now) {
-    finish({.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"});
-  }
+void GatewayCall::check(Instant /*now*/) {
+  if (answer_ != nullptr && requires_leader_ && is_stream_ && service_.has_lost_leader()) finish(json_no_leader);
 }
 
 void GatewayCall::send(const google::protobuf::Message& answer) {
@@ -114,6 +135,8 @@ void GatewayCall::send(const google::protobuf::Message& answer) {
 void GatewayCall::finish(Status status) {
   http::HttpAnswer* const answer = std::exchange(answer_, nullptr);
   if (answer == nullptr) return;
+  if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
+  if (status.code == Status::Code::unavailable && deadline_ <= service_.now()) status = json_too_late;
   service_.destroy_later(std::exchange(call_, nullptr));
   const bool is_good = status.code == Status::Code::ok;
   if (is_stream_ && (has_answered_ || is_good)) {

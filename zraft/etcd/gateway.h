@@ -14,6 +14,7 @@
 #include "zraft/etcd/call.h"
 #include "zraft/etcd/service.h"
 #include "zraft/http/application.h"
+#include "zraft/http/request.h"
 
 namespace zraft::etcd {
 
@@ -22,10 +23,10 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   // `answer` must live until the call has ended, or until detach().
   GatewayCall(Service& service, http::HttpAnswer& answer) : service_(service), answer_(&answer) {}
 
-  void start(http::HttpRequest request) override;
+  void start(http::HttpRequest raw) override;
   void detach() override;  // also destroys the call
   void on_sent() override;
-  void check(Instant now) override;  // ends the call if its deadline has passed
+  void check(Instant now) override;  // ends a stream that requires a leader, if there is none
   void stop() override { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
 
   void send(const google::protobuf::Message& answer) override;
@@ -38,7 +39,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   [[nodiscard]] Instant deadline() const override { return deadline_; }
 
  private:
-  void get(std::string_view path);
+  void show_page(const http::Request& request);
+  void respond(http::Response response);
   void begin(Method& method, const http::HttpRequest& request);
 
   Service& service_;
@@ -46,6 +48,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   std::unique_ptr<Call> call_;
   Service::Presence presence_;
   Instant deadline_ = Instant::never();
+  node::TimerId timer_;  // for the deadline
+  bool requires_leader_ = false;
   bool is_stream_ = false;
   bool has_answered_ = false;
   Bytes unary_answer_;

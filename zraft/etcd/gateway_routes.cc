@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <string>
 #include <utility>
 
 namespace zraft::etcd {
@@ -72,8 +73,11 @@ static_assert(std::ranges::is_sorted(routes, std::less{}, &Route::first));
 }  // namespace
 
 std::optional<std::string_view> method_of_path(std::string_view path) {
-  const auto found = std::ranges::lower_bound(routes, path, std::less{}, &Route::first);
-  if (found == routes.end() || found->first != path) return std::nullopt;
+  constexpr std::string_view earlier = "/v3beta/";  // of etcd 3.3
+  const std::string now =
+      path.starts_with(earlier) ? "/v3/" + std::string(path.substr(earlier.size())) : std::string(path);
+  const auto found = std::ranges::lower_bound(routes, std::string_view(now), std::less{}, &Route::first);
+  if (found == routes.end() || found->first != now) return std::nullopt;
   return found->second;
 }
 

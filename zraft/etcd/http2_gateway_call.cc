@@ -5,6 +5,7 @@
 
 #include <array>
 #include <utility>
+#include <vector>
 
 #include "zraft/etcd/gateway_routes.h"
 #include "zraft/etcd/http2_session.h"
@@ -18,8 +19,12 @@ constexpr HttpField json_content_type{"content-type", "application/json"};
 }  // namespace
 
 void Http2GatewayCall::begin(const Http2Head& head) {
-  request_ = {
-      .method = head.method, .path = head.path, .host = head.authority, .origin = head.origin, .timeout = head.timeout};
+  request_ = {.method = head.method,
+              .path = head.path,
+              .host = head.authority,
+              .origin = head.origin,
+              .timeout = head.timeout,
+              .requires_leader = head.requires_leader};
 }
 
 void Http2GatewayCall::refuse(Status status) {
@@ -69,7 +74,10 @@ void Http2GatewayCall::on_check(Instant now) {
 void Http2GatewayCall::respond(int status, http::HttpContent content) {
   const std::string status_text = std::to_string(status);
   const std::string size = std::to_string(content.body.size());
-  const std::array<HttpField, 3> fields = {{{":status", status_text}, json_content_type, {"content-length", size}}};
+  const std::string date = session()->date();
+  std::vector<HttpField> fields = {{":status", status_text}, {"content-type", content.type}, {"content-length", size}};
+  if (!date.empty()) fields.push_back({"date", date});
+  for (const auto& [name, value] : content.fields) fields.push_back({name, value});  // nghttp2 makes names lower case
   if (request_.method == "HEAD") return answer_without_body(fields);
   begin_answer(fields);
   append(content.body);

@@ -47,7 +47,7 @@ struct Fields {
     CHECK(size <= all.size(), "an answer has few headers");
     std::ranges::transform(fields, all.begin(), to_nv);
   }
-  std::array<nghttp2_nv, 6> all{};
+  std::array<nghttp2_nv, 8> all{};
   std::size_t size;
 };
 

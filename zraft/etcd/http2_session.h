@@ -38,6 +38,7 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] Service& service() const { return service_; }
   [[nodiscard]] const node::Principal* client() const { return outlet_.client(); }
   [[nodiscard]] std::string client_address() const { return outlet_.client_address(); }
+  [[nodiscard]] std::string date() const { return outlet_.date(); }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
   // Memory of an incomplete request.

@@ -38,7 +38,7 @@ void Http2Head::add(std::string_view name, std::string_view value) {
     timeout = value;
   } else if (name == "grpc-encoding") {
     encoding = value;
-  } else if (name == "hasleader") {
+  } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
     requires_leader = value == "true";
   }
 }

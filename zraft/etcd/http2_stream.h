@@ -32,9 +32,9 @@ struct Http2Head {
   std::string content_type = {};
   std::string origin = {};
   std::string timeout = {};
-  std::string encoding = {};     // of gRPC messages
-  bool requires_leader = false;  // only of gRPC
-  std::size_t size = 0;          // of all headers
+  std::string encoding = {};  // of gRPC messages
+  bool requires_leader = false;
+  std::size_t size = 0;  // of all headers
 
   // Keeps the memory of the strings.
   void clear();

@@ -24,7 +24,12 @@ ServiceOptions with_body_limit(ServiceOptions options) {
 }  // namespace
 
 Service::Service(node::Loop& loop, ServiceOptions options, Methods methods)
-    : loop_(loop), options_(with_body_limit(std::move(options))), methods_(std::move(methods)) {}
+    : loop_(loop), options_(with_body_limit(std::move(options))), methods_(std::move(methods)) {
+  if (!options_.problem) return;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) look_for_leader();
+  });
+}
 
 Service::~Service() { on_stopped(); }
 
@@ -58,9 +63,18 @@ Status Service::unimplemented(std::string_view name) const {
   return {.code = Status::Code::unimplemented, .text = std::move(text)};
 }
 
-void Service::check() {
-  const bool is_healthy = !options_.problem || options_.problem().empty();
-  without_leader_ = is_healthy ? Duration{} : without_leader_ + limits().check_interval;
+Health Service::health() const {
+  if (options_.health) return options_.health();
+  return {.leader = options_.problem ? options_.problem() : ""};
+}
+
+// Also without connections: the first request of a new one may need the answer.
+void Service::look_for_leader() {
+  loop_.wake_at(loop_.now() + limits().check_interval, [this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    without_leader_ = options_.problem().empty() ? Duration{} : without_leader_ + limits().check_interval;
+    look_for_leader();
+  });
 }
 
 bool Service::has_lost_leader() const {

@@ -13,6 +13,7 @@
 
 #include "zraft/base/time.h"
 #include "zraft/etcd/call.h"
+#include "zraft/etcd/probes.h"
 #include "zraft/http/application.h"
 #include "zraft/node/loop.h"
 
@@ -32,7 +33,8 @@ struct ServiceOptions {
   std::vector<std::string> own_names = {};  // of this node, for http::is_same_site()
   // Says what to use instead of a method that is not there. Null: the answer has only the name of the method.
   std::function<std::string(std::string_view method)> instead = {};
-  std::function<std::string()> problem = {};  // GET /health: empty if this node is healthy. Null: always
+  std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: it does
+  std::function<Health()> health = {};        // for probes. Null: only `problem` counts
 };
 
 class Service final : public http::Application {
@@ -48,12 +50,13 @@ class Service final : public http::Application {
   [[nodiscard]] http::HttpContent explain(const http::HttpProblem& problem) const override;
   [[nodiscard]] std::unique_ptr<http::Protocol> begin_http2(http::Outlet& outlet) override;
   [[nodiscard]] Instant now() const { return loop_.now(); }
+  [[nodiscard]] node::Loop& loop() const { return loop_; }
 
   // Null: there is no such method.
   [[nodiscard]] Method* find(std::string_view name);
   [[nodiscard]] Status unimplemented(std::string_view name) const;
 
-  void check() override;  // looks for the leader
+  [[nodiscard]] Health health() const;
   [[nodiscard]] bool has_lost_leader() const;
 
   // Calls with one answer hold this until their answer has left.
@@ -68,12 +71,15 @@ class Service final : public http::Application {
  private:
   using Calls = std::vector<std::unique_ptr<Call>>;
 
+  void look_for_leader();
+
   node::Loop& loop_;
   const ServiceOptions options_;
   Methods methods_;
   const std::shared_ptr<Calls> ended_ = std::make_shared<Calls>();
   Duration without_leader_;
   const Presence presence_ = std::make_shared<const char>();
+  node::Lifetime lifetime_;
 };
 
 // Reads a request into the message of its method, which the next request replaces. So a request needs few allocations.

@@ -96,7 +96,6 @@ class Application {
   [[nodiscard]] virtual HttpContent explain(const HttpProblem& problem) const = 0;
   // For a connection with HTTP/2. Null: it must use HTTP/1.1.
   [[nodiscard]] virtual std::unique_ptr<Protocol> begin_http2(Outlet& /*outlet*/) { return nullptr; }
-  virtual void check() {}                          // once in each check interval, while there are connections
   [[nodiscard]] virtual bool is_busy() const = 0;  // with requests for which a server that stops must wait
   virtual void on_stopped() {}                     // all connections are closed
 };

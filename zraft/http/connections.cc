@@ -101,7 +101,6 @@ void Connections::check_later() {
 
 void Connections::check() {
   timer_ = {};
-  application_->check();
   const Instant now = loop_.now();
   // A connection that is closed is replaced by the last one, which was checked already.
   for (std::size_t at = connections_.size(); at-- > 0;) {

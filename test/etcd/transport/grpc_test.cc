@@ -331,6 +331,14 @@ TEST_F(GrpcTest, EndsAConnectionThatPingsAndDoesNotRead) {
 
 TEST_F(GrpcTest, EndsAConnectionThatIsNotHttp2) { EXPECT_FALSE(world_->receive("PRI * HTTP/9.9\r\n\r\nSM\r\n\r\n")); }
 
+TEST_F(GrpcTest, JsonMayRequireALeaderToo) {
+  open({.problem = [] { return "no leader"; }});
+  world_->loop.advance(Duration::seconds(3));
+  const test::Http2Client::Fields fields = {{"content-type", "application/json"}, {"grpc-metadata-hasleader", "true"}};
+  EXPECT_EQ(call("/v3/kv/put", "{}", fields).field(":status"), "503");
+  EXPECT_EQ(call(range, range_of("a"), {{"hasleader", "true"}}).field("grpc-status"), "14");
+}
+
 TEST_F(GrpcTest, ServesJsonToo) {
   const auto request = [&](const std::string& method, const std::string& path, const Bytes& body) {
     const std::int32_t stream = client_->request(

@@ -5,6 +5,8 @@
 
 #include "test/etcd/transport/protocol_world.h"
 #include "zraft/etcd/json_format.h"
+#include "zraft/etcd/json_request.h"
+#include "zraft/etcd/rpc.pb.h"
 #include "zraft/http/http1_session.h"
 
 namespace zraft::etcd {
@@ -153,6 +155,113 @@ TEST(Http1, ReportsTheHealth) {
   EXPECT_EQ(body_of(world.take_output()), "");
 }
 
+// The status and the body.
+std::string probe(const Health& health, const std::string& address) {
+  World world({.health = [health] { return health; }});
+  EXPECT_TRUE(world.receive("GET " + address + " HTTP/1.1\r\nHost: a\r\n\r\n"));
+  const Bytes answer = world.take_output();
+  return answer.substr(9, 4) + body_of(answer);
+}
+
+TEST(Probes, HaveTheChecksOfEtcd) {
+  EXPECT_EQ(probe({}, "/readyz"), "200 ok\n");
+  EXPECT_EQ(probe({}, "/readyz?verbose&exclude=non_learner&exclude=other"),
+            "200 [+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\nok\n");
+  EXPECT_EQ(probe({}, "/livez/serializable_read?verbose"), "200 [+]serializable_read ok\nok\n");
+  EXPECT_EQ(probe({.is_learner = true}, "/readyz/non_learner"),
+            "503 [-]non_learner failed: not supported for learner\n\n");
+  for (const char* unknown : {"/readyz/", "/readyz/other", "/livez/linearizable_read", "/health/x"}) {
+    EXPECT_TRUE(probe({}, unknown).starts_with("404 ")) << unknown;
+  }
+  EXPECT_TRUE(answer_to(post("/health", "")).starts_with("HTTP/1.1 405 Method Not Allowed\r\n"));
+}
+
+TEST(Probes, LivenessNeedsNoMajorityAndNoMember) {
+  for (const char* good : {"/health?serializable=true", "/livez", "/readyz?exclude=linearizable%5Fread"}) {
+    EXPECT_TRUE(probe({.leader = "none"}, good).starts_with("200 ")) << good;
+  }
+  for (const char* bad : {"/health?serializable=false", "/readyz", "/readyz/linearizable_read"}) {
+    EXPECT_TRUE(probe({.leader = "none"}, bad).starts_with("503 ")) << bad;
+  }
+  const Health empty{.member = "empty", .local_reads = "empty", .leader = "none"};
+  EXPECT_TRUE(probe(empty, "/health?serializable=true").starts_with("200 "));
+  EXPECT_TRUE(probe(empty, "/livez").starts_with("200 "));
+  EXPECT_TRUE(probe(empty, "/readyz?exclude=linearizable_read").starts_with("503 "));
+  EXPECT_EQ(probe(empty, "/health"), R"(503 {"health":"false","reason":"empty"})");
+}
+
+TEST(Probes, AFullDiskIsAnAlarm) {
+  const Health full{.member = "full", .alarm = Health::Alarm::no_space};
+  EXPECT_EQ(probe(full, "/health"), R"(503 {"health":"false","reason":"ALARM NOSPACE: full"})");
+  EXPECT_TRUE(probe(full, "/health?exclude=NOSPACE").starts_with("200 "));
+  EXPECT_TRUE(probe(full, "/health?exclude=CORRUPT").starts_with("503 "));
+  EXPECT_TRUE(probe(full, "/readyz").contains("[-]member failed: full\n"));
+  EXPECT_TRUE(probe(full, "/livez").starts_with("200 "));
+}
+
+TEST(Http1, OptionsAllowOnlyItsOwnSite) {
+  const Bytes line = "OPTIONS /v3/kv/put HTTP/1.1\r\nHost: a\r\n";
+  EXPECT_TRUE(answer_to("OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").starts_with("HTTP/1.1 200 "));
+  EXPECT_TRUE(answer_to(line + "Origin: http://a\r\n\r\n").contains("Access-Control-Allow-Origin: http://a\r\n"));
+  const Bytes foreign = answer_to(line + "Origin: http://other.example\r\n\r\n");
+  EXPECT_TRUE(foreign.starts_with("HTTP/1.1 200 "));
+  EXPECT_FALSE(foreign.contains("Access-Control"));
+}
+
+TEST(Http1, TakesEachFormOfARequest) {
+  for (const char* good :
+       {"POST /v3beta/kv/put HTTP/1.1\r\nHost: a\r\n\r\n", "POST HTTP://b:1/v3/kv/put?x HTTP/1.1\r\nHost: a\r\n\r\n",
+        "POST /v3/kv/%70ut HTTP/1.2\r\nHost:\r\n\r\n", "\nPOST /v3/kv/put HTTP/1.1\nHost: a\nContent-Length: 2\n\n{}",
+        "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\nContent-Length: 0\r\n\r\n"}) {
+    EXPECT_EQ(body_of(answer_to(good)), "{}") << good;
+  }
+  for (const char* bad : {"http:///v3/kv/put", "http://user@a/v3/kv/put", "ftp://a/v3/kv/put", "http"}) {
+    EXPECT_TRUE(answer_to(post(bad, "")).starts_with("HTTP/1.1 400 ")) << bad;
+  }
+  const Bytes rebound = post("http://other.example/v3/kv/put", "", "Origin: http://127.0.0.1:2379\r\n");
+  EXPECT_TRUE(answer_to(rebound).starts_with("HTTP/1.1 403 ")) << "the URL replaces the header Host";
+}
+
+TEST(Http1, LargeRequestsMayWaitBehindAnother) {
+  World world;
+  const Bytes large = post("/v3/kv/put", std::string(std::size_t{1} << 20, ' '));
+  EXPECT_TRUE(world.receive(post("/v3/kv/range", R"({"key":"d2FpdA=="})") + large + large + large));
+  world.fake.waiting.at(0)->finish({});
+  EXPECT_TRUE(world.take_output().ends_with("{}"));
+  EXPECT_EQ(world.fake.puts, 3);
+  EXPECT_EQ(world.session->memory(), 0U);
+}
+
+// The connection is never checked before its first request.
+TEST(Http1, RequestsThatRequireALeaderEndWithoutOne) {
+  const std::string header = "Grpc-Metadata-hasleader: true\r\n";
+  World world({.problem = [] { return "no leader"; }});
+  world.loop.advance(Duration::seconds(3));
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", "{}", header)));
+  EXPECT_TRUE(world.take_output().ends_with(R"("code":14,"message":"etcdserver: no leader"})"));
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", "{}")));
+  EXPECT_EQ(world.fake.puts, 1);
+
+  World watching({.problem = [] { return "no leader"; }});
+  EXPECT_TRUE(watching.receive(post("/v3/watch", R"({"create_request":{}})", header)));
+  EXPECT_TRUE(watching.take_output().contains("created"));
+  watching.loop.advance(Duration::seconds(3));
+  EXPECT_TRUE(watching.session->check(watching.loop.now()));
+  EXPECT_TRUE(watching.take_output().contains("etcdserver: no leader"));
+}
+
+TEST(Http1, EndsACallAtItsDeadline) {
+  World world;
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", "{}", "Grpc-Timeout: 9H\r\n")));
+  EXPECT_TRUE(world.take_output().starts_with("HTTP/1.1 200 "));
+  EXPECT_EQ(world.loop.timers(), 0U);
+  EXPECT_TRUE(world.receive(post("/v3/kv/range", R"({"key":"d2FpdA=="})", "Grpc-Timeout: 200m\r\n")));
+  world.loop.advance(Duration::milliseconds(199));
+  EXPECT_EQ(world.take_output(), "");
+  world.loop.advance(Duration::milliseconds(1));
+  EXPECT_TRUE(world.take_output().starts_with("HTTP/1.1 504 "));
+}
+
 TEST(Http1, EndsIdleConnections) {
   const auto seconds = [](const Bytes& input) {
     World world;
@@ -171,6 +280,54 @@ TEST(Http1, EndsRequestsThatArriveByteByByte) {
   int count = 0;
   for (; count < 100 && world.session->check(world.loop.now()); ++count) EXPECT_TRUE(world.receive("G"));
   EXPECT_EQ(count, 21);
+}
+
+template <class Request>
+std::string read_as(std::string_view text) {
+  Request request;
+  return parse_json(text, request) ? to_json(request) : "refused";
+}
+
+TEST(Json, RefusesWhatIsMalformed) {
+  for (const char* bad : {R"({"compare":[null]})", R"({"compare":[[]]})", R"({"compare":{"key":"YQ=="}})",
+                          R"({"compare":[1]})", R"({"compare":[{"key":["YQ=="]}]})",
+                          R"({"compare":[{"version":1,"value":"YQ=="}]})", R"({"compare":[],"compare":[]})",
+                          R"({"compare":[{"range_end":"","rangeEnd":""}]})", R"({"compare":[{"target":true}]})",
+                          R"({"success":[{"request_put":1}]})", R"({"success":[{"request_put":{"prev_kv":"no"}}]})",
+                          R"({"compare":[],})", "{compare:[]}", "{} x", "null", "[]"}) {
+    EXPECT_EQ(read_as<etcdserverpb::TxnRequest>(bad), "refused") << bad;
+  }
+  std::string deep = "{}";
+  for (int level = 0; level < 50; ++level) deep = R"({"success":[{"request_txn":)" + deep + "}]}";
+  EXPECT_EQ(read_as<etcdserverpb::TxnRequest>(deep), "refused");
+  EXPECT_EQ(
+      read_as<etcdserverpb::TxnRequest>(
+          R"({"x":[{"compare":[null]}],"compare":[{"target":"MOD","value":null,"modRevision":2}],"failure":null})"),
+      R"({"compare":[{"target":"MOD","mod_revision":"2"}]})");
+}
+
+TEST(Json, ReadsBase64OfOrdinaryLibraries) {
+  const auto key_of = [](const std::string& text) {
+    return read_as<etcdserverpb::PutRequest>(R"({"key":")" + text + "\"}");
+  };
+  for (const char* good : {"+/8=", "+/8", "-_8=", R"(+/8=\n)", R"(+\/\r\n8=)", "+/9="}) {
+    EXPECT_EQ(key_of(good), R"({"key":"+/8="})") << good;
+  }
+  for (const char* bad : {"Y", "YQ=", "Y Q==", "YQ..", "YQ==YQ==", "====", "-/8="})
+    EXPECT_EQ(key_of(bad), "refused") << bad;
+}
+
+TEST(Json, ReadsIntegersExactly) {
+  const auto id_of = [](const std::string& text) {
+    return read_as<etcdserverpb::LeaseRevokeRequest>("{\"ID\":" + text + "}");
+  };
+  for (const char* good : {"-120", "-120.0", "-1.2e2", R"("-12E+1")", R"("-1200e-1")"})
+    EXPECT_EQ(id_of(good), R"({"ID":"-120"})") << good;
+  EXPECT_EQ(id_of("7.587862072907194123e18"), R"({"ID":"7587862072907194123"})");
+  for (const char* bad :
+       {"1.5", "9223372036854775808", "true", R"("")", R"(" 1")", R"("01")", R"("1e")", R"("1e999999999")"}) {
+    EXPECT_EQ(id_of(bad), "refused") << bad;
+  }
 }
 
 TEST(Json, SplitsObjects) {

@@ -46,11 +46,7 @@ class ServerTest : public testing::Test {
   void start(Limits limits = {}, std::shared_ptr<net::TlsContext> tls = nullptr) {
     limits.check_interval = Duration::milliseconds(20);
     loop_.on_loop([&] {
-      const auto problem = [this] {
-        asked_.change([](std::vector<Instant>& all) { all.push_back(net::EventLoop::read_clock()); });
-        return problem_;
-      };
-      ServiceOptions service{.limits = limits, .problem = problem};
+      ServiceOptions service{.limits = limits, .problem = [this] { return problem_; }};
       const auto log = [this](LogLevel /*level*/, std::string_view text) {
         log_.change([&](std::string& all) { all += text; });
       };
@@ -78,8 +74,7 @@ class ServerTest : public testing::Test {
   }
 
   test::Fake fake_;
-  std::string problem_;                  // of the group. Used on the loop
-  Watched<std::vector<Instant>> asked_;  // for the problem; each check of the connections does this
+  std::string problem_;  // of the group. Used on the loop
   RealLoop loop_;
   Watched<std::string> log_;
   std::unique_ptr<http::Port> server_;
@@ -204,15 +199,18 @@ TEST_F(ServerTest, EndsTheStreamsThatRequireALeaderAWhileAfterItIsLost) {
 
 // Each check counts as one interval, so more of them would shorten all times to wait.
 TEST_F(ServerTest, ChecksOnceInEachIntervalAlsoAfterShortConnections) {
-  start();
+  Limits limits;
+  limits.request_time = Duration::milliseconds(200);
+  start(limits);
   for (int count = 0; count < 5; ++count) {
     RawSocket socket(address_);
     socket.send("PRI and then something else than HTTP/2");
     socket.wait_for_end();
   }
-  const RawSocket lasting(address_);
-  const auto times = asked_.wait([](const std::vector<Instant>& all) { return all.size() >= 5; });
-  for (std::size_t at = 1; at < times.size(); ++at) EXPECT_GE(times[at] - times[at - 1], Duration::milliseconds(20));
+  const Instant begun = net::EventLoop::read_clock();
+  RawSocket silent(address_);
+  silent.wait_for_end();
+  EXPECT_GE(net::EventLoop::read_clock() - begun, limits.request_time);
 }
 
 TEST_F(ServerTest, DropsTheCallsOfAClientThatHasGone) {

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The pages with which etcd answers probes and load balancers: /health, /livez and /readyz, with their parameters and
+// their single checks. A process that answers is alive, because a restart brings back neither a majority nor a lost
+// disk. So only readiness depends on these.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "zraft/http/request.h"
+
+namespace zraft::etcd {
+
+// Each text says what is wrong, or is empty.
+struct Health {
+  enum class Alarm { none, no_space, corrupt };
+  std::string member = {};       // with the member on this node, or with the node
+  Alarm alarm = Alarm::none;     // what etcd calls that
+  std::string local_reads = {};  // why serializable reads cannot be answered here
+  std::string leader = {};       // why requests that need a leader cannot be answered
+  bool is_learner = false;
+
+  // Why clients should use another node; empty: they need not.
+  [[nodiscard]] const std::string& problem() const { return member.empty() ? leader : member; }
+};
+
+// Returns nothing if the path is not that of a probe.
+[[nodiscard]] std::optional<http::Response> answer_probe(const http::Request& request, const Health& health);
+
+}  // namespace zraft::etcd
