@@ -11,7 +11,7 @@ import subprocess
 import unittest
 
 import wait
-from processes import BIN, GROUP, SystemTest
+from processes import BIN, GROUP, SystemTest, free_ports
 from small_disk import SmallDisk
 
 
@@ -225,6 +225,7 @@ class FullDisk(SystemTest):
         nodes = self.add_nodes(3, "--max_segment_size", "64K")
         nodes[2].data = disk.directory / "n3"
         nodes[2].wrapper = disk.wrapper
+        nodes[2].etcd = f"127.0.0.1:{free_ports(1)[0]}"
         for node in nodes:
             node.start()
         self.expect(None, 0, "create", GROUP, *(node.peer for node in nodes))
@@ -241,6 +242,8 @@ class FullDisk(SystemTest):
             write_until_it_is_full()
         wait.until("the full disk is reported", lambda: "the disk of its log is full" in self.zraft("health").stdout)
         self.assertEqual(self.zraft("health").returncode, 1)
+        probe = ["curl", "--silent", f"http://{nodes[2].etcd}/health"]
+        wait.until("clients of etcd see it", lambda: b"ALARM NOSPACE" in subprocess.check_output(probe))
         self.assertTrue(nodes[2].is_running())
         nodes[2].kill()
         nodes[2].start()

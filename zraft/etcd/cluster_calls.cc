@@ -11,6 +11,7 @@
 
 #include "zraft/base/checksum.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/etcd/node_health.h"
 #include "zraft/etcd/rpc.pb.h"
 #include "zraft/etcd/statuses.h"
 #include "zraft/etcd/unary_call.h"
@@ -22,8 +23,6 @@ namespace {
 
 namespace pb = ::etcdserverpb;
 
-// A node that does not answer by then is listed without an address, like one of etcd that was never started.
-constexpr Duration address_time = Duration::milliseconds(500);
 constexpr Duration transfer_time = Duration::seconds(10);
 
 const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
@@ -33,53 +32,27 @@ const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end
 
 // --- members ---
 
-// A node that listens on all addresses is reached by the one in its name. One that listens only on its own machine
-// cannot be reached from another one.
-std::string url_of(const std::string& etcd_address, const std::string& peer_address, bool has_tls) {
-  if (etcd_address.empty()) return {};
-  auto address = net::parse_address(etcd_address);
-  const auto peer = net::parse_address(peer_address);
-  if (!address || !peer) return {};
-  if (address->host == "0.0.0.0" || address->host == "::") address->host = peer->host;
-  const auto is_loopback = [](const std::string& host) { return host.starts_with("127.") || host == "localhost"; };
-  if (is_loopback(address->host) && !is_loopback(peer->host)) return {};
-  return (has_tls ? "https://" : "http://") + net::to_text(*address);
-}
-
-struct MemberList {
-  pb::MemberListResponse answer;
-  std::size_t missing = 0;
-};
-
-void member_list(Group& group, const pb::MemberListRequest& /*request*/, const Reply<pb::MemberListResponse>& reply) {
-  const raft::Membership& membership = group.member().membership;
-  if (membership.members.empty()) {
+void member_list(Group& group, ClientUrls& urls, const Reply<pb::MemberListResponse>& reply) {
+  if (group.member().membership.members.empty()) {
     return reply.refuse(
         {Status::Code::unavailable,
          "the group " + group.options().name + " has no member on this node yet; create it with zraft create"});
   }
-  const auto list = std::make_shared<MemberList>();
-  list->missing = membership.members.size();
-  group.complete(*list->answer.mutable_header());
-  const bool has_tls = group.options().tls != nullptr;
-  for (const raft::Member& member : membership.members) {
-    const auto peer = net::parse_peer(member.peer);
-    pb::Member& to = *list->answer.add_members();
-    to.set_id(member.id.value);
-    to.set_name(peer ? peer->name : member.peer);
-    to.add_peerurls((has_tls ? "https://" : "http://") + (peer ? peer->address : member.peer));
-    to.set_islearner(!membership.is_voter(member.id));
-    group.client().ask(peer ? peer->address : member.peer, net::GetStatus{group.options().name},
-                       group.loop().now() + address_time,
-                       [list, reply, &to, address = peer ? peer->address : "", has_tls](const net::Reply& status) {
-                         const auto* told = std::get_if<net::Status>(&status.body);
-                         if (told != nullptr && !told->peers.empty()) {
-                           const std::string url = url_of(told->peers.front().etcd_address, address, has_tls);
-                           if (!url.empty()) to.add_clienturls(url);
-                         }
-                         if (--list->missing == 0) reply(list->answer);
-                       });
-  }
+  urls.refresh([&group, &urls, reply] {
+    const raft::Membership& membership = group.member().membership;
+    pb::MemberListResponse answer;
+    group.complete(*answer.mutable_header());
+    for (const raft::Member& member : membership.members) {
+      const auto peer = net::parse_peer(member.peer);
+      pb::Member& to = *answer.add_members();
+      to.set_id(member.id.value);
+      to.set_name(peer ? peer->name : member.peer);
+      to.add_peerurls((group.options().tls != nullptr ? "https://" : "http://") + (peer ? peer->address : member.peer));
+      to.set_islearner(!membership.is_voter(member.id));
+      if (const std::string url = urls.url_of(member); !url.empty()) to.add_clienturls(url);
+    }
+    reply(answer);
+  });
 }
 
 // --- maintenance ---
@@ -128,6 +101,30 @@ void add_empty_list(Methods& methods, const std::string& name, Group& group) {
       reply(answer);
     });
   });
+}
+
+// `etcdctl endpoint health` looks here. Only this member's alarm is listed, because the others go on without it. An
+// alarm ends with its cause, so clients can neither raise nor disarm one.
+void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
+  const Health::Alarm alarm = alarm_of(group);
+  const pb::AlarmType type = alarm == Health::Alarm::no_space ? pb::NOSPACE : pb::CORRUPT;
+  const bool is_wanted =
+      request.action() == pb::AlarmRequest::GET && (request.alarm() == pb::NONE || request.alarm() == type);
+  const bool is_listed = alarm != Health::Alarm::none && is_wanted;
+  auto then = [&group, reply, is_listed, type](auto read) {
+    if (!read) return reply.refuse(read.error());
+    pb::AlarmResponse answer;
+    answer.mutable_header()->set_revision(std::get<kv::Overview>(*read).revision);
+    group.complete(*answer.mutable_header());
+    if (is_listed) {
+      pb::AlarmMember& listed = *answer.add_alarms();
+      listed.set_memberid(group.member().self.value);
+      listed.set_alarm(type);
+    }
+    reply(answer);
+  };
+  // A member with a full disk may be unable to serve a read through the leader.
+  is_listed ? group.read_here(nullptr, kv::ReadOverview{}, then) : group.read(nullptr, kv::ReadOverview{}, then);
 }
 
 void move_leader(Group& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
@@ -197,9 +194,10 @@ void add_with_new_member(Methods& methods, const std::string& name, Group& group
 
 }  // namespace
 
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
-  add_with_new_member<pb::MemberListRequest, pb::MemberListResponse>(methods, "/etcdserverpb.Cluster/MemberList", group,
-                                                                     member_list);
+void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls) {
+  add_with_new_member<pb::MemberListRequest, pb::MemberListResponse>(
+      methods, "/etcdserverpb.Cluster/MemberList", group,
+      [&urls](Group& its, const auto&, const auto& reply) { member_list(its, urls, reply); });
   add<pb::StatusRequest, pb::StatusResponse>(
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });
@@ -218,8 +216,7 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
   add_refused<pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse>(methods, "/etcdserverpb.Auth/UserDelete", no_user);
   add_refused<pb::AuthRoleGetRequest, pb::AuthRoleGetResponse>(methods, "/etcdserverpb.Auth/RoleGet", no_role);
   add_refused<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>(methods, "/etcdserverpb.Auth/RoleDelete", no_role);
-  // There is no quota, so there are no alarms.
-  add_empty_list<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group);
+  add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
   // Memory of old revisions returns by itself.
   add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
                                                      [](const auto&, const auto& reply) { reply({}); });

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "zraft/etcd/call.h"
+#include "zraft/etcd/client_urls.h"
 #include "zraft/etcd/group.h"
 #include "zraft/etcd/paged_reads.h"
 
@@ -16,8 +17,8 @@ namespace zraft::etcd {
 // What clients see as the version of the server.
 constexpr const char* etcd_version = "3.6.0";
 
-// Requires: the group and the reads outlive the methods and their calls.
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads);
+// Requires: the group, the reads and the URLs outlive the methods and their calls.
+void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls);
 
 // What to use instead of a method that is not there.
 [[nodiscard]] std::string instead_of(std::string_view method);

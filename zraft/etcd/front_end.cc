@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <array>
+#include <cstdio>
+#include <fstream>
 #include <future>
 #include <optional>
 #include <utility>
@@ -16,6 +18,7 @@
 #include "zraft/etcd/key_value_calls.h"
 #include "zraft/etcd/lease_calls.h"
 #include "zraft/etcd/lock_calls.h"
+#include "zraft/etcd/node_health.h"
 #include "zraft/etcd/range_stream.h"
 #include "zraft/etcd/service.h"
 #include "zraft/etcd/snapshot_calls.h"
@@ -29,6 +32,26 @@
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
+namespace {
+
+// The file is not synced: if it is lost, the members that run tell their addresses again.
+std::unique_ptr<ClientUrls> load_client_urls(Group& group, const std::string& directory) {
+  if (directory.empty()) return std::make_unique<ClientUrls>(group, "", [](const std::string&) { return true; });
+  const std::string path = directory + "/etcd_addresses";
+  std::string saved(std::size_t{64} << 10, '\0');
+  std::ifstream old(path);
+  old.read(saved.data(), std::ssize(saved));
+  saved.resize(static_cast<std::size_t>(old.gcount()));
+  return std::make_unique<ClientUrls>(group, saved, [path](const std::string& text) {
+    const std::string temporary = path + ".new";
+    std::ofstream file(temporary);
+    file << text;
+    file.close();
+    return !file.fail() && std::rename(temporary.c_str(), path.c_str()) == 0;
+  });
+}
+
+}  // namespace
 
 // The thread is the last member, so it stops first.
 struct FrontEnd::World {
@@ -39,6 +62,8 @@ struct FrontEnd::World {
   std::unique_ptr<PagedReads> reads;
   std::unique_ptr<WatchHub> watches;
   std::unique_ptr<LeaseClock> leases;
+  std::unique_ptr<ClientUrls> urls;
+  std::unique_ptr<NodeHealth> health;
   std::unique_ptr<http::Port> port;
   std::optional<net::LoopThread> thread;
 };
@@ -80,6 +105,8 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   world->reads = std::make_unique<PagedReads>(*world->group);
   world->watches = std::make_unique<WatchHub>(*world->group);
   world->leases = std::make_unique<LeaseClock>(*world->group);
+  world->urls = load_client_urls(*world->group, options.directory);
+  world->health = std::make_unique<NodeHealth>(*world->group);
 
   Methods methods;
   add_key_value_calls(methods, *world->group, *world->reads);
@@ -87,14 +114,18 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_watch_calls(methods, *world->group, *world->watches);
   add_lease_calls(methods, *world->group, *world->leases);
   add_lock_calls(methods, *world->group, *world->watches);
-  add_cluster_calls(methods, *world->group, *world->reads);
+  add_cluster_calls(methods, *world->group, *world->reads, *world->urls);
   add_snapshot_calls(methods, *world->group);
   const auto problem = [&group = *world->group] { return group.problem(); };
-  add_health_calls(methods, *world->loop, problem);
+  const auto health = [&node = *world->health] { return node.now(); };
+  add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
   std::array<char, 256> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
-  ServiceOptions service{
-      .version = etcd_version, .own_names = {listen->host, machine.data()}, .instead = instead_of, .problem = problem};
+  ServiceOptions service{.version = etcd_version,
+                         .own_names = {listen->host, machine.data()},
+                         .instead = instead_of,
+                         .problem = problem,
+                         .health = health};
   auto port = http::Port::open(
       {.name = "etcd API", .listen = options.listen, .tls = host.tls(), .has_http2 = true, .log = options.log},
       *world->loop, std::make_unique<Service>(*world->loop, std::move(service), std::move(methods)));

@@ -16,8 +16,9 @@ namespace zraft::etcd {
 class FrontEnd {
  public:
   struct Options {
-    std::string listen = {};   // "HOST:PORT"; port 0: any free one
-    std::string group = "kv";  // whose keys the clients see
+    std::string listen = {};     // "HOST:PORT"; port 0: any free one
+    std::string group = "kv";    // whose keys the clients see
+    std::string directory = {};  // for the file with the addresses of the members; empty: there is none
     LogSink log = {};
   };
 

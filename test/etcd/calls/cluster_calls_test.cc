@@ -3,6 +3,7 @@
 // What clients of etcd learn about the cluster.
 #include "zraft/etcd/cluster_calls.h"
 #include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/node_health.h"
 #include "zraft/etcd/rpc.pb.h"
 
 namespace zraft::etcd {
@@ -15,7 +16,11 @@ class ClusterCallsTest : public test::OneNode {
   void SetUp() override {
     group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
     reads_.emplace(*group_);
-    add_cluster_calls(methods_, *group_, *reads_);
+    urls_.emplace(*group_, "", [this](const std::string& text) {
+      saved_ = text;
+      return true;
+    });
+    add_cluster_calls(methods_, *group_, *reads_, *urls_);
   }
 
   std::shared_ptr<test::Told> call(const std::string& method) {
@@ -31,6 +36,8 @@ class ClusterCallsTest : public test::OneNode {
   }
 
   std::optional<PagedReads> reads_;
+  std::optional<ClientUrls> urls_;
+  std::string saved_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
@@ -47,6 +54,97 @@ TEST_F(ClusterCallsTest, ThereAreNoUsersAndNoRoles) {
   for (const char* method : {"Auth/RoleGet", "Auth/RoleDelete"}) {
     EXPECT_EQ(call(method)->end->text, "etcdserver: role name not found");
   }
+}
+
+// This node has the leader x, and the node b:1 has y.
+class TwoMembersTest : public ClusterCallsTest {
+ protected:
+  TwoMembersTest() {
+    here_.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}});
+    there_ = here_;
+    there_.self = {2};
+    there_.role = "follower";
+    there_.etcd_address = "0.0.0.0:2379";
+    apply(kv::KeepHistory{});
+  }
+  void answer_look(const Ask& ask) override {
+    if (is_empty_) return reply(ask, Error{Code::not_found, "no such group"});
+    reply(ask, net::Status{.host = ask.host(), .version = "1", .peers = {ask.host() == "a:1" ? here_ : there_}});
+  }
+  std::string url_of_other() {
+    const pb::Member other = call("Cluster/MemberList")->last<pb::MemberListResponse>().members(1);
+    return other.clienturls().empty() ? "none" : other.clienturls(0);
+  }
+
+  net::PeerStatus here_{.group = "kv", .self = {1}, .role = "leader", .leader = "x@a:1", .term = {1}};
+  net::PeerStatus there_;
+  bool is_empty_ = false;
+};
+
+TEST_F(TwoMembersTest, ADeadMemberKeepsItsUrlAlsoIfNobodyHasAskedBefore) {
+  serve_for(500);
+  is_dead_["b:1"] = true;
+  EXPECT_EQ(url_of_other(), "http://b:2379");
+  const ClientUrls restarted(*group_, "damaged\n" + saved_ + "1 a:23", [](const std::string&) { return true; });
+  EXPECT_EQ(restarted.url_of(here_.membership.members[1]), "http://b:2379");
+  EXPECT_EQ(restarted.url_of(here_.membership.members[0]), "") << "its line is cut off";
+}
+
+TEST_F(TwoMembersTest, OnlyTheMemberItselfTakesItsUrlBack) {
+  EXPECT_EQ(url_of_other(), "http://b:2379");
+  there_.etcd_address = "";
+  there_.role = "loading";
+  EXPECT_EQ(url_of_other(), "http://b:2379");
+  there_.role = "follower";
+  there_.self = {3};
+  EXPECT_EQ(url_of_other(), "http://b:2379");
+  there_.self = {2};
+  EXPECT_EQ(url_of_other(), "none");
+  EXPECT_EQ(saved_, "");
+}
+
+TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
+  NodeHealth health(*group_);
+  here_.problem = "the disk of its log is full";
+  const auto listed = call("Maintenance/Alarm")->last<pb::AlarmResponse>();
+  ASSERT_EQ(listed.alarms_size(), 1);
+  EXPECT_EQ(listed.alarms(0).alarm(), pb::NOSPACE);
+  EXPECT_EQ(listed.alarms(0).memberid(), 1U);
+  EXPECT_EQ(health.now().problem(), here_.problem);
+  here_.problem = "";
+  EXPECT_EQ(call("Maintenance/Alarm")->last<pb::AlarmResponse>().alarms_size(), 0);
+  EXPECT_EQ(health.now().problem(), "");
+}
+
+TEST_F(TwoMembersTest, AGroupThatRefusesClientsOfEtcdIsNotHealthy) {
+  NodeHealth health(*group_);
+  here_.version = 4;
+  serve_for(2000);
+  EXPECT_TRUE(health.now().problem().ends_with("run zraft upgrade kv"));
+  here_.version = 5;
+  here_.backend = "rocksdb";
+  serve_for(2000);
+  EXPECT_TRUE(health.now().problem().ends_with("need memory"));
+}
+
+TEST_F(TwoMembersTest, LocalReadsAreReadyFromTheFirstLeaderOn) {
+  NodeHealth health(*group_);
+  is_empty_ = true;
+  serve_for(2000);
+  EXPECT_TRUE(health.now().problem().starts_with("this node runs no member of the group kv: "));
+  is_empty_ = false;
+  here_.role = "follower";
+  here_.leader = "";
+  serve_for(2000);
+  EXPECT_NE(health.now().local_reads, "");
+  here_.role = "leader";
+  here_.leader = "x@a:1";
+  serve_for(2000);
+  here_.role = "follower";
+  here_.leader = "";
+  serve_for(2000);
+  EXPECT_NE(health.now().leader, "");
+  EXPECT_EQ(health.now().local_reads, "");
 }
 
 }  // namespace
