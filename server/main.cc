@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -17,10 +18,12 @@
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
 #include "server/log_lines.h"
+#include "server/port_keeper.h"
 #include "server/reload.h"
 #include "server/systemd.h"
 #include "zraft/etcd/front_end.h"
 #include "zraft/host/embed.h"
+#include "zraft/host/host.h"
 #include "zraft/http/admin_server.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
@@ -33,6 +36,7 @@ using server::CommandLine;
 
 constexpr int exit_failed = 1;
 constexpr int exit_settings = 2;
+constexpr Duration port_retry_pause = Duration::seconds(1);
 
 void print(const std::string& text) { std::fwrite(text.data(), 1, text.size(), stdout); }
 
@@ -55,39 +59,50 @@ void fit_into_limit_of_files(host::Options& options, const LogSink& log) {
                              ", half of the open files limit of this process; raise that limit (ulimit -n)");
 }
 
-// A node without its admin port still serves.
-std::unique_ptr<http::AdminServer> start_admin(const server::Settings& settings, host::EmbeddedHost& host,
-                                               const http::RecentLog& recent_log, const LogSink& log) {
-  if (settings.admin_listen == "none") return nullptr;
-  auto admin = http::AdminServer::start(
-      {.listen = settings.admin_listen,
-       .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
-       .log = log},
-      host, recent_log);
-  if (!admin) {
-    log(LogLevel::error, "the admin port is not available: " + admin.error().text);
-    return nullptr;
-  }
-  log(LogLevel::info,
-      "dashboard and metrics: http" + std::string(settings.host.tls.is_on() ? "s" : "") + "://" + (*admin)->address());
-  return std::move(*admin);
+// What serves the other ports. The keeper is the last member, because its thread sets the others.
+struct FrontEnds {
+  std::unique_ptr<http::AdminServer> admin;
+  std::unique_ptr<etcd::FrontEnd> etcd;
+  std::optional<server::PortKeeper> keeper;
+};
+
+// `given`: the settings before they got their defaults.
+void start_front_ends(FrontEnds& ends, const server::Settings& given, host::EmbeddedHost& host,
+                      const http::RecentLog& recent_log, const LogSink& log) {
+  const server::Settings settings = server::in_force(given);
+  const std::string scheme = settings.host.tls.is_on() ? "https://" : "http://";
+  const auto open_admin = [&, settings, scheme]() -> Result<> {
+    auto admin = http::AdminServer::start(
+        {.listen = settings.admin_listen,
+         .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
+         .log = log},
+        host, recent_log);
+    if (!admin) return fail(admin);
+    ends.admin = std::move(*admin);
+    log(LogLevel::info, "dashboard and metrics: " + scheme + ends.admin->address());
+    return {};
+  };
+  const auto open_etcd = [&, settings, scheme]() -> Result<> {
+    auto front_end =
+        etcd::FrontEnd::start({.listen = settings.etcd_listen, .directory = settings.host.data_dir, .log = log}, host);
+    if (!front_end) return fail(front_end);
+    ends.etcd = std::move(*front_end);
+    log(LogLevel::info, "API of etcd: " + scheme + ends.etcd->address());
+    return {};
+  };
+  std::vector<server::PortKeeper::Port> ports;
+  if (settings.admin_listen != "none") ports.push_back({"admin", !given.admin_listen.empty(), open_admin});
+  if (settings.etcd_listen != "none") ports.push_back({"etcd", !given.etcd_listen.empty(), open_etcd});
+  // The setting keeps the name of a host, which a certificate may need. It is empty if it has port 0.
+  const auto report = [&ends, &host, named = settings.host.host.etcd_address](const std::string& problem) {
+    const std::string address = ends.etcd == nullptr ? "" : named.empty() ? ends.etcd->address() : named;
+    host.post([address, problem](host::Host& running) { running.set_ports({address, problem}); });
+  };
+  ends.keeper.emplace(std::move(ports), port_retry_pause, log, report);
 }
 
-// A node without its etcd port still serves.
-std::unique_ptr<etcd::FrontEnd> start_etcd(const server::Settings& settings, host::EmbeddedHost& host,
-                                           const LogSink& log) {
-  if (settings.etcd_listen == "none") return nullptr;
-  auto front_end = etcd::FrontEnd::start({.listen = settings.etcd_listen, .log = log}, host);
-  if (!front_end) {
-    log(LogLevel::error, "the etcd port is not available: " + front_end.error().text);
-    return nullptr;
-  }
-  log(LogLevel::info,
-      "API of etcd: http" + std::string(settings.host.tls.is_on() ? "s" : "") + "://" + (*front_end)->address());
-  return std::move(*front_end);
-}
-
-int run(const std::vector<std::string>& arguments, server::Settings settings) {
+int run(const std::vector<std::string>& arguments, const server::Settings& given) {
+  server::Settings settings = server::in_force(given);
   ::umask(077);  // for the files of RocksDB
   // Without these signals, the write fails with an error code.
   std::signal(SIGPIPE, SIG_IGN);
@@ -113,6 +128,7 @@ int run(const std::vector<std::string>& arguments, server::Settings settings) {
   }
   settings.host.host.check_laws = ZRAFT_CHECK_LAWS;
   settings.host.catch_signals = true;
+  settings.host.host.etcd_address.clear();  // until the port is open
   using Machine = Result<std::unique_ptr<node::StateMachine>>;
   const host::Backends backends{
       {"memory", [limits = settings.kv] { return std::make_unique<machines::MemoryKv>(limits); }},
@@ -125,18 +141,19 @@ int run(const std::vector<std::string>& arguments, server::Settings settings) {
     log(LogLevel::error, "zraftd cannot start: " + started.error().text);
     return exit_failed;
   }
-  auto admin = start_admin(settings, **started, recent_log, log);
-  auto front_end = start_etcd(settings, **started, log);
+  FrontEnds ends;
+  start_front_ends(ends, given, **started, recent_log, log);
   const server::HeapTrimmer trimmer;
   const std::jthread systemd = server::notify_systemd(**started);
   const Result<> ended = (*started)->wait();
+  ends.keeper.reset();
   if (ended) {
-    if (front_end != nullptr) front_end->send_away();
+    if (ends.etcd != nullptr) ends.etcd->send_away();
     log(LogLevel::info, "zraftd hands its leadership to other nodes");
     (*started)->hand_over();
     // The last requests still need this host.
-    admin.reset();
-    front_end.reset();
+    ends.admin.reset();
+    ends.etcd.reset();
     log(LogLevel::info, "zraftd stops");
   } else {
     log(LogLevel::error, "zraftd stops, because its disk failed: " + ended.error().text);
@@ -163,6 +180,6 @@ int main(int argc, char** argv) {
   switch (asked.action) {
     case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;
-    default: return run(arguments, server::in_force(std::move(asked.settings)));
+    default: return run(arguments, asked.settings);
   }
 }

@@ -5,6 +5,7 @@
 # them, and writes that are in flight when the leader is killed are applied once.
 import base64
 import json
+import socket
 import subprocess
 import sys
 import threading
@@ -105,6 +106,21 @@ class Etcdctl(Etcd):
         self.assertIn(lease, self.etcdctl(node, "lease", "list"))
         self.assertEqual(self.etcdctl(node, "lease", "revoke", lease), f"lease {lease} revoked\n")
         self.assertEqual(self.etcdctl(node, "get", "mine"), "")
+
+    def test_members_have_their_url_while_dead_but_not_while_the_port_is_taken(self):
+        asked, _, other = self.nodes
+        url = f"http://{other.etcd}"
+        other.kill()
+        with socket.create_server(("127.0.0.1", int(other.etcd.split(":")[1]))):
+            other.start()
+            wait.until("the port is reported", lambda: "the etcd port is not available" in self.zraft("health").stdout)
+            self.assertNotIn(url, self.etcdctl(asked, "member", "list"))
+        wait.until("the port is open", lambda: url in self.etcdctl(asked, "member", "list"))
+        wait.until("the group is healthy", lambda: self.zraft("health").returncode == 0)
+        other.kill()
+        asked.kill()
+        asked.start()
+        wait.until("the dead member has its URL", lambda: url in self.run_etcdctl(asked, "member", "list").stdout)
 
     def test_a_snapshot_is_a_file_of_etcd(self):
         for key in ("a", "b", "c"):

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Opens the admin port and the etcd port. A node serves without them, so a port that cannot be opened does not stop it:
+// the port is reported, and tried again until it is open.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/base/result.h"
+#include "zraft/base/time.h"
+
+namespace zraft::server {
+
+class PortKeeper {
+ public:
+  struct Port {
+    std::string name = {};    // "etcd" for the setting etcd_listen
+    bool is_required = true;  // false: nobody has asked for it, so the node is healthy without it
+    std::function<Result<>()> open = {};
+  };
+  // Gets the reason why required ports are not open, or an empty text, after each attempt.
+  using Report = std::function<void(const std::string& problem)>;
+
+  // Makes the first attempt before it returns. Later ones run on a thread of their own, until the destructor.
+  PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Report report);
+
+ private:
+  void attempt(bool is_first);
+
+  std::vector<Port> closed_;
+  const LogSink log_;
+  const Report report_;
+  std::jthread thread_;
+};
+
+}  // namespace zraft::server
