@@ -5,7 +5,7 @@
 # over the API of etcd), and injects faults: kills, freezes, network partitions, full disks, lost and corrupt blocks, a
 # missing directory, a stderr that nobody reads, floods of connections, invalid data from a stranger. At the end all
 # faults are healed. Then all members must have the same state, the history of the clients must be linearizable, and
-# clients of etcd must have lost nothing.
+# clients of etcd must have lost nothing, seen no earlier state, and shared no lock.
 #
 #   sudo make chaos MINUTES=15        or        test/chaos/run.py --minutes 15 [--seed 7]
 #
@@ -345,8 +345,10 @@ def main():
         seconds = int(options.minutes * 60)
         hosts = ",".join(node.address for node in chaos.nodes)
         for command in ([BIN / "chaos_load", hosts, seconds, options.clients],
-                        [ROOT / "test/chaos/etcd_load.py", seconds, *(node.etcd for node in chaos.nodes)]):
-            loads.append(subprocess.Popen([str(word) for word in command]))
+                        [ROOT / "test/chaos/etcd_load.py", seconds, BIN / "zraft",
+                         *(node.etcd for node in chaos.nodes)]):
+            loads.append(subprocess.Popen([str(word) for word in command],
+                                          env=dict(os.environ, ZRAFT_HOSTS=hosts, ZRAFT_GROUP="kv")))
         chaos.break_things(time.monotonic() + seconds - 10)
         statuses = [load.wait(600) for load in loads]
         chaos.check_members()

@@ -22,7 +22,7 @@ def use_python_of_debian():
 def messages(place, name="rpc"):
     """Generates the messages into this directory, and returns the module of one file."""
     subprocess.run(["protoc", f"--proto_path={ROOT}", f"--python_out={place}",
-                    *(f"zraft/etcd/{name}.proto" for name in ("auth", "health", "kv", "rpc"))], check=True)
+                    *(f"zraft/etcd/{name}.proto" for name in ("auth", "health", "kv", "lock", "rpc"))], check=True)
     sys.path.insert(0, str(place))
     return importlib.import_module(f"zraft.etcd.{name}_pb2")
 
