@@ -52,6 +52,15 @@ TEST(Readiness, NeedsALeaderInEachGroup) {
   EXPECT_NE(problems_of(status).find("its disk failed"), std::string::npos);
 }
 
+TEST(Readiness, WaitsForAMemberThatCatchesUp) {
+  net::Status fetching = leader_of_three();
+  fetching.peers[0].fetching.bytes_total = 1;
+  EXPECT_NE(problems_of(fetching).find("catching up"), std::string::npos);
+  net::Status replaying = leader_of_three();
+  replaying.peers[0].commit = {50'000};
+  EXPECT_NE(problems_of(replaying).find("catching up"), std::string::npos);
+}
+
 TEST(Readiness, NeedsAMember) {
   net::Status status = leader_of_three();
   EXPECT_NE(metrics_of(status).find("\nzraft_is_ready 1\n"), std::string::npos);

@@ -68,6 +68,10 @@ void tell_status(const Group& group, kv::Revision revision, const Reply<pb::Stat
     if (one.peer == member.leader) answer.set_leader(one.id.value);
   }
   if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
+  if (const Health::Alarm alarm = alarm_of(group); alarm != Health::Alarm::none) {
+    const std::string name = alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
+    answer.add_errors("memberID:" + std::to_string(member.self.value) + " alarm:" + name);
+  }
   answer.set_raftindex(member.commit.value);
   answer.set_raftappliedindex(member.applied.value);
   answer.set_raftterm(group.term().value);

@@ -188,6 +188,12 @@ void add_load(Metrics& metrics, const monitoring::Load& load) {
   metrics.sample({}, std::uint64_t{load.queued_bytes});
 }
 
+// A member under load has far fewer entries to apply than one that has just started.
+bool is_catching_up(const net::PeerStatus& peer) {
+  constexpr std::uint64_t unapplied_max = 10'000;
+  return peer.fetching.bytes_total > 0 || peer.commit.value > peer.applied.value + unapplied_max;
+}
+
 std::uint64_t count_members(const net::Status& status) {
   const auto is_member = [](const net::PeerStatus& peer) { return peer.role != "removed"; };
   return static_cast<std::uint64_t>(std::ranges::count_if(status.peers, is_member));
@@ -204,7 +210,8 @@ std::string problems_of(const net::Status& status) {
   std::string text;
   for (const net::PeerStatus& peer : status.peers) {
     if (peer.role == "removed") continue;
-    const std::string problem = client::problem_of(peer);
+    std::string problem = client::problem_of(peer);
+    if (problem.empty() && is_catching_up(peer)) problem = "it is catching up with its leader: wait until it has";
     if (!problem.empty()) text += "group " + peer.group + ", " + peer.peer + ": " + problem + "\n";
   }
   return text;

@@ -111,6 +111,7 @@ TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
   EXPECT_EQ(listed.alarms(0).alarm(), pb::NOSPACE);
   EXPECT_EQ(listed.alarms(0).memberid(), 1U);
   EXPECT_EQ(health.now().problem(), here_.problem);
+  EXPECT_EQ(call("Maintenance/Status")->last<pb::StatusResponse>().errors(0), "memberID:1 alarm:NOSPACE");
   here_.problem = "";
   EXPECT_EQ(call("Maintenance/Alarm")->last<pb::AlarmResponse>().alarms_size(), 0);
   EXPECT_EQ(health.now().problem(), "");

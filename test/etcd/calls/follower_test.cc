@@ -24,7 +24,7 @@ class AtAFollower : public client::test::LongBench {
     add_key_value_calls(methods_, group_, reads_);
     add_watch_calls(methods_, group_, watches_);
     add_lease_calls(methods_, group_, leases_);
-    add_cluster_calls(methods_, group_, reads_);
+    add_cluster_calls(methods_, group_, reads_, urls_);
   }
 
   void answer_look(const Ask& ask) override {
@@ -120,6 +120,7 @@ class AtAFollower : public client::test::LongBench {
   PagedReads reads_{group_};
   WatchHub watches_{group_};
   LeaseClock leases_{group_};
+  ClientUrls urls_{group_, "", [](const std::string&) { return true; }};
   Methods methods_;
 };
 
