@@ -4,6 +4,7 @@
 #pragma once
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
@@ -16,9 +17,10 @@ namespace zraft::net::test {
 
 class Authority {
  public:
-  explicit Authority(const std::string& name)
+  // With `above`, it is an intermediate CA.
+  explicit Authority(const std::string& name, const Authority* above = nullptr)
       : place_(std::filesystem::path(testing::TempDir()) / ("zraft_tls_" + name + std::to_string(::getpid()))),
-        ca_(*make_certificate({.name = name, .use = CertificateUse::authority}, nullptr)) {
+        ca_(*make_certificate({.name = name, .use = CertificateUse::authority}, above ? &above->ca_ : nullptr)) {
     std::filesystem::create_directories(place_);
     write("ca.crt", ca_.certificate);
   }
@@ -33,6 +35,7 @@ class Authority {
             .key = write(wanted.name + ".key", made.key),
             .ca = (place_ / "ca.crt").string()};
   }
+  [[nodiscard]] const CertifiedKey& own() const { return ca_; }
   std::string write(const std::string& name, const std::string& text) const {
     const std::string path = (place_ / name).string();
     std::ofstream(path) << text;

@@ -6,9 +6,12 @@
 
 #include <gtest/gtest.h>
 #include <malloc.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <unistd.h>
 
 #include <array>
+#include <ctime>
 
 #include "test/net_real/real_world.h"
 #include "test/net_real/tls_files.h"
@@ -70,13 +73,12 @@ class TlsTest : public testing::Test {
     return reasons;
   }
 
-  // Overwrites a certificate and its key. Each time, the files get another age, because two changes in a row could
-  // happen at the same time by the clock of the file system.
-  void replace(const TlsFiles& files, const TlsFiles& by) {
-    ++age_;
+  // Overwrites a certificate and its key. The files keep their time of change, as in the image of a container.
+  static void replace(const TlsFiles& files, const TlsFiles& by) {
     for (const auto& [to, from] : {std::pair(files.cert, by.cert), {files.key, by.key}}) {
+      const auto changed_at = std::filesystem::last_write_time(to);
       std::filesystem::copy_file(from, to, std::filesystem::copy_options::overwrite_existing);
-      std::filesystem::last_write_time(to, std::filesystem::last_write_time(to) - age_);
+      std::filesystem::last_write_time(to, changed_at);
     }
   }
 
@@ -90,7 +92,6 @@ class TlsTest : public testing::Test {
   std::unique_ptr<node::Link> client_link_;
   const Authority ca_{"ca"};
   const TlsFiles n1_ = ca_.issue({.name = "n1"});
-  std::chrono::hours age_{0};
   const TlsFiles alice_ = ca_.issue({.name = "alice", .use = CertificateUse::client});
 };
 
@@ -230,6 +231,82 @@ TEST_F(TlsTest, KeepsNoMemoryForWhatWasSent) {
   EXPECT_LT(used(), limit) << "after a large answer";
 }
 
+using Bio = std::unique_ptr<BIO, decltype(&BIO_free)>;
+using Key = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
+
+std::string content_of(const Bio& bio) {
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(bio.get(), &text);
+  return {text, static_cast<std::size_t>(size)};
+}
+
+std::string key_of_another_type() {
+  const Key key(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"), EVP_PKEY_free);
+  const Bio out(BIO_new(BIO_s_mem()), BIO_free);
+  PEM_write_bio_PrivateKey(out.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  return content_of(out);
+}
+
+// Changes the certificate, and signs it again.
+void change(const Authority& ca, const TlsFiles& files, const std::function<void(X509*)>& how) {
+  const Bio in(BIO_new_file(files.cert.c_str(), "r"), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> read(PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr),
+                                                         X509_free);
+  const Bio secret(BIO_new_mem_buf(ca.own().key.c_str(), -1), BIO_free);
+  const Key key(PEM_read_bio_PrivateKey(secret.get(), nullptr, nullptr, nullptr), EVP_PKEY_free);
+  how(read.get());
+  ASSERT_GT(X509_sign(read.get(), key.get(), EVP_sha256()), 0);
+  const Bio out(BIO_new(BIO_s_mem()), BIO_free);
+  PEM_write_bio_X509(out.get(), read.get());
+  std::ofstream(files.cert) << content_of(out);
+}
+
+void remove_extension(X509* certificate, int kind) {
+  X509_EXTENSION_free(X509_delete_ext(certificate, X509_get_ext_by_NID(certificate, kind, -1)));
+}
+
+TEST_F(TlsTest, KnowsAClientByItsCommonName) {
+  change(ca_, alice_, [](X509* it) { remove_extension(it, NID_subject_alt_name); });
+  EXPECT_EQ(name_seen(**TlsContext::load(n1_), **TlsContext::load(alice_), Instant{1}), "alice");
+}
+
+TEST_F(TlsTest, TrustsAnIntermediateCaWithoutItsRoot) {
+  const Authority middle("middle", &ca_);
+  const TlsFiles node = middle.issue({.name = "n1"});
+  const auto server = *TlsContext::load(node, "n1");
+  EXPECT_TRUE(TlsContext::check(node, "n1"));
+  EXPECT_EQ(name_seen(*server, **TlsContext::load(middle.issue({.name = "bob"})), Instant{1}), "bob");
+  const auto of_root = *TlsContext::load({.cert = alice_.cert, .key = alice_.key, .ca = node.ca});
+  EXPECT_TRUE(name_seen(*server, *of_root, Instant{1}).contains("unknown CA")) << "the root is not in the file";
+}
+
+TEST_F(TlsTest, ANodeThatOthersWouldRefuseStartsAndSaysSo) {
+  change(ca_, n1_, [](X509* it) {
+    remove_extension(it, NID_ext_key_usage);
+    X509_EXTENSION* const usage = X509V3_EXT_conf_nid(nullptr, nullptr, NID_ext_key_usage, "serverAuth");
+    X509_add_ext(it, usage, -1);
+    X509_EXTENSION_free(usage);
+  });
+  std::string said;
+  EXPECT_TRUE(TlsContext::load(n1_, "n1", [&](LogLevel, std::string_view text) { said = text; }));
+  EXPECT_TRUE(said.contains("serverAuth and clientAuth")) << said;
+  EXPECT_FALSE(TlsContext::check(n1_, "n1"));
+}
+
+TEST_F(TlsTest, WarnsOnceBeforeACertificateExpires) {
+  std::vector<std::string> said;
+  const auto node = *TlsContext::load(n1_, "n1", [&](LogLevel, std::string_view text) { said.emplace_back(text); });
+  node->look_at_files(Instant{1});
+  EXPECT_TRUE(said.empty());
+  ca_.issue({.name = "n1", .days = 29});
+  for (const int seconds : {2, 4}) node->look_at_files(Instant{1} + Duration::seconds(seconds));
+  ASSERT_EQ(said.size(), 2U);
+  EXPECT_TRUE(said[1].starts_with("tls_cert: a certificate in " + n1_.cert + " expires at 2")) << said[1];
+  const auto days_left = [&](std::size_t file) { return (node->expiries().at(file).at - std::time(nullptr)) / 86'000; };
+  EXPECT_EQ(days_left(0), 29);
+  EXPECT_GE(days_left(1), 365);
+}
+
 TEST_F(TlsTest, UsesChangedFilesForNewConnections) {
   std::vector<std::string> said;
   const auto server = *TlsContext::load(n1_);
@@ -261,6 +338,14 @@ TEST_F(TlsTest, KeepsThePreviousFilesIfTheChangedOnesCannotBeUsed) {
   expect_problem({.cert = damaged, .key = damaged, .ca = {}},
                  "tls_cert: " + files.cert + " has no certificate in PEM format");
   expect_problem({.cert = n1_.cert, .key = alice_.key, .ca = {}},
+                 "tls_key: " + files.key + " must have the private key of the certificate in " + files.cert +
+                     ", in PEM format and without a password");
+  const Authority other("other");
+  expect_problem(other.issue({.name = "n2"}),
+                 "tls_cert: " + files.cert + " cannot be verified with " + files.ca +
+                     ": unable to get local issuer certificate; set tls_ca to the valid certificate of the CA that "
+                     "issued it");
+  expect_problem({.cert = n1_.cert, .key = ca_.write("other.key", key_of_another_type()), .ca = {}},
                  "tls_key: " + files.key + " must have the private key of the certificate in " + files.cert +
                      ", in PEM format and without a password");
   expect_problem(n1_,

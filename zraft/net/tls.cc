@@ -13,10 +13,12 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <mutex>
 #include <optional>
+#include <sstream>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -26,6 +28,8 @@ namespace zraft::net {
 namespace {
 
 constexpr Duration check_interval = Duration::seconds(1);  // between checks whether the files have changed
+constexpr std::int64_t day_seconds = 86'400;
+constexpr std::int64_t warning_days = 30;  // before a certificate expires
 // An idle stream keeps the memory of a small output only. A larger one gets room at once, because growing copies it.
 constexpr std::size_t small_output = TlsStream::record_max;
 constexpr std::size_t large_output = 10 * TlsStream::record_max;
@@ -38,14 +42,28 @@ struct FreeOpenSsl {
 template <class T>
 using Owned = std::unique_ptr<T, FreeOpenSsl>;
 
+// The last one, as in etcd.
+std::string common_name_of(X509* certificate) {
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  std::string name;
+  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
+    unsigned char* text = nullptr;
+    const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (size >= 0) name.assign(reinterpret_cast<const char*>(text), static_cast<std::size_t>(size));
+    OPENSSL_free(text);
+  }
+  return name;
+}
+
 node::Principal principal_of(X509* certificate) {
   node::Principal principal;
+  principal.common_name = common_name_of(certificate);
   principal.may_be_host = X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) == 1;
   const Owned<GENERAL_NAMES> names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type != GEN_DNS) continue;
+    if (name->type != GEN_DNS || ASN1_STRING_length(name->d.dNSName) == 0) continue;  // cfssl makes empty ones
     principal.names.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
                                  static_cast<std::size_t>(ASN1_STRING_length(name->d.dNSName)));
   }
@@ -80,19 +98,45 @@ Result<> check_name(SSL_CTX* context, const std::string& file, const std::string
                 "tls_cert: " + file + " is for clients only; use a certificate for the node " + name);
   }
   if (self.has(name)) return {};
-  return fail(Code::bad_request, "tls_cert: " + file + " is for " + text_of(self) + ", and this node is " + name +
+  const std::string has = self.names.empty() ? " has no DNS name" : " is for " + text_of(self);
+  return fail(Code::bad_request, "tls_cert: " + file + has + ", and this node is " + name +
                                      "; use a certificate with the DNS name " + name);
+}
+
+std::vector<X509*> certificates_of_ca(SSL_CTX* context) {
+  const STACK_OF(X509_OBJECT)* const trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+  std::vector<X509*> all;
+  for (int i = 0; i < sk_X509_OBJECT_num(trusted); ++i) {
+    // Null: a list of revoked certificates.
+    if (X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i))) all.push_back(certificate);
+  }
+  return all;
+}
+
+std::vector<X509*> certificates_of_cert(SSL_CTX* context) {
+  std::vector<X509*> all{SSL_CTX_get0_certificate(context)};
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  for (int i = 0; i < sk_X509_num(chain); ++i) all.push_back(sk_X509_value(chain, i));
+  return all;
 }
 
 // Whether OpenSSL can trust a certificate of another process because of those in tls_ca.
 bool can_verify(SSL_CTX* context) {
-  const STACK_OF(X509_OBJECT)* const trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
-  for (int i = 0; i < sk_X509_OBJECT_num(trusted); ++i) {
-    X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
-    if (certificate == nullptr) continue;  // a list of revoked certificates
-    if (X509_check_ca(certificate) != 0 || X509_self_signed(certificate, 0) == 1) return true;
+  return std::ranges::any_of(certificates_of_ca(context), [own = SSL_CTX_get0_certificate(context)](X509* one) {
+    return X509_check_ca(one) != 0 || X509_self_signed(one, 0) == 1 || X509_cmp(one, own) != 0;
+  });
+}
+
+// In seconds since 1970.
+std::int64_t first_expiry(const std::vector<X509*>& certificates) {
+  std::int64_t first = INT64_MAX;
+  for (const X509* certificate : certificates) {
+    std::tm end{};
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) continue;
+    first = std::min<std::int64_t>(first, ::timegm(&end));
   }
-  return false;
+  return first;
 }
 
 Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name) {
@@ -105,6 +149,8 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
   if (raw == nullptr) return fail(Code::io, "cannot start TLS: OpenSSL has no memory");
   SSL_CTX_set_min_proto_version(raw, TLS1_3_VERSION);
   SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  // Each certificate in tls_ca is trusted, also that of an intermediate CA without its root.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);  // idle connections use little memory
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
@@ -113,9 +159,19 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
   SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return 0; });
   ERR_clear_error();
   if (SSL_CTX_use_certificate_chain_file(raw, files.cert.c_str()) != 1) {
+    const unsigned long error = ERR_peek_last_error();
+    const char* const reason = ERR_reason_error_string(error);
+    if (const int code = ERR_GET_REASON(error); reason != nullptr && ERR_GET_LIB(error) == ERR_LIB_SSL &&
+                                                (code == SSL_R_EE_KEY_TOO_SMALL || code == SSL_R_CA_KEY_TOO_SMALL ||
+                                                 code == SSL_R_CA_MD_TOO_WEAK)) {
+      return fail(Code::bad_request, "tls_cert: " + files.cert + " is too weak (" + reason +
+                                         "); use RSA with 2048 bits or more, or P-256, and SHA-256");
+    }
     return fail(Code::bad_request, "tls_cert: " + files.cert + " has no certificate in PEM format");
   }
-  if (SSL_CTX_use_PrivateKey_file(raw, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
+  // OpenSSL keeps a pair for each type of key. So it takes a key of another type, which then has no certificate.
+  if (SSL_CTX_use_PrivateKey_file(raw, files.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+      SSL_CTX_check_private_key(raw) != 1) {
     return fail(Code::bad_request, "tls_key: " + files.key + " must have the private key of the certificate in " +
                                        files.cert + ", in PEM format and without a password");
   }
@@ -131,8 +187,47 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
   return context;
 }
 
-bool has_expired(SSL_CTX* context) {
-  return X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context))) < 0;
+Result<> check_dates(SSL_CTX* context, const TlsFiles& files) {
+  const X509* const own = SSL_CTX_get0_certificate(context);
+  if (X509_cmp_current_time(X509_get0_notAfter(own)) < 0) {
+    return fail(Code::bad_request, "tls_cert: " + files.cert + " has expired; create a new certificate");
+  }
+  if (X509_cmp_current_time(X509_get0_notBefore(own)) <= 0) return {};
+  return fail(Code::bad_request, "tls_cert: " + files.cert + " is not valid yet; check the clocks");
+}
+
+// Connects a node to itself in memory, which shows whether other nodes with the same CA accept its certificate.
+Result<> check_handshake(SSL_CTX* context, const TlsFiles& files) {
+  if (Result<> current = check_dates(context, files); !current) return current;
+  const std::array<Owned<SSL>, 2> sides{Owned<SSL>(SSL_new(context)), Owned<SSL>(SSL_new(context))};
+  std::array<BIO*, 2> ends{};
+  if (sides[0] == nullptr || sides[1] == nullptr || BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) != 1) {
+    return fail(Code::io, "cannot start TLS: OpenSSL has no memory");
+  }
+  for (const std::size_t side : {0U, 1U}) SSL_set_bio(sides[side].get(), ends[side], ends[side]);
+  SSL_set_connect_state(sides[0].get());
+  SSL_set_accept_state(sides[1].get());
+  constexpr std::size_t turns_max = 64;  // a long chain of certificates needs several
+  for (std::size_t turn = 0; turn < turns_max && SSL_is_init_finished(sides[1].get()) != 1; ++turn) {
+    SSL* const ssl = sides[turn % 2].get();
+    ERR_clear_error();
+    const int error = SSL_get_error(ssl, SSL_do_handshake(ssl));
+    if (error == SSL_ERROR_NONE || error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) continue;
+    return fail(Code::bad_request, "tls_cert: " + files.cert + " " + problem_of_own(ssl, files.ca));
+  }
+  return {};
+}
+
+// Changes with the content. The time of a file may stay the same: `cp -p`, rsync and images of containers set it.
+std::size_t digest_of(const TlsFiles& files) {
+  std::ostringstream all;
+  for (const std::string& path : {files.cert, files.key, files.ca}) {
+    std::error_code missing;
+    if (std::filesystem::is_regular_file(path, missing)) all << std::ifstream(path).rdbuf();  // a pipe has one reader
+    all.clear();
+    all << '\0';
+  }
+  return std::hash<std::string>()(all.str());
 }
 
 }  // namespace
@@ -244,12 +339,11 @@ std::string_view TlsStream::protocol() const {
 // --- the certificates ---
 
 struct TlsContext::Impl {
-  using Times = std::array<std::filesystem::file_time_type, 3>;
-
   Impl(TlsFiles its_files, std::string its_name, LogSink its_log_sink)
       : files(std::move(its_files)), name(std::move(its_name)), log_sink(std::move(its_log_sink)) {}
-  [[nodiscard]] Times times() const;
   void refresh(Instant now);
+  void use(Owned<SSL_CTX> loaded);
+  void warn_of_expiry();
   [[nodiscard]] Result<Owned<SSL_CTX>> load_changed() const;
   void say(LogLevel level, const std::string& text) const {
     if (log_sink) log_sink(level, text);
@@ -260,39 +354,62 @@ struct TlsContext::Impl {
   const LogSink log_sink;
   std::mutex mutex;  // guards the members below
   Instant checked_at;
-  Times loaded{};  // modification times of the files that were loaded last
+  std::size_t digest = 0;  // of the files in use
+  std::string refusal;     // why the present files are not in use, as logged
   Owned<SSL_CTX> context;
+  std::vector<Expiry> expiries;
+  std::int64_t warned_at = 0;  // seconds since 1970
 };
 
-TlsContext::Impl::Times TlsContext::Impl::times() const {
-  Times found;
-  std::ranges::transform(std::array{files.cert, files.key, files.ca}, found.begin(), [](const std::string& path) {
-    std::error_code missing;  // gives the earliest time
-    return std::filesystem::last_write_time(path, missing);
-  });
-  return found;
+void TlsContext::Impl::use(Owned<SSL_CTX> loaded) {
+  context = std::move(loaded);
+  expiries = {{"tls_cert", first_expiry(certificates_of_cert(context.get()))},
+              {"tls_ca", first_expiry(certificates_of_ca(context.get()))}};
+  warned_at = 0;
 }
 
-// The other side would refuse an expired certificate. At the start it is accepted, because there is no better one, and
-// the node can then use a new one without a restart.
+void TlsContext::Impl::warn_of_expiry() {
+  const std::int64_t now = std::time(nullptr);
+  if (now - warned_at < day_seconds) return;
+  for (const auto& [setting, at] : expiries) {
+    if (at - now >= warning_days * day_seconds) continue;
+    warned_at = now;
+    const std::time_t end = at;
+    std::tm parts{};
+    std::array<char, 32> date{};
+    std::strftime(date.data(), date.size(), "%Y-%m-%dT%H:%M:%SZ", ::gmtime_r(&end, &parts));
+    say(LogLevel::warning, setting + ": a certificate in " + (setting == "tls_ca" ? files.ca : files.cert) +
+                               (at < now ? " expired at " : " expires at ") + date.data() +
+                               "; renew it, because connections that need it fail from then on");
+  }
+}
+
+// Refuses what the other side would refuse. At the start such files are accepted, because there are no better ones, and
+// the node can then use new ones without a restart.
 Result<Owned<SSL_CTX>> TlsContext::Impl::load_changed() const {
   auto changed = load_files(files, name);
-  if (!changed || !has_expired(changed->get())) return changed;
-  return fail(Code::bad_request, "tls_cert: " + files.cert + " has expired; create a new certificate");
+  if (!changed) return changed;
+  if (const Result<> current = check_dates(changed->get(), files); !current) return fail(current);
+  if (name.empty()) return changed;
+  const Result<> accepted = check_handshake(changed->get(), files);
+  if (!accepted && check_handshake(context.get(), files)) return fail(accepted);
+  return changed;
 }
 
 void TlsContext::Impl::refresh(Instant now) {
   if (checked_at != Instant{} && now - checked_at < check_interval) return;
   checked_at = now;
-  const Times found = times();
-  if (found == loaded) return;
-  loaded = found;
+  const std::size_t found = digest_of(files);
+  if (found == digest) return refusal.clear();
+  // Refused files are tried again, because a certificate may only be too early for this clock.
   auto changed = load_changed();
   if (!changed) {
-    return say(LogLevel::error,
-               "cannot use the changed certificates, so the previous ones stay in use: " + changed.error().text);
+    if (std::exchange(refusal, changed.error().text) == changed.error().text) return;
+    return say(LogLevel::error, "cannot use the changed certificates, so the previous ones stay in use: " + refusal);
   }
-  context = std::move(*changed);
+  digest = found;
+  refusal.clear();
+  use(std::move(*changed));
   say(LogLevel::info, "the certificates have changed; new connections use them");
 }
 
@@ -302,11 +419,37 @@ TlsContext::~TlsContext() = default;
 Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string name, LogSink log_sink) {
   if (!files.is_on()) return nullptr;
   auto impl = std::make_unique<Impl>(std::move(files), std::move(name), std::move(log_sink));
-  impl->loaded = impl->times();
+  impl->digest = digest_of(impl->files);
   auto context = load_files(impl->files, impl->name);
   if (!context) return fail(context);
-  impl->context = std::move(*context);
+  impl->use(std::move(*context));
+  const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->context.get(), impl->files);
+  if (!accepted) impl->say(LogLevel::error, "other nodes will refuse this one: " + accepted.error().text);
   return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
+}
+
+Result<> TlsContext::check(const TlsFiles& files, const std::string& name) {
+  if (!files.is_on()) return {};
+  const auto context = load_files(files, name);
+  return context ? check_handshake(context->get(), files) : fail(context);
+}
+
+void TlsContext::look_at_files(Instant now) {
+  const std::lock_guard lock(impl_->mutex);
+  impl_->refresh(now);
+  impl_->warn_of_expiry();
+}
+
+std::vector<TlsContext::Expiry> TlsContext::expiries() const {
+  const std::lock_guard lock(impl_->mutex);
+  return impl_->expiries;
+}
+
+bool TlsContext::is_valid_for(const std::string& host) const {
+  const std::lock_guard lock(impl_->mutex);
+  X509* const own = SSL_CTX_get0_certificate(impl_->context.get());
+  return X509_check_ip_asc(own, host.c_str(), 0) == 1 ||
+         X509_check_host(own, host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1;
 }
 
 Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant now, bool is_http) {

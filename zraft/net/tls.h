@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
@@ -68,6 +69,9 @@ class TlsContext {
   // Loads the files. `name`: of this node, for which the certificate must be; empty: a client. Returns null without
   // TLS. Errors: bad_request; the text names the setting and says what to do.
   static Result<std::shared_ptr<TlsContext>> load(TlsFiles files, std::string name = {}, LogSink log_sink = nullptr);
+  // Loads the files of a node, and returns why it could not start with them, or could not connect to another node that
+  // has such files. A node starts in spite of the latter, and logs it: alone, it may still serve its clients.
+  [[nodiscard]] static Result<> check(const TlsFiles& files, const std::string& name);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
@@ -75,6 +79,17 @@ class TlsContext {
   // Begins a connection. The stream of the connecting side has output at once. `is_http`: that side offers h2 and
   // http/1.1 (ALPN), and the accepting side chooses one of them. Errors: io (no memory).
   [[nodiscard]] Result<std::unique_ptr<TlsStream>> begin(bool is_connecting, Instant now, bool is_http = false);
+  // Loads changed files as begin() does, and warns once a day of certificates that expire within 30 days. Call it
+  // regularly, because new connections may be rare.
+  void look_at_files(Instant now);
+
+  struct Expiry {
+    std::string setting;  // tls_cert or tls_ca
+    std::int64_t at = 0;  // of the first certificate of this file to expire, in seconds since 1970
+  };
+  [[nodiscard]] std::vector<Expiry> expiries() const;  // of the files in use
+  // Whether programs that connect to this DNS name or IP address accept the certificate.
+  [[nodiscard]] bool is_valid_for(const std::string& host) const;
 
  private:
   struct Impl;

@@ -51,4 +51,14 @@ TlsProblem problem_of(const SSL* ssl) {
   return {std::string("failed in TLS: ") + (reason == nullptr ? "unknown error" : reason)};
 }
 
+std::string problem_of_own(const SSL* ssl, const std::string& ca_file) {
+  const long verified = SSL_get_verify_result(ssl);
+  if (verified == X509_V_OK) return problem_of(ssl).text + "; use a key that TLS 1.3 allows, for example RSA or P-256";
+  if (verified == X509_V_ERR_INVALID_PURPOSE) {
+    return "is not valid for both servers and clients; a node needs the extended key usages serverAuth and clientAuth";
+  }
+  return "cannot be verified with " + ca_file + ": " + X509_verify_cert_error_string(verified) +
+         "; set tls_ca to the valid certificate of the CA that issued it";
+}
+
 }  // namespace zraft::net

@@ -19,6 +19,9 @@ struct TlsProblem {
 // Requires: a call of OpenSSL for this connection has just failed.
 [[nodiscard]] TlsProblem problem_of(const SSL* ssl);
 
+// The same for a node that has connected to itself. Continues a sentence that begins with its certificate.
+[[nodiscard]] std::string problem_of_own(const SSL* ssl, const std::string& ca_file);
+
 // Sent to a side that does not use TLS, which recognises it (FrameReader::is_tls): the alert protocol_version.
 constexpr BytesView tls_alert{"\x15\x03\x03\x00\x02\x02\x46", 7};
 

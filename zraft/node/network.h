@@ -58,8 +58,9 @@ struct FilePart {
 
 // The identity that the other side of a link has proved with its certificate.
 struct Principal {
-  std::vector<std::string> names;  // the names in the certificate
+  std::vector<std::string> names;  // the DNS names in the certificate
   bool may_be_host = false;        // false: the certificate is for clients only
+  std::string common_name = {};    // names a client too, but never a host
 
   [[nodiscard]] bool has(const std::string& name) const { return std::ranges::find(names, name) != names.end(); }
 };
@@ -68,6 +69,7 @@ struct Principal {
 [[nodiscard]] inline std::string text_of(const Principal& principal) {
   std::string text;
   for (const std::string& name : principal.names) text += (text.empty() ? "" : ", ") + name;
+  if (text.empty()) text = principal.common_name;
   return text.empty() ? "no DNS name" : text;
 }
 
