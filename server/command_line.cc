@@ -13,6 +13,8 @@
 #include <memory>
 #include <utility>
 
+#include "zraft/net/tls.h"
+
 namespace zraft::server {
 namespace {
 
@@ -78,7 +80,7 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
     }
     app.add_option("--" + name, flags[name], std::string(setting.brief))->type_name(std::string(setting.takes));
   }
-  app.add_flag("--check-config", check, "Check the settings and exit.");
+  app.add_flag("--check-config", check, "Check the settings and the certificates, and exit.");
   app.add_flag("--print-config", print, "Print the effective settings as a settings file and exit.");
   app.add_flag("--version", version, "Print the version and exit.");
 
@@ -114,6 +116,10 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
   }
   // A setting that could not be parsed would also be reported as missing.
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
+  if (asked.action == CommandLine::Action::check_config) {
+    const Result<> good = net::TlsContext::check(asked.settings.host.tls, asked.settings.host.host.name);
+    if (!good) asked.problems.push_back(good.error().text);
+  }
   return asked;
 }
 

@@ -31,7 +31,7 @@ struct Settings {
 };
 
 struct Setting {
-  enum class Kind : std::uint8_t { text, number, bytes, boolean };  // the type in the file
+  enum class Kind : std::uint8_t { text, number, bytes, boolean, time };  // the type in the file
 
   std::string_view name;
   std::string_view takes;  // a placeholder for the value: MS, BYTES, HOST:PORT
@@ -46,7 +46,7 @@ struct Setting {
 [[nodiscard]] const std::vector<Setting>& all_settings();
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 
-// A size with an optional suffix K, M or G (1024 each). Errors: bad_request.
+// A size with an optional suffix K, M, G or T (1024 each), also as in 2Gi, 2 GiB, 2GB or 1.5g. Errors: bad_request.
 [[nodiscard]] Result<std::size_t> parse_bytes(std::string_view text);
 
 // Returns one sentence for each problem, with the name of the setting and what to do.

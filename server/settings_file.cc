@@ -29,11 +29,13 @@ namespace {
 // The value as it would be written in a flag.
 Result<std::string> value_of(const toml::node& node, const Setting& setting) {
   const bool is_bytes = setting.kind == Setting::Kind::bytes;
-  if (const auto* text = node.as_string(); text != nullptr && (is_bytes || setting.kind == Setting::Kind::text)) {
-    return text->get();
+  const bool is_time = setting.kind == Setting::Kind::time;
+  if (const auto* text = node.as_string()) {
+    const bool has_unit = text->get().find_first_not_of("0123456789") != std::string::npos;
+    if (is_bytes || (is_time && has_unit) || setting.kind == Setting::Kind::text) return text->get();
   }
   if (const auto* number = node.as_integer();
-      number != nullptr && (is_bytes || setting.kind == Setting::Kind::number)) {
+      number != nullptr && (is_bytes || is_time || setting.kind == Setting::Kind::number)) {
     return std::to_string(number->get());
   }
   if (const auto* is_on = node.as_boolean(); is_on != nullptr && setting.kind == Setting::Kind::boolean) {
@@ -42,6 +44,7 @@ Result<std::string> value_of(const toml::node& node, const Setting& setting) {
   switch (setting.kind) {
     case Setting::Kind::boolean: return fail(Code::bad_request, "the value must be true or false, without quotes");
     case Setting::Kind::text: return fail(Code::bad_request, "the value must be a string in quotes");
+    case Setting::Kind::time:
     case Setting::Kind::number: return fail(Code::bad_request, "the value must be a whole number without quotes");
     case Setting::Kind::bytes: break;
   }

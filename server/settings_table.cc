@@ -2,7 +2,10 @@
 //
 // All settings. Each has a name, a placeholder for its value, a description, and the field that stores it. The first
 // line of the description is shown by --help. All lines are comments in the settings file, so they are short.
+#include <algorithm>
+#include <cctype>
 #include <charconv>
+#include <cmath>
 #include <type_traits>
 #include <utility>
 
@@ -13,6 +16,7 @@ namespace zraft::server {
 namespace {
 
 constexpr std::int64_t milliseconds_max = 3'600'000;
+constexpr std::int64_t hour_ms = 3'600'000;
 constexpr std::int64_t hours_max = 87'600;
 constexpr std::int64_t entries_max = 1'000'000'000'000;
 
@@ -74,6 +78,21 @@ Result<std::int64_t> parse_number(std::string_view text, std::int64_t least, std
                                      std::to_string(least) + " to " + std::to_string(most));
 }
 
+// A number of `unit_ms`, or a time with a unit of its own, as in 500ms or 7d.
+Result<std::int64_t> parse_time(std::string_view text, std::int64_t unit_ms, std::int64_t least, std::int64_t most) {
+  constexpr Choice<std::int64_t> units[] = {
+      {"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", hour_ms}, {"d", 24 * hour_ms}};
+  const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789."));
+  const auto* unit = std::ranges::find(units, text.substr(digits.size()), &Choice<std::int64_t>::name);
+  double number = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  if (unit != std::end(units) && error == std::errc() && end == digits.data() + digits.size()) {
+    const std::int64_t ms = std::llround(std::min(number * static_cast<double>(unit->value), 1e18));
+    if (ms % unit_ms == 0 && ms / unit_ms >= least && ms / unit_ms <= most) return ms / unit_ms;
+  }
+  return parse_number(text, least, most);
+}
+
 Setting setting(const Words& words, Setting::Kind kind) {
   return {words.name, words.takes, words.brief, words.more, kind, nullptr, nullptr};
 }
@@ -105,9 +124,9 @@ Setting boolean(const Words& words, Place at) {
 
 template <class Place>
 Setting milliseconds(const Words& words, std::int64_t least, Place at) {
-  Setting made = setting(words, Setting::Kind::number);
+  Setting made = setting(words, Setting::Kind::time);
   made.set = [at, least](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_number(value, least, milliseconds_max);
+    const auto number = parse_time(value, 1, least, milliseconds_max);
     if (!number) return fail(number);
     at(settings) = Duration::milliseconds(*number);
     return {};
@@ -146,9 +165,9 @@ Setting bytes(const Words& words, Place at) {
 template <class Place>
 Setting hours(const Words& words, Place at) {
   constexpr std::int64_t seconds = 3'600;
-  Setting made = setting(words, Setting::Kind::number);
+  Setting made = setting(words, Setting::Kind::time);
   made.set = [at](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_number(value, 0, hours_max);
+    const auto number = parse_time(value, hour_ms, 0, hours_max);
     if (!number) return fail(number);
     at(settings) = Duration::seconds(*number * seconds);
     return {};
@@ -176,9 +195,12 @@ template <class T, std::size_t n, class Place>
 Setting choice(const Words& words, const Choice<T> (&choices)[n], Place at) {
   Setting made = setting(words, Setting::Kind::text);
   made.set = [at, &choices](Settings& settings, std::string_view value) -> Result<> {
+    std::string name(value);
+    for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (name == "warn") name = name_of(LogLevel::warning);
     std::string known;
     for (const Choice<T>& one : choices) {
-      if (one.name == value) {
+      if (one.name == name) {
         at(settings) = one.value;
         return {};
       }
@@ -203,7 +225,7 @@ std::vector<Setting> addresses_and_directories() {
             "The name cannot be changed once the data directory exists."},
            [](Settings& s) -> auto& { return s.host.host.name; }),
       text({"cluster", "NAME", "Name of the cluster. Nodes with the names of different clusters refuse each other.",
-            "1 to 8 of the characters a-z A-Z 0-9 . _ -\n"
+            "1 to 64 of the characters a-z A-Z 0-9 . _ -\n"
             "Empty: any cluster. Clients need no name."},
            [](Settings& s) -> auto& { return s.host.host.cluster; }),
       text({"listen", "HOST:PORT", "Address for connections from other nodes and clients.",

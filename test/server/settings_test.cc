@@ -12,6 +12,7 @@
 #include <sstream>
 
 #include "server/command_line.h"
+#include "test/net_real/tls_files.h"
 
 namespace zraft::server {
 namespace {
@@ -158,9 +159,39 @@ TEST(Settings, SizesMayHaveASuffix) {
   EXPECT_EQ(parse_bytes("64K"), std::size_t{65536});
   EXPECT_EQ(parse_bytes("3M"), std::size_t{3} << 20);
   EXPECT_EQ(parse_bytes("2G"), std::size_t{2} << 30);
-  for (const char* wrong : {"", "K", "-1", "+1", "1.5M", "1k", "1 M", "1MM", "99999999999G", "0x10"}) {
+  for (const char* same : {"2Gi", "2GiB", "2GB", "2g", "2 GiB", "2048Mi", "2.0G", "2147483648B"}) {
+    EXPECT_EQ(parse_bytes(same), std::size_t{2} << 30) << same;
+  }
+  EXPECT_EQ(parse_bytes("1.5M"), std::size_t{3} << 19);
+  EXPECT_EQ(parse_bytes("1Ti"), std::size_t{1} << 40);
+  for (const char* wrong : {"", "K", "-1", "+1", "1.5", "1.M", "1.2.3M", "1i", "1 ", "1MM", "99999999999G", "0x10"}) {
     EXPECT_FALSE(parse_bytes(wrong)) << wrong;
   }
+}
+
+TEST_F(SettingsFile, TakesOrdinarySpellings) {
+  const std::string path = write("cluster = 'production'\nelection_timeout = '1.5s'\nlog_level = 'WARN'\n");
+  const CommandLine asked = parse({"--config", path, "--slow_request", "250ms", "--snapshot_backup_age", "2d"});
+  EXPECT_EQ(asked.problems, Problems{});
+  EXPECT_EQ(asked.settings.host.host.election_timeout, Duration::milliseconds(1'500));
+  EXPECT_EQ(asked.settings.host.host.slow_request, Duration::milliseconds(250));
+  EXPECT_EQ(asked.settings.host.host.snapshot_backup_age, Duration::seconds(48 * 3'600));
+  EXPECT_EQ(asked.settings.log_level, LogLevel::warning);
+  EXPECT_EQ(parse({"--snapshot_backup_age", "30m"}).problems.size(), 1U) << "it would become 0, which is no limit";
+}
+
+TEST(CommandLine, ChecksTheCertificatesWithTheSettings) {
+  const net::test::Authority ca("checked");
+  const net::test::Authority other("foreign");
+  const auto problem = [](const net::TlsFiles& files) {
+    return problem_of({"--check-config", "--tls_cert", files.cert, "--tls_key", files.key, "--tls_ca", files.ca});
+  };
+  const net::TlsFiles n1 = ca.issue({.name = "n1"});
+  EXPECT_EQ(problem(n1), "0 problems");
+  EXPECT_TRUE(problem({n1.cert, "/nowhere", n1.ca}).starts_with("tls_key: cannot read"));
+  EXPECT_TRUE(problem(ca.issue({.name = "n2"})).contains("is for n2, and this node is n1"));
+  EXPECT_TRUE(problem({n1.cert, n1.key, other.issue({.name = "n1"}).ca}).contains("cannot be verified with"));
+  EXPECT_TRUE(problem(ca.issue({.name = "n1", .days = -1})).contains("has expired"));
 }
 
 TEST(CommandLine, AcceptsFlagsWithDashes) {
@@ -253,8 +284,8 @@ TEST(Settings, ReportsInvalidOnes) {
   EXPECT_EQ(problem_of({"run"}), "unexpected argument \"run\"; zraftd takes only flags, see zraftd --help");
   EXPECT_EQ(problem_of({"--election_timeout", "9"}),
             "--election_timeout: invalid value \"9\": use a whole number from 10 to 3600000");
-  EXPECT_EQ(problem_of({"--election_timeout", "1s"}),
-            "--election_timeout: invalid value \"1s\": use a whole number from 10 to 3600000");
+  EXPECT_EQ(problem_of({"--election_timeout", "2h"}),
+            "--election_timeout: invalid value \"2h\": use a whole number from 10 to 3600000");
   EXPECT_EQ(problem_of({"--requests_per_link_max", "0"}),
             "--requests_per_link_max: invalid value \"0\": use a whole number from 1 to 1000000");
   EXPECT_EQ(problem_of({"--log_sync_mode", "fast"}),
@@ -280,8 +311,8 @@ TEST(Settings, ReportsInvalidOnes) {
   ASSERT_EQ(problems_of(settings).size(), 2u);
   EXPECT_EQ(problems_of(settings)[0], "invalid name \"a b\": use 1 to 64 of the characters a-z A-Z 0-9 . _ -");
   EXPECT_TRUE(problems_of(settings)[1].starts_with("listen: "));
-  EXPECT_EQ(problem_of({"--cluster", "production"}),
-            "invalid cluster \"production\": use 1 to 8 of the characters a-z A-Z 0-9 . _ -");
+  EXPECT_EQ(problem_of({"--cluster", "a b"}),
+            "invalid cluster \"a b\": use 1 to 64 of the characters a-z A-Z 0-9 . _ -");
 }
 
 }  // namespace

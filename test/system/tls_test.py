@@ -283,7 +283,7 @@ class Tls(SystemTest):
         self.assertEqual(self.ask_http("alice", node, "PUT", path)[0], 404)
 
     def test_a_node_needs_its_certificate_or_insecure_to_start(self):
-        self.create_certs("n1")
+        self.create_certs("n1", "n2")
         node = ("--name", "n2", "--data", str(self.place / "n2"), "--listen")
         said = self.refuses_to_start(1, *node, "127.0.0.1:0", *self.flags("n1"))
         self.assertIn("n1.crt is for n1, and this node is n2; use a certificate with the DNS name n2", said)
@@ -291,7 +291,7 @@ class Tls(SystemTest):
         self.assertIn("listen is 0.0.0.0:7101, so other machines can connect, but TLS is off: set tls_cert, tls_key "
                       "and tls_ca (`zraft certs create` makes them), or pass --insecure on a trusted network", said)
         self.refuses_to_start(0, *node, "0.0.0.0:7101", "--insecure", "--check-config")
-        self.refuses_to_start(0, *node, "0.0.0.0:7101", *self.flags("n1"), "--check-config")
+        self.refuses_to_start(0, *node, "0.0.0.0:7101", *self.flags("n2"), "--check-config")
 
 
 if __name__ == "__main__":

@@ -45,8 +45,8 @@ std::vector<Error> problems_of(const Options& options) {
   };
   expect(net::is_name(options.name),
          "invalid name \"" + options.name + "\": use 1 to 64 of the characters a-z A-Z 0-9 . _ -");
-  expect(options.cluster.empty() || (net::is_name(options.cluster) && options.cluster.size() <= net::cluster_name_max),
-         "invalid cluster \"" + options.cluster + "\": use 1 to 8 of the characters a-z A-Z 0-9 . _ -");
+  expect(options.cluster.empty() || net::is_name(options.cluster),
+         "invalid cluster \"" + options.cluster + "\": use 1 to 64 of the characters a-z A-Z 0-9 . _ -");
   const auto address = net::parse_address(options.listen);
   if (!address) expect(false, "listen: " + address.error().text);
   if (!options.snapshot_listen.empty()) {

@@ -69,7 +69,7 @@ enum class Audit : std::uint8_t {
 struct Options {
   std::string name = {};    // name of this host in "name@host:port"; cannot be changed once the data directory exists
   std::string listen = {};  // "host:port", for connections from other hosts and clients
-  // Name of the cluster, 1 to 8 of the same characters. Hosts of different clusters refuse each other. Empty: any.
+  // Name of the cluster, 1 to 64 of the same characters. Hosts of different clusters refuse each other. Empty: any.
   std::string cluster = {};
   Duration election_timeout = Duration::milliseconds(300);  // the minimum; the timeouts are random, up to twice this
   Duration heartbeat_interval{};                            // 0: a fifth of election_timeout

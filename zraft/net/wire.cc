@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/checksum.h"
 #include "zraft/base/fields.h"
 
 namespace zraft::net {
@@ -69,6 +70,17 @@ Result<> take_entries(Decoder& from, raft::GroupId group, const SharedBytes& own
   return {};
 }
 
+// The name of a cluster in the 8 bytes that a hello has for it. No name contains the tilde.
+std::string abbreviated(const std::string& cluster) {
+  if (cluster.size() <= cluster_name_max) return cluster;
+  constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._";
+  std::string text = cluster.substr(0, 2) + "~";
+  for (std::size_t rest = crc32c(cluster); text.size() < cluster_name_max; rest /= digits.size()) {
+    text += digits[rest % digits.size()];
+  }
+  return text;
+}
+
 }  // namespace
 
 Bytes encode(const Hello& hello) {
@@ -77,7 +89,7 @@ Bytes encode(const Hello& hello) {
   to.u16(hello.version);
   to.u16(hello.version_oldest);
   to.u8(static_cast<std::uint8_t>(hello.role));
-  Bytes cluster = hello.cluster;
+  Bytes cluster = abbreviated(hello.cluster);
   cluster.resize(cluster_name_max);
   to.raw(cluster);
   to.bytes(BytesView(hello.name).substr(0, hello_name_max));
@@ -137,7 +149,7 @@ Result<Beat> decode_beat(BytesView bytes) {
 }
 
 Result<std::uint16_t> agree(const Hello& ours, const Hello& theirs) {
-  if (!ours.cluster.empty() && !theirs.cluster.empty() && ours.cluster != theirs.cluster) {
+  if (!ours.cluster.empty() && !theirs.cluster.empty() && abbreviated(ours.cluster) != abbreviated(theirs.cluster)) {
     return fail(Code::wrong_owner, "it belongs to the cluster " + theirs.cluster + ", and this node to the cluster " +
                                        ours.cluster + "; correct the address, or the setting cluster of one node");
   }
@@ -153,8 +165,9 @@ Result<std::uint16_t> agree(const Hello& ours, const Hello& theirs) {
 Result<> check_identity(const Hello& theirs, const node::Principal* principal) {
   if (principal == nullptr || theirs.role != Hello::Role::host) return {};
   if (principal->may_be_host && principal->has(theirs.name)) return {};
+  const bool is_for_host = principal->may_be_host && !principal->names.empty();
   return fail(Code::wrong_owner, "its name is " + theirs.name + ", but its certificate is " +
-                                     (principal->may_be_host ? "for " + text_of(*principal) : "only for clients") +
+                                     (is_for_host ? "for " + text_of(*principal) : "only for clients") +
                                      "; use a certificate for the node " + theirs.name);
 }
 

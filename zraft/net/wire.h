@@ -36,7 +36,7 @@ struct Hello {
   std::uint16_t version = wire_version;
   std::uint16_t version_oldest = wire_version_oldest;
   Role role = Role::client;
-  std::string cluster;         // of a host: name of its cluster, at most 8 bytes; empty: any
+  std::string cluster;         // of a host: name of its cluster, abbreviated to 8 bytes; empty: any
   std::string name;            // of the other side, for messages; truncated to 256 bytes
   std::string address;         // of a host: its address, "host:port"; empty: unknown
   std::uint64_t run = 0;       // of a host: random number, new at each start of the process; 0: unknown
