@@ -289,6 +289,22 @@ TEST_F(NetworkTest, AClientThatDoesNotReadKeepsItsConnection) {
   EXPECT_EQ(slow.receive(body.size() + frame_header_size).size(), body.size() + frame_header_size);
 }
 
+TEST_F(NetworkTest, AnOutageEndsTheConnectionOfANodeButNotThatOfAClient) {
+  start({.dead_after = Duration::milliseconds(300)});
+  RawSocket client(address_);
+  client.send(frame_of("a watch"));
+  accepted(1).recorder->wait_frames(1);
+  client.cut_off(true);
+  RawSocket node(address_);
+  node.send(frame_of("", FrameKind::beat));
+  accepted(2).recorder->wait_frames(1);
+  node.cut_off(true);
+  EXPECT_EQ(accepted(2).recorder->wait_closed().code, Code::io);
+  client.cut_off(false);
+  send(*accepted(1).link, "an event");
+  EXPECT_EQ(client.receive(frame_of("an event").size()), frame_of("an event"));
+}
+
 TEST_F(NetworkTest, DecodesAStreamInPiecesOfAnySize) {
   RawSocket raw(address_);
   const Bytes stream = frame_of("one") + frame_of("") + frame_of("three");

@@ -4,6 +4,7 @@
 #include "test/net_real/real_world.h"
 
 #include <arpa/inet.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -56,6 +57,12 @@ void RawSocket::wait_for_end() {
     EXPECT_TRUE(got == 0 || errno == ECONNRESET) << "the other side did not close";
     return;
   }
+}
+
+void RawSocket::cut_off(bool is_cut_off) {
+  sock_filter keep_bytes = BPF_STMT(BPF_RET | BPF_K, is_cut_off ? 0 : UINT32_MAX);
+  const sock_fprog filter{.len = 1, .filter = &keep_bytes};
+  EXPECT_EQ(::setsockopt(handle_, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
 }
 
 void RawSocket::close() {

@@ -126,6 +126,8 @@ class RawSocket {
   Bytes receive(std::size_t size);
   // Waits until the other side closes the connection, and discards everything received before.
   void wait_for_end();
+  // While it is cut off, the kernel drops all packets for this socket, as without a network.
+  void cut_off(bool is_cut_off);
   void close();
 
  private:

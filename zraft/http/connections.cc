@@ -13,7 +13,6 @@
 namespace zraft::http {
 namespace {
 
-constexpr Duration dead_after = Duration::seconds(5);           // without an answer to probes of TCP
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // until requests that are on their way have arrived
 constexpr Duration look_pause = Duration::milliseconds(5);
 
@@ -25,8 +24,7 @@ Connections::Connections(net::EventLoop& loop, const PortOptions& options, std::
       log_(options.log),
       application_(std::move(application)),
       shared_(std::make_shared<net::TcpConnections>(
-          loop, net::TcpConnections::Settings{.dead_after = dead_after,
-                                              .inbound_bytes_max = application_->limits().memory_bytes,
+          loop, net::TcpConnections::Settings{.inbound_bytes_max = application_->limits().memory_bytes,
                                               .advice = "; a client of the " + name_ + " must read its answers faster",
                                               .tls = options.tls,
                                               .is_http = options.has_http2})) {}

@@ -49,13 +49,18 @@ void TcpConnection::dial(Duration timeout) {
 void TcpConnection::open(int socket) {
   socket_ = socket;
   state_ = State::open;
-  set_options(socket_, shared_->settings.dead_after, is_inbound_);
+  set_options(socket_);
+  if (!is_inbound_) use_short_timeout();
   if (has_tls()) {
     auto tls = shared_->settings.tls->begin(!is_inbound_, shared_->loop.now(), shared_->settings.is_http);
     if (!tls) return close(tls.error());
     tls_ = std::move(*tls);
   }
   watch_socket();
+}
+
+void TcpConnection::use_short_timeout() {
+  if (!std::exchange(has_short_timeout_, true)) set_short_timeout(socket_, shared_->settings.dead_after, is_inbound_);
 }
 
 void TcpConnection::watch_socket() {
@@ -97,7 +102,6 @@ void TcpConnection::attach(Detached& from) {
   queue_ = std::move(from.queue);
   watch_socket();
   count_memory();
-  watch_delivery();
 }
 
 // --- many connections in one turn ---
@@ -217,10 +221,10 @@ void TcpConnection::flush() {
   if (read()) close({Code::io, "the connection to " + remote_ + " failed: " + written.error().text});
 }
 
-// Closes the connection if the other machine does not answer. Clients may read slowly, for example while a callback of
-// a watch runs, so the kernel does not do this for them (set_options).
+// Closes the connection if the other machine does not answer. The receiver of a snapshot may read slowly, so the kernel
+// does not do this for inbound connections (set_short_timeout).
 void TcpConnection::watch_delivery() {
-  if (!is_inbound_ || delivery_timer_ != node::TimerId{}) return;
+  if (!is_inbound_ || !has_short_timeout_ || delivery_timer_ != node::TimerId{}) return;
   EventLoop& loop = shared_->loop;
   delivery_timer_ = loop.wake_at(loop.now() + shared_->settings.dead_after, [weak = weak_from_this()] {
     const auto self = weak.lock();

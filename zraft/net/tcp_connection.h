@@ -30,7 +30,7 @@ class TcpConnection;
 // What the connections of one network, or of one server, share. The loop must outlive it.
 struct TcpConnections {
   struct Settings {
-    Duration dead_after;                // see NetworkSettings
+    Duration dead_after = {};           // see NetworkSettings
     std::size_t inbound_bytes_max = 0;  // the same
     std::string advice = {};            // what somebody can do who has reached this limit
     std::shared_ptr<TlsContext> tls = {};
@@ -112,6 +112,9 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   void flush_soon();    // after a change of the queue
   void flush();         // now
   void count_memory();  // after a change of memory() or of the queue
+  // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
+  // is_open().
+  void use_short_timeout();
   // Nothing follows what was sent, but the other side may still send. Requires: is_open().
   void end_output() const;
   // Sends what the kernel accepts at once, and closes without a callback.
@@ -153,6 +156,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   bool is_read_wanted_ = false;
   bool is_waiting_to_write_ = false;  // the kernel's buffer is full
   bool is_input_over_ = false;
+  bool has_short_timeout_ = false;
   node::TimerId delivery_timer_;
 };
 

@@ -18,6 +18,9 @@
 namespace zraft::net {
 namespace {
 
+// Only nodes and transfers of snapshots send these frames. Both connect again by themselves.
+bool is_of_node(node::FrameKind kind) { return node::may_be_lost(kind) || kind == node::FrameKind::bulk; }
+
 class FrameConnection final : public TcpConnection {
  public:
   FrameConnection(std::shared_ptr<TcpConnections> shared, std::string remote, bool is_inbound, std::size_t size_max)
@@ -113,6 +116,7 @@ Result<> FrameConnection::take(BytesView input) {
   while (!input.empty() && is_open()) {
     auto frame = reader_.take(input);
     if (!frame) return fail(frame.error().code, remote() + " sent " + frame.error().text);
+    if (*frame && is_of_node((*frame)->kind)) use_short_timeout();
     if (*frame && handler_ != nullptr) handler_->on_frame((*frame)->kind, (*frame)->body);
   }
   return {};

@@ -24,7 +24,8 @@ struct NetworkSettings {
   Duration connect_timeout = Duration::seconds(5);  // for resolving and connecting together
   // A connection is closed if the other machine does not respond to keep-alive probes, or does not acknowledge data,
   // for this long. This is short on purpose: after a partition, TCP retries less and less often, and a new
-  // connection is faster.
+  // connection is faster. It does not apply to inbound connections of clients: one that only waits for events would
+  // never learn that its connection was closed during an outage.
   Duration dead_after = Duration::seconds(5);
   std::size_t inbound_max = 10'000;  // further connections are closed at once
   // Maximum memory of all inbound links together: frames that the other side has not read yet, and incomplete

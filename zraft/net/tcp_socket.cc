@@ -21,6 +21,8 @@ namespace {
 
 constexpr rlim_t descriptors_kept = 64;
 constexpr unsigned retries_max = 5;
+constexpr int probe_pause_seconds = 30;
+constexpr int probes_max = 9;
 
 void set_option(int socket, int level, int name, int value) {
   // A socket works without these options, so errors are ignored.
@@ -90,10 +92,16 @@ bool is_one_too_many(int newest) {
 }
 
 // The congestion control stays that of the machine: cubic and BBR are equally fast for puts.
-void set_options(int socket, Duration dead_after, bool may_read_slowly) {
-  const auto ms = static_cast<int>(std::min<std::int64_t>(dead_after.to_milliseconds(), 1'000'000));
+void set_options(int socket) {
   set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set_option(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, probe_pause_seconds);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPINTVL, probe_pause_seconds);
+  set_option(socket, IPPROTO_TCP, TCP_KEEPCNT, probes_max);
+}
+
+void set_short_timeout(int socket, Duration dead_after, bool may_read_slowly) {
+  const auto ms = static_cast<int>(std::min<std::int64_t>(dead_after.to_milliseconds(), 1'000'000));
   set_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, std::max(1, ms / 3000));
   set_option(socket, IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, ms / 3000));
   set_option(socket, IPPROTO_TCP, TCP_KEEPCNT, 2);

@@ -35,9 +35,12 @@ struct Endpoint {
 [[nodiscard]] Endpoint remote_endpoint(int socket);
 
 // Small messages such as heartbeats must be sent at once (TCP_NODELAY). Keep-alive probes detect a machine that died
-// silently, and TCP_USER_TIMEOUT does so while data is sent to it. But TCP_USER_TIMEOUT also closes the connection to a
-// program that does not read for this time. `may_read_slowly`: that is allowed, so the caller checks delivery_of().
-void set_options(int socket, Duration dead_after, bool may_read_slowly);
+// silently after five minutes. While data is sent to it, the kernel gives up after about fifteen.
+void set_options(int socket);
+// Detects such a machine after `dead_after`. TCP_USER_TIMEOUT does so while data is sent to it, but also closes the
+// connection to a program that does not read for this time. `may_read_slowly`: that is allowed, so the caller checks
+// delivery_of().
+void set_short_timeout(int socket, Duration dead_after, bool may_read_slowly);
 
 enum class Delivery {
   complete,     // the other machine has acknowledged everything
