@@ -43,9 +43,9 @@ class PeerMeshTest : public ::testing::Test {
   }
   void connect_to_b() { transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}})); }
   FakeLink& b() { return network_.link("b:1"); }
-  static void agree(FakeLink& link) {
+  static void agree(FakeLink& link, const std::string& name = "b", const std::string& address = {}) {
     link.open();
-    link.bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b"}));
+    link.bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = name, .address = address}));
   }
   static void agree_as(FakeLink& link, std::uint64_t run) {
     link.open();
@@ -287,7 +287,7 @@ TEST_F(PeerMeshTest, LimitsAllQueuesTogetherButNotTheSmallOnes) {
   constexpr std::size_t mib = std::size_t{1} << 20;
   start({.name = "me", .all_queues_bytes_max = 8 * mib});
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@c:1"}, {NodeId{4}, "d@d:1"}}));
-  for (const char* address : {"b:1", "c:1", "d:1"}) agree(network_.link(address));
+  for (const std::string name : {"b", "c", "d"}) agree(network_.link(name + ":1"), name);
   b().queued = 5 * mib;
   network_.link("c:1").queued = 3 * mib;
   const auto sends_to = [&](std::uint64_t member, const char* address) {
@@ -346,6 +346,59 @@ TEST_F(PeerMeshTest, DoesNotTalkToANodeOfAnotherCluster) {
   pause_before_next("b:1");
   agree(b());  // a node without the name of a cluster
   EXPECT_TRUE(mesh_->links().at(0).is_up);
+}
+
+TEST_F(PeerMeshTest, TellsLongNamesOfClustersApart) {
+  start({.name = "me", .cluster = "production-east"});
+  connect_to_b();
+  for (const std::string cluster : {"producti", "production-west", "production-east"}) {
+    if (b().handler == nullptr) pause_before_next("b:1");
+    b().bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .cluster = cluster, .name = "b"}));
+    EXPECT_EQ(mesh_->links().at(0).is_up, cluster == "production-east") << cluster;
+  }
+}
+
+TEST_F(PeerMeshTest, DialsAgainUntilTheNameLeadsToTheRightNode) {
+  connect_to_b();
+  for (const char* listens_on : {"192.0.2.3:1", "0.0.0.0:1", "c:1"}) {
+    agree(b(), "c", listens_on);
+    ASSERT_EQ(b().handler, nullptr) << listens_on;
+    transport_->hear(NodeId{2}, {});
+    EXPECT_EQ(b().handler, nullptr) << "messages of b must not cause a connection each";
+    pause_before_next("b:1");
+  }
+  agree(b());
+  EXPECT_EQ(events_, (std::vector<std::string>{"b:1 down: b:1 leads to the node c, and not to b; if DNS does not "
+                                               "follow soon, correct the address with `zraft replace`",
+                                               "b:1 up"}));
+}
+
+TEST_F(PeerMeshTest, LeavesANodeWhoseAddressNowBelongsToAnotherMember) {
+  connect_to_b();
+  agree(b());
+  transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@b:1"}}));
+  static_cast<void>(mesh_->beat());
+  EXPECT_NE(b().handler, nullptr);
+  transport_->connect(members({{self, "a@a:1"}, {NodeId{3}, "c@b:1"}}));
+  static_cast<void>(mesh_->beat());
+  EXPECT_EQ(b().handler, nullptr);
+}
+
+TEST_F(PeerMeshTest, RecognisesANodeWithAnotherNameByItsAddress) {
+  transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "p2@b:1"}, {NodeId{3}, "p3@192.0.2.3:1"}}));
+  agree(b(), "b", "b:1");
+  agree(network_.link("192.0.2.3:1"), "c", "0.0.0.0:1");
+  EXPECT_EQ(events_, (std::vector<std::string>{"b:1 up", "192.0.2.3:1 up"}));
+}
+
+TEST_F(PeerMeshTest, AnswersAMovedHostWhoseOldAddressAnotherNodeHasTaken) {
+  connect_to_b();
+  agree(b(), "c", "b:1");
+  transport_->hear(NodeId{2}, "moved:1");
+  ASSERT_EQ(network_.attempts_at("moved:1"), 1U);
+  agree(network_.link("moved:1"));
+  transport_->send(heartbeat(NodeId{2}));
+  EXPECT_EQ(network_.link("moved:1").sent.size(), 2U);
 }
 
 TEST_F(PeerMeshTest, ReportsOnceWhyALinkIsDownAndWhenItIsUp) {

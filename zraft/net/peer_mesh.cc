@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "zraft/base/check.h"
+#include "zraft/net/address.h"
 
 namespace zraft::net {
 
@@ -21,7 +22,23 @@ constexpr std::size_t campaigns_at_once = 32;
 constexpr Duration campaigns_pause = Duration::milliseconds(20);
 constexpr std::int64_t rest_after_late = 4;
 constexpr Duration forget_after = Duration::seconds(60);  // after the last beat of a host; longer than any `lost_after`
+
+// Whether a host that listens on `told` is the one at `dialled`. A name proves nothing for a host that listens on all
+// interfaces, because the name may lead to the wrong machine.
+bool listens_at(const std::string& told, const std::string& dialled) {
+  if (told == dialled) return true;
+  const auto own = parse_address(told);
+  const auto wanted = parse_address(dialled);
+  if (!own || !wanted || own->port != wanted->port || (own->host != "0.0.0.0" && own->host != "::")) return false;
+  return wanted->host.contains(':') || wanted->host.find_first_not_of("0123456789.") == std::string::npos;
 }
+}
+
+struct PeerMesh::Route {
+  raft::NodeId member;
+  HostLink* link = nullptr;
+  const std::string* name = nullptr;  // of the member's node, kept by the link; empty: unknown
+};
 
 class PeerMesh::HostLink final : private node::LinkHandler {
  public:
@@ -38,8 +55,10 @@ class PeerMesh::HostLink final : private node::LinkHandler {
 
   void send(const PeerFrame& frame);
   void retry_now();
-  void add_user() { ++users_; }
-  [[nodiscard]] bool drop_user() { return --users_ == 0; }
+  // Returns a copy of the name that is valid until drop_user().
+  [[nodiscard]] const std::string* add_user(const std::string& name);
+  [[nodiscard]] bool drop_user(const std::string& name);  // true: it was the last one
+  [[nodiscard]] bool reaches(const std::string& name) const { return is_up() && name == their_name_; }
   [[nodiscard]] LinkStatus status() const;
   [[nodiscard]] const std::string& address() const { return status_.address; }
   [[nodiscard]] bool is_up() const { return status_.is_up; }
@@ -69,9 +88,14 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   void connect();
   void pause(const Error& why);
   [[nodiscard]] Result<Hello> check_hello(node::FrameKind kind, const SharedBytes& body) const;
+  // Closes the link, and returns true, if the other side is not the node of any user.
+  bool leave_wrong_node();
 
   PeerMesh& mesh_;
-  std::size_t users_ = 0;  // transports whose membership names this address
+  std::map<std::string, std::size_t> users_;  // number of routes over this link, by the name of their node
+  std::string their_name_;                    // from the last hello
+  std::string their_address_;
+  bool is_misled_ = false;  // the link is paused, because it reached the wrong node
   std::unique_ptr<node::Link> link_;  // null: paused
   Duration pause_;                    // base of the next pause
   Instant began_;                     // start of the last attempt
@@ -92,8 +116,37 @@ void PeerMesh::HostLink::connect() {
   link_->send(node::FrameKind::hello, {piece_of(encode(hello()))});
 }
 
-// The other side can be reached now. So an attempt that has been hanging for a while is restarted.
+const std::string* PeerMesh::HostLink::add_user(const std::string& name) {
+  const auto user = users_.try_emplace(name, 0).first;
+  ++user->second;
+  return &user->first;
+}
+
+bool PeerMesh::HostLink::drop_user(const std::string& name) {
+  const auto user = users_.find(name);
+  if (--user->second == 0) users_.erase(user);
+  return users_.empty();
+}
+
+// Without TLS, a member may have another name than its node, which its address then identifies. So does the address
+// that a member outside of the membership has reported.
+bool PeerMesh::HostLink::leave_wrong_node() {
+  if (users_.contains(their_name_)) return false;
+  const bool has_nameless = users_.contains("");
+  if (has_nameless && their_address_.empty()) return false;
+  if ((has_nameless || link_->principal() == nullptr) && listens_at(their_address_, status_.address)) return false;
+  const std::string& wanted = users_.rbegin()->first;
+  pause({Code::wrong_owner, status_.address + " leads to the node " + their_name_ +
+                                (wanted.empty() ? "" : ", and not to " + wanted) +
+                                "; if DNS does not follow soon, correct the address with `zraft replace`"});
+  is_misled_ = true;
+  return true;
+}
+
+// The other side can be reached now. So an attempt that has been hanging for a while is restarted. That does not show
+// that its name leads to it again, so a link that reached the wrong node waits for its timer.
 void PeerMesh::HostLink::retry_now() {
+  if (is_misled_) return;
   const bool hangs = !is_paused() && !is_up() && mesh_.settings_.lost_after * 3 <= mesh_.loop_.now() - began_;
   if (hangs) return connect();
   if (!is_paused()) return;
@@ -112,7 +165,10 @@ void PeerMesh::HostLink::pause(const Error& why) {
   // moment.
   const Duration pause = Duration::nanoseconds(mesh_.random_.between(pause_.ns / 2, pause_.ns));
   pause_ = std::min(pause_ * 2, mesh_.settings_.pause_max);
-  timer_ = mesh_.loop_.wake_at(mesh_.loop_.now() + pause, [this] { retry_now(); });
+  timer_ = mesh_.loop_.wake_at(mesh_.loop_.now() + pause, [this] {
+    is_misled_ = false;
+    retry_now();
+  });
   if (told_ == why.text) return;
   told_ = why.text;
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = false, .why = why});
@@ -139,6 +195,9 @@ void PeerMesh::HostLink::on_frame(node::FrameKind kind, const SharedBytes& body)
   }
   const auto theirs = check_hello(kind, body);
   if (!theirs) return pause(theirs.error());
+  their_name_ = theirs->name;
+  their_address_ = theirs->address;
+  if (leave_wrong_node()) return;
   status_.is_up = true;
   turned_away_.clear();
   run_ = theirs->run;
@@ -185,6 +244,7 @@ void PeerMesh::HostLink::beat(const Bytes& body) {
 }
 
 bool PeerMesh::HostLink::review() {
+  if (is_up()) leave_wrong_node();  // the users may have changed
   const auto beat = mesh_.heard_.find(run_);
   const bool lives = run_ != 0 && beat != mesh_.heard_.end() &&
                      mesh_.loop_.now() - beat->second.when < mesh_.settings_.lost_after;
@@ -220,8 +280,8 @@ class PeerMesh::GroupTransport final : public node::Transport {
     } else {
       --mesh_.further_members_;
     }
-    for (const auto& [id, link] : routes_) mesh_.unuse(*link);
-    for (const auto& [id, link] : learned_) mesh_.unuse(*link);
+    for (const Route& route : routes_) mesh_.unuse(route);
+    for (const Route& route : learned_) mesh_.unuse(route);
   }
 
   void send(raft::Message message) override;
@@ -241,11 +301,11 @@ class PeerMesh::GroupTransport final : public node::Transport {
   const Deliver deliver_;
   Neighbours& neighbours_;  // of this group
   // By id. A vector, because there may be very many groups, each with few members.
-  using Routes = std::vector<std::pair<raft::NodeId, HostLink*>>;
+  using Routes = std::vector<Route>;
 
-  [[nodiscard]] static HostLink* find(const Routes& routes, raft::NodeId member) {
-    const auto route = std::ranges::find(routes, member, &Routes::value_type::first);
-    return route == routes.end() ? nullptr : route->second;
+  [[nodiscard]] static const Route* find(const Routes& routes, raft::NodeId member) {
+    const auto route = std::ranges::find(routes, member, &Route::member);
+    return route == routes.end() ? nullptr : &*route;
   }
   [[nodiscard]] bool is_neighbour(raft::NodeId member) const {
     return std::ranges::find(neighbours_, member, &GroupTransport::id) != neighbours_.end();
@@ -255,7 +315,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
     return mesh_.further_members_ == 0 ? member == id() : is_neighbour(member);
   }
   [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
-  void learn(raft::NodeId member, const std::string& address);
+  void learn(raft::NodeId member, const PeerName& peer);
 
   Routes routes_;   // from the membership
   Routes learned_;  // from received messages, for members whose address in the membership is missing or wrong
@@ -274,10 +334,11 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
 }
 
 PeerMesh::HostLink* PeerMesh::GroupTransport::link_to(raft::NodeId member) const {
-  HostLink* link = find(routes_, member);
-  if (link != nullptr && link->is_up()) return link;
-  HostLink* other = find(learned_, member);
-  return other != nullptr ? other : link;
+  const Route* route = find(routes_, member);
+  const Route* other = find(learned_, member);
+  if (other == nullptr) return route == nullptr ? nullptr : route->link;
+  if (route == nullptr || !route->link->is_up()) return other->link;
+  return route->link->reaches(*route->name) || !other->link->reaches(*route->name) ? route->link : other->link;
 }
 
 // Members in this process are alive as long as the process is.
@@ -289,29 +350,31 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
 
 bool PeerMesh::GroupTransport::uses(const std::vector<const HostLink*>& links) const {
   const auto is_one = [&links](const auto& route) {
-    return std::ranges::find(links, route.second) != links.end();
+    return std::ranges::find(links, route.link) != links.end();
   };
   return std::ranges::any_of(routes_, is_one) || std::ranges::any_of(learned_, is_one);
 }
 
 void PeerMesh::GroupTransport::hear(raft::NodeId member, const std::string& address) {
-  HostLink* link = find(routes_, member);
-  if (link != nullptr && link->is_up()) return;
-  if (link != nullptr) link->retry_now();
-  if (!address.empty() && (link == nullptr || link->address() != address)) learn(member, address);
-  if (HostLink* other = find(learned_, member)) other->retry_now();
+  const Route* route = find(routes_, member);
+  if (route != nullptr && route->link->reaches(*route->name)) return;
+  if (route != nullptr) route->link->retry_now();
+  if (!address.empty() && (route == nullptr || route->link->address() != address)) {
+    learn(member, {.name = route == nullptr ? "" : *route->name, .address = address});
+  }
+  if (const Route* other = find(learned_, member)) other->link->retry_now();
 }
 
-void PeerMesh::GroupTransport::learn(raft::NodeId member, const std::string& address) {
-  const auto known = std::ranges::find(learned_, member, &Routes::value_type::first);
-  if (known != learned_.end() && known->second->address() == address) return;
-  HostLink* const link = mesh_.use(address);
+void PeerMesh::GroupTransport::learn(raft::NodeId member, const PeerName& peer) {
+  const auto known = std::ranges::find(learned_, member, &Route::member);
+  if (known != learned_.end() && known->link->address() == peer.address) return;
+  const Route route = mesh_.use(member, peer);
   const auto goes = known == learned_.end() && learned_.size() == learned_max ? learned_.begin() : known;
   if (goes != learned_.end()) {
-    mesh_.unuse(*goes->second);
+    mesh_.unuse(*goes);
     learned_.erase(goes);
   }
-  learned_.emplace(std::ranges::lower_bound(learned_, member, {}, &Routes::value_type::first), member, link);
+  learned_.insert(std::ranges::lower_bound(learned_, member, {}, &Route::member), route);
 }
 
 void PeerMesh::GroupTransport::connect(const std::vector<raft::Member>& members) {
@@ -323,11 +386,11 @@ void PeerMesh::GroupTransport::connect(const std::vector<raft::Member>& members)
     const auto peer = parse_peer(member.peer);
     // All members at our own address run in this process, so they need no link.
     if (!peer || member.id == self_.second || (here && here->address == peer->address)) continue;
-    routes.emplace_back(member.id, mesh_.use(peer->address));
+    routes.push_back(mesh_.use(member.id, *peer));
   }
-  std::ranges::sort(routes, {}, &Routes::value_type::first);
+  std::ranges::sort(routes, {}, &Route::member);
   // Release the old links only now, so that links in both memberships stay open.
-  for (const auto& [id, link] : std::exchange(routes_, std::move(routes))) mesh_.unuse(*link);
+  for (const Route& route : std::exchange(routes_, std::move(routes))) mesh_.unuse(route);
 }
 
 PeerMesh::PeerMesh(node::Loop& loop, node::Network& network, MeshSettings settings, Random random,
@@ -406,17 +469,16 @@ void PeerMesh::heard_beat(const Beat& beat) {
   if (!is_new && known->second.number < beat.number) known->second = {loop_.now(), beat.number};
 }
 
-PeerMesh::HostLink* PeerMesh::use(const std::string& address) {
-  std::unique_ptr<HostLink>& link = links_[address];
-  if (link == nullptr) link = std::make_unique<HostLink>(*this, address);
-  link->add_user();
-  return link.get();
+PeerMesh::Route PeerMesh::use(raft::NodeId member, const PeerName& peer) {
+  std::unique_ptr<HostLink>& link = links_[peer.address];
+  if (link == nullptr) link = std::make_unique<HostLink>(*this, peer.address);
+  return {.member = member, .link = link.get(), .name = link->add_user(peer.name)};
 }
 
-void PeerMesh::unuse(HostLink& link) {
-  const auto found = links_.find(link.address());
+void PeerMesh::unuse(const Route& route) {
+  const auto found = links_.find(route.link->address());
   CHECK(found != links_.end(), "a link must exist while it is used");
-  if (found->second->drop_user()) links_.erase(found);
+  if (found->second->drop_user(*route.name)) links_.erase(found);
 }
 
 PeerMesh::GroupTransport* PeerMesh::find(MemberKey member) const {

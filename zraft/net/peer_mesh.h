@@ -4,6 +4,9 @@
 // Messages of this host use the links that it opened; messages of other hosts arrive over the links that they
 // opened, which `Host` manages. A broken link is retried after a pause that grows to one second, with jitter.
 //
+// A link that reaches another node than that of its members counts as broken. So its address is resolved again, until
+// DNS has followed a node that got another IP address.
+//
 // Each host sends a beat over its links at regular intervals, independent of the number of groups.
 //
 // A host can answer that a message was for a member that does not run there. This is reported only the second time,
@@ -108,11 +111,12 @@ class PeerMesh {
  private:
   class HostLink;
   class GroupTransport;
+  struct Route;
 
-  HostLink* use(const std::string& address);
+  [[nodiscard]] Route use(raft::NodeId member, const PeerName& peer);
+  void unuse(const Route& route);
   [[nodiscard]] std::size_t queued_bytes() const;
   [[nodiscard]] bool may_campaign();
-  void unuse(HostLink& link);
   [[nodiscard]] GroupTransport* find(MemberKey member) const;
   void deliver(MemberKey to, raft::Message message);
 
