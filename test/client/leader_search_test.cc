@@ -190,6 +190,23 @@ TEST_F(LeaderSearch, LearnsTheMembersWhileTheLeaderServes) {
   EXPECT_EQ(outcomes_[0].data, "served by b:1");
 }
 
+TEST_F(LeaderSearch, DialsAgainIfAnAddressHasLedToTheWrongNode) {
+  for (const auto& [refusal, leader] : {std::pair(Code::not_leader, "x@a:1"), {Code::not_found, ""}}) {
+    make({.hosts = {"a:1"}});
+    const std::size_t before = network_.attempts_at("a:1");
+    for (int turn = 0; turn < 150; ++turn) {
+      put("it", Duration::milliseconds(100));
+      if (FakeLink& link = network_.link("a:1"); !std::exchange(greeted_[&link], true)) {
+        const net::Hello wrong{.role = net::Hello::Role::host, .name = "y", .address = "0.0.0.0:1"};
+        link.bring(node::FrameKind::hello, net::encode(wrong));
+      }
+      for (const Ask& ask : fresh()) reply(ask, {refusal, "not here"}, leader);
+      loop_.advance(Duration::milliseconds(10));
+    }
+    EXPECT_EQ(network_.attempts_at("a:1") - before, 2U) << "once in an attempt timeout";
+  }
+}
+
 TEST_F(LeaderSearch, AnIdleClientDoesNotSearch) {
   put("first", Duration::milliseconds(50));
   (void)fresh();

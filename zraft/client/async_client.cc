@@ -242,6 +242,7 @@ void AsyncClient::on_up(Connection& connection) {
 
 void AsyncClient::on_reply(const std::string& host, net::Reply reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
+  look_for_wrong_nodes(reply);
   const std::uint64_t id = reply.id;
   const auto found = requests_.find(id);
   // A late success is valid, even if the request was sent to another host meanwhile.
@@ -288,6 +289,7 @@ void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply repl
       // This host has no member of the group. The group does not exist only if no host has one.
       hosts_.forget_leader(request.host);
       request.without.insert(request.host);
+      connection(request.host).doubt();
       // Its member was removed from the group, and names one that is still in it.
       if (hosts_.leader().empty() && !reply.leader.empty()) hosts_.follow(request.host, reply.leader);
       if (request.without.size() >= hosts_.all().size()) return end(id, std::move(reply));
@@ -391,9 +393,11 @@ void AsyncClient::arm_sweep() {
 void AsyncClient::sweep() {
   const Instant now = loop_.now();
   std::set<std::string> silent;
+  std::map<std::string, bool> doubted;  // true: a request waits for its answer
   Instant owes_since = Instant::never();
   for (const auto& [host, connection] : connections_) {
     if (connection->is_silent(now)) silent.insert(host);
+    if (connection->is_doubted()) doubted[host] = false;
     owes_since = std::min(owes_since, connection->owes_since().value_or(Instant::never()));
   }
   std::set<std::string> idle = silent;  // silent hosts without a request that waits for them
@@ -402,6 +406,7 @@ void AsyncClient::sweep() {
   bool is_leader_wanted = false;
   for (const auto& [id, request] : requests_) {
     is_leader_wanted |= !request.is_pinned && !request.is_local;
+    if (request.is_out && doubted.contains(request.host)) doubted[request.host] = true;
     if (request.deadline <= now) {
       over.push_back(id);
     } else if (request.is_out && waits_long(request)) {
@@ -424,6 +429,7 @@ void AsyncClient::sweep() {
     // Closes dead connections, because a new one may work.
     if (connection->is_ignored(now) || idle.contains(host)) connection->give_up();
   }
+  for (const auto& [host, is_awaited] : doubted) connection(host).leave_if_doubted(is_awaited);
   const bool is_overdue = owes_since <= now - settings_.attempt_timeout / 8;
   if (is_overdue && is_leader_wanted && next_look_ <= now) look_around(now, owes_since);
   wake_waiting();

@@ -8,6 +8,7 @@
 //   - After a failure, a host is avoided for a time that grows with each failure, with jitter.
 //   - While an answer of the leader is overdue, other hosts are asked for the leader. If one names a leader of a later
 //     term, the client switches at once. Requests are sent again if possible; other writes have an unknown outcome.
+//   - A connection that seems to have reached the wrong node is closed, so that its name is resolved again.
 // Uses only the seams Loop and Network, so the simulator runs the same code. Not thread-safe. For threads: client.h.
 #pragma once
 
@@ -152,6 +153,7 @@ class AsyncClient {
   void look_around(Instant now, Instant overdue_since);
   void ask_who_leads(const std::string& host);
   void leave_deposed();
+  void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
   [[nodiscard]] bool is_usable(const std::string& host);
   [[nodiscard]] std::string choose(const Request& request);

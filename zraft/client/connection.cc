@@ -91,10 +91,24 @@ void AsyncClient::Connection::avoid() {
   usable_from_ = session_.loop_.now() + Duration::nanoseconds(session_.random_.between(pause_.ns / 2, pause_.ns));
 }
 
+void AsyncClient::Connection::doubt() {
+  const Instant now = session_.loop_.now();
+  if (!is_up_ || !may_be_wrong_ || doubted_at_ || now - opened_ < session_.settings_.attempt_timeout) return;
+  doubted_at_ = now;
+  session_.arm_sweep();
+}
+
+void AsyncClient::Connection::leave_if_doubted(bool is_awaited) {
+  if (!doubted_at_) return;
+  if (is_awaited && session_.loop_.now() - *doubted_at_ < session_.settings_.attempt_timeout * 4) return;
+  close({Code::io, host_ + " leads to the node " + node_ + ", which seems to be the wrong one"});
+}
+
 void AsyncClient::Connection::close(const Error& why) {
   if (link_ == nullptr) return;
   link_.reset();
   is_up_ = false;
+  doubted_at_.reset();
   asked_at_.reset();
   owed_.clear();
   avoid();
@@ -112,6 +126,8 @@ Result<> AsyncClient::Connection::greet(node::FrameKind kind, const SharedBytes&
   version_ = *version;
   newest_ = theirs->version;
   cluster_ = theirs->cluster;
+  node_ = theirs->name;
+  may_be_wrong_ = !theirs->address.empty() && theirs->address != host_;
   const auto proved = net::check_identity(*theirs, link_->principal());
   if (!proved) return fail(proved.error().code, host_ + ": " + proved.error().text);
   return {};

@@ -3,6 +3,7 @@
 // How an AsyncClient learns the members of the group and its leader: from a host that answers, and from other hosts
 // while the answer of the leader is overdue.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -49,6 +50,26 @@ void AsyncClient::ask_who_leads(const std::string& host) {
 
 void AsyncClient::learn(const net::Status& status) {
   if (hosts_.take(status)) leave_deposed();
+}
+
+// Compares the members that an answer names with the nodes that their addresses have led to. The answer may be
+// outdated, so a node with another name is not refused: it only gets a new connection.
+void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
+  std::map<std::string, bool> is_named;  // by address
+  const auto compare = [&](const std::string& text) {
+    const auto peer = net::parse_peer(text);
+    const auto found = peer ? connections_.find(peer->address) : connections_.end();
+    if (found != connections_.end()) is_named[peer->address] |= found->second->node() == peer->name;
+  };
+  if (!reply.leader.empty()) compare(reply.leader);
+  if (const auto* status = std::get_if<net::Status>(&reply.body)) {
+    for (const net::PeerStatus& peer : status->peers) {
+      for (const raft::Member& member : peer.membership.members) compare(member.peer);
+    }
+  }
+  for (const auto& [address, is_right] : is_named) {
+    if (!is_right) connection(address).doubt();
+  }
 }
 
 // Closes connections that wait for the answer of a leader, if their host no longer leads.
