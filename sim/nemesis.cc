@@ -40,6 +40,7 @@ void Nemesis::begin() {
   repeat(plan_.hung_log_every, &Nemesis::hang_log);
   repeat(plan_.hung_machine_every, &Nemesis::hang_machine);
   repeat(plan_.no_descriptors_every, &Nemesis::take_descriptors);
+  repeat(plan_.swap_every, &Nemesis::swap_addresses);
   repeat(plan_.forgery_every, &Nemesis::forge);
   if (plan_.forgery_every <= Duration{}) return;
   std::vector<std::string> names;
@@ -277,6 +278,24 @@ void Nemesis::pause() {
 }
 
 void Nemesis::reset() { fabric_.reset_one(); }
+
+// Two hosts restart with each other's IP address, as containers do, and their names follow later.
+void Nemesis::swap_addresses() {
+  SimHost& one = any_host();
+  SimHost& other = any_host();
+  if (&one == &other || has_stale_names_) return;
+  has_stale_names_ = true;
+  ++counts_["swapped addresses"];
+  world_.narrate(one.id(), "swaps its address with " + world_.name_of(other.id()));
+  end(one, Ending::killed);
+  end(other, Ending::killed);
+  fabric_.swap_names(world_.name_of(one.id()), world_.name_of(other.id()));
+  world_.after(draw_exponential(random_, plan_.stale_names_length), the_world, EventKind::world, 11, [this] {
+    has_stale_names_ = false;
+    fabric_.correct_names();
+    world_.narrate({}, "the names follow the addresses");
+  });
+}
 
 void Nemesis::slow_disk() {
   SimHost& host = any_host();

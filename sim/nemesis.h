@@ -56,6 +56,7 @@ class Nemesis {
   void crash();
   void pause();
   void reset();
+  void swap_addresses();
   void slow_disk();
   void full_disk();
   void hang_log();
@@ -90,6 +91,7 @@ class Nemesis {
   Repair repair_;
   bool is_resting_ = true;
   std::uint64_t partitions_ = 0;
+  bool has_stale_names_ = false;
   std::map<HostId, raft::Term> terms_;  // the newest term seen on each host, over all its groups
   std::vector<HostId> ending_;          // hosts for which tend() has scheduled an event
   std::vector<std::string> refusals_;

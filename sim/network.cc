@@ -57,6 +57,7 @@ void Fabric::set_blocked(const std::vector<Blocked>& blocked) {
 void Fabric::heal(const NetworkSettings& good) {
   settings_ = good;
   set_blocked({});
+  correct_names();
   ++era_;
   for (const WireId id : all_wires()) {
     const Wire* wire = find(id);
@@ -113,7 +114,10 @@ bool is_at(std::string_view peer, std::string_view address) {
 
 Fabric::WireId Fabric::connect(Process process, const std::string& name, SimLink* link) {
   ++dialled_[name];
-  const std::string address = name.starts_with(second_name) ? name.substr(second_name.size()) : name;
+  std::string address = name.starts_with(second_name) ? name.substr(second_name.size()) : name;
+  if (const auto stale = stale_names_.find(address.substr(0, address.rfind(':'))); stale != stale_names_.end()) {
+    address.replace(0, stale->first.size(), stale->second);
+  }
   const WireId id = by_id_.size();
   auto wire = std::make_unique<Wire>();
   wire->ends[0].process = process;

@@ -94,6 +94,11 @@ class Fabric {
   void set_blocked(const std::vector<Blocked>& blocked);
   [[nodiscard]] bool is_blocked(HostId from, HostId to) const { return blocked_.contains({from, to}); }
 
+  // Two machines have exchanged their IP addresses, and DNS does not know yet: a new link to the name of one reaches
+  // the other. Links that exist when the names follow stay as they are.
+  void swap_names(const std::string& one, const std::string& other) { stale_names_ = {{one, other}, {other, one}}; }
+  void correct_names() { stale_names_.clear(); }
+
   // The identity that this machine proves on its links, as with TLS. Without a call, it proves none.
   void set_principal(HostId host, node::Principal principal) { principals_[host] = std::move(principal); }
 
@@ -180,6 +185,7 @@ class Fabric {
   std::uint64_t era_ = 0;
   std::map<std::string, Listening> listening_;
   std::map<std::string, std::uint64_t> dialled_;
+  std::map<std::string, std::string> stale_names_;  // the machine that each leads to
   std::set<HostId> without_power_;
   std::map<HostId, node::Principal> principals_;
   std::map<std::pair<HostId, HostId>, std::vector<Frame>> old_frames_;

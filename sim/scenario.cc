@@ -163,6 +163,13 @@ void draw_forgeries(Dice dice, Scenario& s) {
   if (dice.one_in(3)) s.faults.forgery_every = dice.ms(2, 500);
 }
 
+// Not while an operator starts members, and not for front ends, which really reach their own node without a name.
+void draw_swaps(Dice dice, Scenario& s) {
+  const bool may_swap = !s.creation_at && s.faults.flipped_bit_every == Duration{} && s.revisions.front_ends == 0;
+  if (may_swap && dice.even()) s.faults.swap_every = dice.ms(1'000, 8'000);
+  s.faults.stale_names_length = dice.ms(200, 4'000);
+}
+
 void draw_clients(Dice dice, Scenario& s) {
   KvClientOptions& client = s.client;
   client.timeout = s.host.host.election_timeout * dice.between(1, 6);
@@ -263,6 +270,7 @@ void draw_churn(Dice dice, Scenario& s) {
   if (dice.one_in(3)) s.churn.wipe_every = dice.ms(500, 4'000);
   s.faults.lost_batches_every = {};  // together with a lost disk and few voters, this would be one fault too many
   s.faults.flipped_bit_every = {};
+  s.faults.swap_every = {};
 }
 
 // The session timeouts may be as short as a few elections. Such sessions expire all the time.
@@ -329,6 +337,7 @@ Scenario draw_scenario(std::uint64_t seed) {
   draw_revisions(Dice(random.fork()), s);
   draw_slow_machines(Dice(random.fork()), s);
   draw_restoration(Dice(random.fork()), s);
+  draw_swaps(Dice(Random(seed ^ 0x5a4b)), s);
   s.host.is_timely = s.faults.pause_every == Duration{};
   return s;
 }
@@ -372,6 +381,7 @@ std::string describe(const Scenario& s) {
   add("crashes", s.faults.crash_every);
   add("pauses", s.faults.pause_every);
   add("resets", s.faults.reset_every);
+  add("swapped addresses", s.faults.swap_every);
   add("slow disks", s.faults.slow_disk_every);
   add("full disks", s.faults.full_disk_every);
   add("lost batches", s.faults.lost_batches_every);

@@ -45,6 +45,9 @@ struct FaultPlan {
 
   Duration reset_every{};  // connection resets
 
+  Duration swap_every{};  // two hosts get each other's address
+  Duration stale_names_length{};
+
   Duration full_disk_every{};
   Duration full_disk_length{};
 

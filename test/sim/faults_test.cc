@@ -56,6 +56,14 @@ INSTANTIATE_TEST_SUITE_P(
                             s.faults.hung_machine_every = often * 5;
                             s.faults.hang_max = Duration::seconds(1);
                           }},
+                    Fault{"SwappedAddresses", "swapped addresses",
+                          [](Scenario& s) {
+                            s.revisions = {};
+                            s.creation_at.reset();
+                            s.faults.swap_every = often * 10;
+                            s.faults.stale_names_length = Duration::seconds(60);
+                            s.faults.restart_after = often;
+                          }},
                     Fault{"FlippedBits", "flipped bits", [](Scenario& s) { s.faults.flipped_bit_every = often; }},
                     Fault{"DamagedDisks", "damaged disks replaced",
                           [](Scenario& s) {
