@@ -120,13 +120,37 @@ TEST_F(Access, SnapshotsContainAllKeys) {
 
 TEST_F(Access, IsNotLimitedWithoutRolesWithoutTlsAndForHosts) {
   const node::Principal client{.names = {"stolen"}};
-  const node::Principal host{.names = {"stolen"}, .may_be_host = true};
+  const node::Principal host{.names = {"stolen", "n1"}, .may_be_host = true};
   EXPECT_EQ(rights_of(roles_, &client).kind, Rights::Kind::by_rules);
   EXPECT_EQ(rights_of(roles_, &host).kind, Rights::Kind::everything);
   EXPECT_EQ(rights_of(roles_, nullptr).kind, Rights::Kind::everything);
   EXPECT_EQ(rights_of({}, &client).kind, Rights::Kind::everything);
   EXPECT_EQ(rights_of(known(""), &client).kind, Rights::Kind::everything);
   EXPECT_EQ(rights_of({.state = KnownRoles::State::unknown}, &client).kind, Rights::Kind::unknown);
+}
+
+TEST_F(Access, FollowsTheCommonNameWhichNeverNamesAHost) {
+  for (const node::Principal& client : {node::Principal{.names = {}, .common_name = "reader"},
+                                        {.names = {"localhost"}, .common_name = "reader"},
+                                        {.names = {"reader"}, .common_name = "reader"},
+                                        {.names = {"reader"}, .may_be_host = true, .common_name = "n1"}}) {
+    EXPECT_EQ(text_of(rights_of(roles_, &client).rules), "read") << text_of(client);
+  }
+}
+
+// A certificate without an extended key usage is valid for servers too.
+TEST_F(Access, IsLimitedByGivenRolesAlsoIfTheCertificateIsValidForServers) {
+  const node::Principal lost{.names = {"lost"}, .may_be_host = true};
+  EXPECT_FALSE(is_admin(rights_of(known("lost none"), &lost)));
+  EXPECT_FALSE(is_admin(rights_of(known("lost none"), &lost, true)));
+  EXPECT_EQ(text_of(rights_of(known("* read"), &lost).rules), "read");
+  EXPECT_TRUE(is_admin(rights_of(known("* read"), &lost, true))) << "a new node must fetch the roles";
+  EXPECT_TRUE(is_admin(rights_of(known("a admin"), &lost))) << "no role was given";
+  const KnownRoles unknown{.state = KnownRoles::State::unknown, .hosts = {"n1"}};
+  const node::Principal host{.names = {"n1"}, .may_be_host = true};
+  EXPECT_EQ(rights_of(unknown, &lost).kind, Rights::Kind::unknown);
+  EXPECT_TRUE(is_admin(rights_of(unknown, &host)));
+  EXPECT_TRUE(is_admin(rights_of(known("n1 none\n* none"), &host)));
 }
 
 TEST_F(Access, OfACertificateWithSeveralNamesCombinesTheirRoles) {

@@ -136,7 +136,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
              .address = reachable_at(theirs->address, remote_),
              .bulk_address = reachable_at(theirs->bulk_address, remote_)};
   theirs_ = std::move(*theirs);
-  rights_ = roles::rights_of(host_.roles_, link_->principal());
+  rights_ = present_rights();
   if (!sender_.address.empty()) host_.heard_at(sender_.address);
   return {};
 }
@@ -196,9 +196,13 @@ bool Host::Inbound::is_front_end() const {
          std::ranges::find(net::front_ends, theirs_->name) != net::front_ends.end();
 }
 
+roles::Rights Host::Inbound::present_rights() const {
+  return roles::rights_of(host_.roles_, link_->principal(), theirs_->role == net::Hello::Role::host || is_front_end());
+}
+
 void Host::Inbound::update_rights() {
   if (!theirs_ || link_ == nullptr) return;
-  roles::Rights now = roles::rights_of(host_.roles_, link_->principal());
+  roles::Rights now = present_rights();
   if (now == rights_) return;
   const bool were_known = std::exchange(rights_, std::move(now)).kind != roles::Rights::Kind::unknown;
   if (shard_ != 0) MovedLink::set_rights(host_, shard_, id_, rights_);

@@ -51,6 +51,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
+  [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
   void move_to(std::size_t shard);
   void restore(net::RestorePeer body, Answer answer);

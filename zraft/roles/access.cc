@@ -67,7 +67,7 @@ bool covers(const Rule& rule, Role role, const std::string& group) {
 std::string shown(BytesView key) {
   std::string text(key.substr(0, key_bytes_shown));
   std::ranges::replace_if(
-      text, [](char c) { return (c >= 0 && c < ' ') || c == 0x7f || c == '"'; }, '?');
+      text, [](unsigned char c) { return c < ' ' || c == 0x7f || c == '"'; }, '?');
   return "\"" + text + (key.size() > key_bytes_shown ? "...\"" : "\"");
 }
 
@@ -96,7 +96,7 @@ Result<> check_hosts(const KnownRoles& known, const net::RequestBody& request) {
   return std::unexpected(has_no_roles(without.front()));
 }
 
-Result<> check_new_roles(const node::Principal* client, BytesView bytes) {
+Result<> check_new_roles(const KnownRoles& known, const node::Principal* client, BytesView bytes) {
   const auto command = kv::decode_command(bytes);
   const auto* transaction = command ? std::get_if<kv::Transaction>(&*command) : nullptr;
   if (transaction == nullptr || transaction->writes.size() != 1 || transaction->writes.front().key != roles_key ||
@@ -110,9 +110,10 @@ Result<> check_new_roles(const node::Principal* client, BytesView bytes) {
     return fail(Code::bad_request,
                 std::string("no client would have a role; to turn off roles, run: zraft destroy ") + roles_group);
   }
-  const Rights after = rights_of({.state = KnownRoles::State::known, .roles = std::move(*roles)}, client);
-  if (is_admin(after)) return {};
-  const std::string name = client->names.empty() ? any_client : client->names.front();
+  const KnownRoles after{.state = KnownRoles::State::known, .roles = std::move(*roles), .hosts = known.hosts};
+  if (is_admin(rights_of(after, client))) return {};
+  std::string name = client->names.empty() ? client->common_name : client->names.front();
+  if (!check_client_name(name)) name = any_client;
   return fail(Code::bad_request, "this client would not be an admin any more; first run: zraft role set " + name +
                                      " admin, or use the certificate of another admin");
 }
@@ -196,8 +197,8 @@ Result<> check_snapshot_access(const Rights& rights, const node::Principal* clie
 Result<> check_effect_on_roles(const KnownRoles& known, const node::Principal* client,
                                const net::RequestBody& request) {
   if (group_of(request) != roles_group) return check_hosts(known, request);
-  if (const auto* propose = std::get_if<net::Propose>(&request)) return check_new_roles(client, propose->data);
-  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return check_new_roles(client, write->data);
+  if (const auto* propose = std::get_if<net::Propose>(&request)) return check_new_roles(known, client, propose->data);
+  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return check_new_roles(known, client, write->data);
   return {};
 }
 
@@ -222,7 +223,7 @@ void sign(const Rights& rights, const node::Principal* client, net::RequestBody&
   if (client != nullptr && (!is_admin(rights) || std::holds_alternative<net::OpenSession>(request))) {
     name = client->names.empty() ? text_of(*client) : client->names.front();
   }
-  const bool may_name_another = client != nullptr && client->may_be_host;
+  const bool may_name_another = client != nullptr && client->may_be_host && is_admin(rights);
   std::visit(
       [&](auto& body) {
         if constexpr (requires { body.client; }) {

@@ -14,6 +14,14 @@ namespace {
 constexpr Duration read_timeout = Duration::seconds(1);
 constexpr Duration read_pause = Duration::milliseconds(100);  // after a failed read
 
+std::vector<std::string> hosts_of(node::Node& node) {
+  std::vector<std::string> names;
+  for (const raft::Member& member : node.core().membership().members) {
+    if (const auto peer = net::parse_peer(member.peer)) names.push_back(peer->name);
+  }
+  return names;
+}
+
 }  // namespace
 
 // The log of a new group contains only the first membership, so there are no roles yet.
@@ -23,6 +31,11 @@ RoleReader::RoleReader(node::Loop& loop, node::Node& node, const LogSink& log_si
       log_sink_(log_sink),
       report_(std::move(report)),
       is_current_(node.core().log().last().index <= raft::Index{1}) {
+  // The certificates of these hosts may do everything, also while the group has no leader.
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over() || is_current_) return;
+    report_({.state = KnownRoles::State::unknown, .hosts = hosts_of(node_)});
+  });
   on_changed();
 }
 
@@ -56,11 +69,7 @@ void RoleReader::on_answer(const node::Reply& reply) {
     if (log_sink_) log_sink_(LogLevel::error, "the roles of clients stay as they are: " + roles.error().text);
     return;
   }
-  KnownRoles known{.state = KnownRoles::State::known, .roles = std::move(*roles)};
-  for (const raft::Member& member : node_.core().membership().members) {
-    if (const auto peer = net::parse_peer(member.peer)) known.hosts.push_back(peer->name);
-  }
-  report_(std::move(known));
+  report_({.state = KnownRoles::State::known, .roles = std::move(*roles), .hosts = hosts_of(node_)});
 }
 
 Result<Roles> RoleReader::roles_in(const node::Reply& reply) const {

@@ -22,7 +22,7 @@ std::string text_of(const Rule& rule) {
 
 // The text separates words by spaces and lines.
 bool is_word(const std::string& text) {
-  return !text.empty() && std::ranges::none_of(text, [](char c) { return (c >= 0 && c <= ' ') || c == 0x7f; });
+  return !text.empty() && std::ranges::none_of(text, [](unsigned char c) { return c <= ' ' || c == 0x7f; });
 }
 
 }  // namespace
@@ -76,7 +76,7 @@ std::string text_of(const Roles& roles) {
 
 Result<> check_client_name(const std::string& name) {
   if (is_word(name)) return {};
-  return fail(Code::bad_request, "invalid client \"" + name + "\": use a DNS name of its certificate, or *");
+  return fail(Code::bad_request, "invalid client \"" + name + "\": use a name in its certificate, or *");
 }
 
 bool is_admin(const Rights& rights) {
@@ -84,20 +84,31 @@ bool is_admin(const Rights& rights) {
          std::ranges::find(rights.rules, Role::admin, &Rule::role) != rights.rules.end();
 }
 
-Rights rights_of(const KnownRoles& known, const node::Principal* principal) {
-  if (principal == nullptr || principal->may_be_host || known.state == KnownRoles::State::off) return {};
-  if (known.state == KnownRoles::State::unknown) return {.kind = Rights::Kind::unknown};
+Rights rights_of(const KnownRoles& known, const node::Principal* principal, bool speaks_as_host) {
+  if (principal == nullptr || known.state == KnownRoles::State::off) return {};
+  const auto is_its = [principal](const std::string& host) { return principal->has(host); };
+  if (principal->may_be_host && std::ranges::any_of(known.hosts, is_its)) return {};
+  const bool is_host = principal->may_be_host && speaks_as_host;
+  if (known.state == KnownRoles::State::unknown) {
+    // Without the hosts, this member of `_roles` does not run. The certificate of a node must be able to repair it.
+    if (is_host || (principal->may_be_host && known.hosts.empty())) return {};
+    return {.kind = Rights::Kind::unknown};
+  }
   if (known.roles.empty()) return {};
   Rights rights{.kind = Rights::Kind::by_rules};
   bool is_named = false;
-  for (const std::string& name : principal->names) {
+  std::vector<std::string> names = principal->names;
+  if (!principal->has(principal->common_name)) names.push_back(principal->common_name);
+  for (const std::string& name : names) {
     const auto found = known.roles.find(name);
     if (found == known.roles.end() || name == any_client) continue;
     is_named = true;
     rights.rules.insert(rights.rules.end(), found->second.begin(), found->second.end());
   }
+  if (is_named) return rights;
   const auto others = known.roles.find(any_client);
-  if (!is_named && others != known.roles.end()) rights.rules = others->second;
+  if (is_host || (principal->may_be_host && others == known.roles.end())) return {};
+  if (others != known.roles.end()) rights.rules = others->second;
   return rights;
 }
 

@@ -8,7 +8,8 @@
 //   ops    admin                           everything
 //   bob    none                            nothing: his certificate was stolen
 //
-// Without this group there are no roles, and each client may do everything. Hosts may always do everything.
+// Without this group there are no roles, and each client may do everything. The hosts of its members may always do
+// everything.
 #pragma once
 
 #include <cstdint>
@@ -72,7 +73,10 @@ struct Rights {
 // True if the client may do everything.
 [[nodiscard]] bool is_admin(const Rights& rights);
 
-// `principal` null: there is no TLS.
-[[nodiscard]] Rights rights_of(const KnownRoles& known, const node::Principal* principal);
+// `principal` null: there is no TLS. Many certificates of clients are valid for servers too. So unless such a
+// certificate names a host of the group `_roles`, the roles of its names are in force, or else those of `*`. Without
+// any, it may do everything. `speaks_as_host`: the other side says that it is a host or its front end, as a host does
+// that has yet to join this group; `*` does not limit it.
+[[nodiscard]] Rights rights_of(const KnownRoles& known, const node::Principal* principal, bool speaks_as_host = false);
 
 }  // namespace zraft::roles
