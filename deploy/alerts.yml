@@ -64,6 +64,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} writes slowly to its disk"
           description: "One in a hundred durable writes takes more than {{ $value }} s. Look for other programs on this disk, or raise election_timeout."
+      - alert: ZraftCertificateExpires
+        expr: zraft_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "a certificate in {{ $labels.setting }} of {{ $labels.instance }} expires within 30 days"
+          description: "New connections fail from then on. Renew it (docs/security.md); the node needs no restart."
       - alert: ZraftErrors
         expr: increase(zraft_log_messages_total{level="error"}[10m]) > 0
         labels: {severity: warning}

@@ -85,6 +85,11 @@ TEST(Metrics, ContainTheLagOfEachFollower) {
   EXPECT_TRUE(has("process_cpu_seconds_total 1.500000"));
 }
 
+TEST(Metrics, SayWhenTheCertificatesExpire) {
+  const std::string text = metrics_text({{.setting = "tls_ca", .at = 1'900'000'000}});
+  EXPECT_TRUE(text.contains("\nzraft_certificate_expiry_timestamp_seconds{setting=\"tls_ca\"} 1900000000.")) << text;
+}
+
 TEST(Metrics, HaveEachSeriesOnce) {
   net::Status status = leader_of_three();
   status.peers.insert(status.peers.begin(), status.peers[0]);
@@ -122,7 +127,7 @@ TEST(Metrics, HaveCumulativeHistograms) {
 
 // The alert rules and the dashboard of Grafana use only metrics that a node has.
 TEST(Metrics, ThatTheAlertsAndTheDashboardUseExist) {
-  const std::string text = metrics_of(leader_of_three());
+  const std::string text = metrics_of(leader_of_three()) + metrics_text({{.setting = "tls_cert"}});
   const std::regex metric("zraft_[a-z_]+");
   for (const char* name : {"alerts.yml", "grafana.json"}) {
     std::stringstream file;

@@ -207,8 +207,9 @@ void AdminServer::State::add_pages() {
   add(
       "/metrics",
       [this](const net::Status& status) {
-        return content_of(metrics_text(status, load_of(host), usage(), space_of(options.directories), log.counts()),
-                          metrics_type);
+        std::string text = metrics_text(status, load_of(host), usage(), space_of(options.directories), log.counts());
+        if (host.tls() != nullptr) text += metrics_text(host.tls()->expiries());
+        return content_of(std::move(text), metrics_type);
       },
       much_work);
   add("/status", [](const net::Status& status) {

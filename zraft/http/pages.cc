@@ -278,4 +278,12 @@ std::string metrics_text(const net::Status& status, const monitoring::Load& load
   return metrics.take();
 }
 
+std::string metrics_text(const std::vector<net::TlsContext::Expiry>& expiries) {
+  Metrics metrics;
+  metrics.begin("zraft_certificate_expiry_timestamp_seconds", "gauge",
+                "When the first certificate of a file expires, in seconds since 1970.");
+  for (const auto& [setting, at] : expiries) metrics.sample({{"setting", setting}}, static_cast<double>(at));
+  return metrics.take();
+}
+
 }  // namespace zraft::http

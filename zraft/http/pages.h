@@ -13,6 +13,7 @@
 #include "zraft/client/members.h"
 #include "zraft/http/recent_log.h"
 #include "zraft/monitoring/measurements.h"
+#include "zraft/net/tls.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::http {
@@ -45,5 +46,6 @@ struct ProcessUsage {
 [[nodiscard]] std::string metrics_text(const net::Status& status, const monitoring::Load& load,
                                        const ProcessUsage& process, const std::vector<DiskSpace>& disks,
                                        const std::array<std::uint64_t, 4>& log_lines);
+[[nodiscard]] std::string metrics_text(const std::vector<net::TlsContext::Expiry>& expiries);
 
 }  // namespace zraft::http
