@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "zraft/client/json.h"
+#include "zraft/net/address.h"
 #include "zraft/net/tls_certificates.h"
 
 namespace zraft::cli {
@@ -80,12 +81,25 @@ class CertificateDirectory {
   std::vector<std::string> created_;
 };
 
+// "n1", "n1@192.0.2.1", or the name of a member: "n1@192.0.2.1:7101".
+net::NewCertificate certificate_of(const std::string& node, const CreateCertificates& wanted) {
+  const std::size_t at = node.find('@');
+  net::NewCertificate made{node.substr(0, at), net::CertificateUse::node, wanted.days, wanted.addresses};
+  if (at == std::string::npos) return made;
+  const std::string address = node.substr(at + 1);
+  auto parsed = net::parse_address(address);
+  if (!parsed) parsed = net::parse_address(address + ":0");
+  made.addresses.push_back(parsed ? parsed->host : address);
+  return made;
+}
+
 std::string advice(const CertificateDirectory& directory, const CreateCertificates& wanted) {
   std::string text;
   for (const std::string& file : directory.created()) text += "created " + file + "\n";
   const std::string ca = directory.certificate(authority_name);
   if (!wanted.nodes.empty()) text += "\nStart each node with its own certificate:\n";
-  for (const std::string& node : wanted.nodes) {
+  for (const std::string& given : wanted.nodes) {
+    const std::string node = certificate_of(given, wanted).name;
     text += "  zraftd --name " + node + " --tls_ca " + ca + " --tls_cert " + directory.certificate(node) +
             " --tls_key " + directory.key(node) + " ...\n";
   }
@@ -100,17 +114,15 @@ std::string advice(const CertificateDirectory& directory, const CreateCertificat
 
 Result<> create_all(CertificateDirectory& directory, const CreateCertificates& wanted) {
   std::vector<net::NewCertificate> all;
-  for (const std::string& node : wanted.nodes) {
-    all.push_back({node, net::CertificateUse::node, wanted.days, wanted.addresses});
-  }
+  for (const std::string& node : wanted.nodes) all.push_back(certificate_of(node, wanted));
   for (const std::string& client : wanted.clients) all.push_back({client, net::CertificateUse::client, wanted.days});
   if (!wanted.addresses.empty() && wanted.nodes.empty()) {
     return fail(Code::bad_request, "--address needs the name of a node: the certificates of clients have no addresses");
   }
-  for (const std::string& address : wanted.addresses) {
-    if (Result<> valid = net::check_certificate_address(address); !valid) return valid;
-  }
   for (const net::NewCertificate& one : all) {
+    for (const std::string& address : one.addresses) {
+      if (Result<> valid = net::check_certificate_address(address); !valid) return valid;
+    }
     if (Result<> valid = net::check_certificate_name(one.name); !valid) return valid;
     if (Result<> absent = directory.check_absent(one.name); !absent) return absent;
   }
@@ -140,7 +152,8 @@ void add_tls(CLI::App& app, net::TlsFiles& files, CreateCertificates& certificat
       certs->add_subcommand("create", "Create certificates for nodes and clients, and a CA if there is none.");
   create->add_option("DIR", certificates.directory, "Directory of the files. Use the same one later to add nodes.")
       ->required();
-  create->add_option("NODE", certificates.nodes, "Names of nodes (the setting `name` of zraftd).");
+  create->add_option("NODE", certificates.nodes,
+                     "Nodes as NAME@HOST: the setting `name` of zraftd, and where programs reach it; or only NAME.");
   create->add_option("--client", certificates.clients, "Name of a client; repeat for each. A new CA has `client`.")
       ->type_name("NAME")
       ->allow_extra_args(false);
@@ -158,9 +171,11 @@ Outcome run_certs(const Command& command, const CreateCertificates& wanted) {
   CertificateDirectory directory(wanted.directory);
   std::error_code error;
   const bool is_new = !std::filesystem::exists(directory.key(authority_name), error);
-  if (!std::filesystem::exists(wanted.directory, error) &&
-      std::filesystem::create_directories(wanted.directory, error)) {
+  if (std::filesystem::create_directories(wanted.directory, error)) {
     std::filesystem::permissions(wanted.directory, std::filesystem::perms::owner_all, error);
+  } else if (error) {
+    return failed(command, {Code::io, "cannot create the directory " + wanted.directory + ": " + error.message() +
+                                          "; choose another one"});
   }
   CreateCertificates all = wanted;
   if (is_new && all.clients.empty()) all.clients.push_back(first_client);

@@ -6,7 +6,7 @@
 #   docker build -f deploy/Dockerfile -t zraft --build-context packages=build/packages .
 # Run one node, with its data in the volume n1 and its certificate (docs/security.md) in the directory n1. Only root and
 # the user of the container, which has the number 999, can read it:
-#   zraft certs create certs n1
+#   zraft certs create certs n1@192.0.2.1
 #   sudo install -D -o 999 -m 400 -t n1 certs/ca.crt certs/n1.crt certs/n1.key
 #   docker run -d --name n1 -p 7101:7101 -p 2379:2379 -v n1:/var/lib/zraft -v ./n1:/etc/zraft/certs:ro zraft
 # Arguments after `zraft` replace the last line of this file.

@@ -87,6 +87,24 @@ TEST_F(CertsTest, PutsFurtherAddressesIntoTheCertificatesOfNodes) {
   EXPECT_EQ(create({"--client", "alice", "--address", "192.0.2.1"}).status, Exit::refused);
 }
 
+TEST_F(CertsTest, GivesEachNodeItsOwnAddress) {
+  const Outcome made = create({"n1@192.0.2.1:7101", "n2@db.example", "n3@[2001:db8::3]", "n4@2001:db8::4"});
+  ASSERT_EQ(made.status, Exit::done) << made.problem;
+  EXPECT_TRUE(made.out.contains("zraftd --name n1 --tls_ca")) << made.out;
+  for (const auto& [name, address] :
+       {std::pair("n1", "192.0.2.1"), {"n2", "db.example"}, {"n3", "2001:db8::3"}, {"n4", "2001:db8::4"}}) {
+    const auto tls = net::TlsContext::load(files_of(name), name).value();
+    EXPECT_TRUE(tls->is_valid_for(address)) << name;
+    EXPECT_EQ(tls->is_valid_for("192.0.2.1"), name == std::string("n1")) << name;
+  }
+  EXPECT_EQ(create({"n5@"}).status, Exit::refused);
+}
+
+TEST_F(CertsTest, SaysWhyItCannotCreateTheDirectory) {
+  fs::create_symlink("/dev/null", place_);
+  EXPECT_TRUE(create({"n1"}).problem.contains("cannot create the directory " + place_ + ": Not a directory"));
+}
+
 TEST_F(CertsTest, RefusesInvalidNames) {
   const Outcome refused = create({"n1,DNS:n2"});
   EXPECT_EQ(refused.status, Exit::refused);
