@@ -24,7 +24,8 @@ Status status_of(const kv::Refusal& refusal) {
 
 Status status_of(const Error& error) {
   switch (error.code) {
-    case Code::too_large: return statuses::too_large;
+    // A request that is too large for etcd never reaches the group. So this is a limit of zraft, which the text names.
+    case Code::too_large: return {Status::Code::invalid_argument, error.text};
     case Code::busy: return {Status::Code::resource_exhausted, statuses::too_many_requests.text + ": " + error.text};
     case Code::denied: return {Status::Code::permission_denied, "etcdserver: permission denied"};
     case Code::bad_request: return {Status::Code::invalid_argument, error.text};

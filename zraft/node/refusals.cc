@@ -25,7 +25,8 @@ Reply refusal_of(const raft::Refused& refused, const raft::Config& config) {
                                  "log_bytes_max, reads_max): try again later");
     case Code::too_large:
       return refusal(Code::too_large,
-                     "the command is longer than " + std::to_string(config.command_bytes_max) + " bytes");
+                     "the command is longer than " + std::to_string(config.command_bytes_max) +
+                         " bytes: make it smaller or raise command_bytes_max");
     case Code::not_stable:
       return refusal(Code::not_stable,
                      "the leader is new, is handing over, or hears too few of the new voters: try again "
