@@ -12,7 +12,14 @@ TEST(Body, HasEachFieldOnce) {
   EXPECT_EQ(parse(R"({"if": [{"key": "a"}], "if": []})").error().text, "\"if\" is given more than once");
   EXPECT_EQ(parse(R"({"if": [{"key": "a", "key": "b"}]})").error().text, "\"key\" is given more than once");
   EXPECT_EQ(parse(R"({"if": [{"key": "a"}, {"key": "a"}], "key": 1})").value()["if"].size(), 2);
-  EXPECT_FALSE(parse(R"({"if": )").value().is_object());
+}
+
+TEST(Body, ThatIsInvalidIsRefusedWithThePlace) {
+  const auto problem = [](const std::string& text) { return parse(text) ? "" : parse(text).error().text; };
+  EXPECT_TRUE(problem("{\"if\": [],\n \"then\": [1,]}").starts_with("invalid JSON at line 2, column 13: syntax error"));
+  EXPECT_TRUE(problem(R"({"if": )").starts_with("invalid JSON at line 1, column 8: "));
+  EXPECT_TRUE(problem("[1e999]").starts_with("invalid JSON at line 1, column 6: number overflow"));
+  EXPECT_LT(problem("\"" + std::string(10'000, 'x')).size(), 300U) << "the text must not be repeated";
 }
 
 std::string list_of(const std::string& value, std::size_t count) {

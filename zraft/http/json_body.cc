@@ -20,10 +20,12 @@ constexpr std::size_t depth_max = 16;            // the library copies a value w
 constexpr std::size_t fields_max = 64;           // of an object; the library compares each name with all before it
 constexpr std::size_t values_max = 2'000'000;    // each takes up to 100 bytes of memory, besides its text
 constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
+constexpr std::size_t cause_max = 200;           // characters of the library's text in an error
 
 // The parser calls it for each part of the text, until it returns false.
 class ShapeCheck final : public nlohmann::json_sax<Json> {
  public:
+  explicit ShapeCheck(std::string_view text) : text_(text) {}
   [[nodiscard]] const Result<>& result() const { return result_; }
 
   bool null() override { return count(); }
@@ -44,8 +46,16 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
     return levels_.back().size() <= fields_max ||
            refuse(Code::bad_request, "an object has more than " + std::to_string(fields_max) + " fields");
   }
-  bool parse_error(std::size_t /*position*/, const std::string& /*token*/, const Json::exception& /*why*/) override {
-    return false;
+  // The library's text is "[its id] parse error at PLACE: WHAT; last read: TOKEN", with a token of any length.
+  bool parse_error(std::size_t position, const std::string& /*token*/, const Json::exception& why) override {
+    const std::string_view before = text_.substr(0, position == 0 ? 0 : position - 1);
+    const auto line = std::ranges::count(before, '\n') + 1;
+    const std::size_t column = before.size() + 1 - (before.rfind('\n') + 1);
+    std::string_view what = why.what();
+    what.remove_prefix(what.find(": ") == std::string_view::npos ? what.find(' ') + 1 : what.find(": ") + 2);
+    return refuse(Code::bad_request, "invalid JSON at line " + std::to_string(line) + ", column " +
+                                         std::to_string(column) + ": " +
+                                         std::string(what.substr(0, std::min(what.find("; last read"), cause_max))));
   }
 
  private:
@@ -67,6 +77,7 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
     return false;
   }
 
+  std::string_view text_;
   std::vector<std::set<std::string>> levels_;  // around the present place, each with the names of its fields
   std::size_t values_ = 0;
   Result<> result_;
@@ -75,10 +86,10 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
 }  // namespace
 
 Result<Json> parse(const std::string& text) {
-  ShapeCheck shape;
-  const bool is_valid = Json::sax_parse(text, &shape);
-  if (!shape.result()) return fail(shape.result());
-  return is_valid ? Json::parse(text, nullptr, false) : Json();
+  if (text.empty()) return Json();
+  ShapeCheck shape(text);
+  if (!Json::sax_parse(text, &shape)) return fail(shape.result());
+  return Json::parse(text, nullptr, false);
 }
 
 Result<> check_fields(const Json& object, const std::vector<std::string_view>& known) {

@@ -12,8 +12,9 @@
 
 namespace zraft::http {
 
-// No object: the text is invalid. Errors: bad_request (an object has a field twice, and its reader would ignore one of
-// them; or the text is nested more deeply or has larger objects than any request), too_large (too many values).
+// Null for an empty text. Errors: bad_request (the text is invalid at a line and column; an object has a field twice,
+// and its reader would ignore one of them; or the text is nested more deeply or has larger objects than any request),
+// too_large (too many values).
 [[nodiscard]] Result<client::Json> parse(const std::string& text);
 // Refuses a JSON object with a field that its reader would ignore. Errors: bad_request.
 [[nodiscard]] Result<> check_fields(const client::Json& object, const std::vector<std::string_view>& known);

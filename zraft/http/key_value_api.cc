@@ -70,9 +70,10 @@ Result<kv::Transaction> transaction_of(const std::string& text) {
   kv::Transaction transaction;
   for (const auto& [name, list] : json->items()) {
     if (!list.is_array()) return wrong("\"" + name + "\" must be a list");
-    for (const Json& one : list) {
-      const Result<> added = name == "if" ? add_condition(transaction, one) : add_write(transaction, one);
-      if (!added) return fail(added);
+    for (std::size_t at = 0; at < list.size(); ++at) {
+      const Result<> added = name == "if" ? add_condition(transaction, list[at]) : add_write(transaction, list[at]);
+      if (added) continue;
+      return fail(added.error().code, added.error().text + " (at " + name + "[" + std::to_string(at) + "])");
     }
   }
   return transaction;
