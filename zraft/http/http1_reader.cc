@@ -32,7 +32,7 @@ bool is_token(std::string_view text) {
 
 // Bytes above 127 are allowed in values.
 bool has_control(std::string_view text) {
-  return std::ranges::any_of(text, [](char each) { return (each >= 0 && each < ' ' && each != '\t') || each == 0x7F; });
+  return std::ranges::any_of(text, [](unsigned char each) { return (each < ' ' && each != '\t') || each == 0x7F; });
 }
 
 std::string_view trim(std::string_view text) {
