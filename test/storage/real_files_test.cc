@@ -3,13 +3,17 @@
 // Real files in a temporary directory, written through io_uring (if the kernel allows it) and through the thread.
 #include "zraft/storage/real_files.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/fsuid.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <filesystem>
@@ -20,6 +24,19 @@
 
 #include "test/storage/log_life.h"
 #include "test/storage/snapshots.h"
+
+std::atomic<std::uint32_t> pretended_sector_size = 0;  // 0: the real one
+
+// Replaces the function of the C library in this program, because a disk with large sectors needs root.
+extern "C" int statx(int directory, const char* path, int flags, unsigned mask, struct statx* about) noexcept {
+  const auto result = static_cast<int>(::syscall(SYS_statx, directory, path, flags, mask, about));
+  if (pretended_sector_size == 0) return result;
+  about->stx_blksize = pretended_sector_size;
+#ifdef STATX_DIOALIGN
+  about->stx_dio_offset_align = pretended_sector_size;
+#endif
+  return result;
+}
 
 namespace zraft::test {
 namespace {
@@ -347,6 +364,32 @@ TEST_P(RealFiles, CanLockAFileThatItMayOnlyRead) {
   const Result<> locked = (*other)->lock("lock");
   ::setfsuid(static_cast<uid_t>(user));
   EXPECT_TRUE(locked) << locked.error().text;
+}
+
+TEST_P(RealFiles, SaysWhyItCannotCreateTheLock) {
+  using std::filesystem::perms;
+  for (auto place = root_ / "deep" / "data"; place != root_.parent_path(); place = place.parent_path()) {
+    std::filesystem::permissions(place, perms::owner_all | perms::group_exec | perms::others_exec);
+  }
+  std::filesystem::permissions(root_ / "deep" / "data", perms::owner_write, std::filesystem::perm_options::remove);
+  const int user = ::setfsuid(65'534);
+  const Result<> locked = files_->lock("lock");
+  ::setfsuid(static_cast<uid_t>(user));
+  ASSERT_FALSE(locked);
+  EXPECT_TRUE(locked.error().text.contains("lock: open: Permission denied; let the user")) << locked.error().text;
+}
+
+TEST_P(RealFiles, WritesThroughTheCacheIfTheSectorsAreLargerThanABlockOfTheLog) {
+  auto file = files_->open("f", storage::OpenMode::create);
+  ASSERT_TRUE(file);
+  pretended_sector_size = 8'192;
+  const Result<> written = write(**file, 4'096, {piece_of(Bytes(4'096, 'x'))}, true);
+  pretended_sector_size = 0;
+  ASSERT_TRUE(written);
+  for (const auto& open : std::filesystem::directory_iterator("/proc/self/fd")) {
+    const int flags = ::fcntl(std::stoi(open.path().filename()), F_GETFL);
+    EXPECT_EQ(flags & O_DIRECT, 0) << open.path();
+  }
 }
 
 TEST_P(RealFiles, CanBeDestroyedDuringAWrite) {

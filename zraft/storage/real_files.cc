@@ -36,6 +36,7 @@ struct SpareBuffer {
 namespace {
 
 constexpr std::size_t direct_alignment = 4096;
+constexpr unsigned dio_align = 0x2000;  // STATX_DIOALIGN, which older headers lack
 constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
 constexpr std::size_t direct_chunk = std::size_t{1} << 20;  // of blocking writes past the page cache
 constexpr std::size_t read_piece = std::size_t{256} << 10;
@@ -50,6 +51,25 @@ bool is_aligned(std::uint64_t offset, std::uint64_t size) {
 }
 
 std::unexpected<Error> failed(const std::string& what) { return std::unexpected(system_error(what, errno)); }
+
+std::unexpected<Error> failed_to_write(const std::string& what, int number) {
+  Error error = system_error(what, number);
+  if (number == EROFS) error.text += "; mount the volume for writing, or choose another directory";
+  if (number == EACCES) error.text += "; let the user " + std::to_string(::geteuid()) + " write to this directory";
+  return std::unexpected(std::move(error));
+}
+
+// Whether the file system takes direct I/O in units of direct_alignment. Before Linux 6.1, and on some file systems, it
+// does not tell; it then needs no larger units than its blocks.
+bool takes_direct(int fd) {
+  struct statx about {};
+  if (::statx(fd, "", AT_EMPTY_PATH, dio_align, &about) != 0) return false;
+  const auto fits = [](std::uint32_t unit) { return unit != 0 && direct_alignment % unit == 0; };
+#ifdef STATX_DIOALIGN
+  if ((about.stx_mask & dio_align) != 0) return fits(about.stx_dio_offset_align) && fits(about.stx_dio_mem_align);
+#endif
+  return fits(about.stx_blksize);
+}
 
 // Repeats the call while it is interrupted by signals.
 template <class Call>
@@ -202,7 +222,7 @@ class RealFile final : public File {
   // Opens another descriptor of the file with O_DIRECT, if this is faster and the file system supports it. Otherwise
   // returns -1.
   [[nodiscard]] int open_direct() const {
-    if (!io_.wants_direct()) return -1;
+    if (!io_.wants_direct() || !takes_direct(file_->get())) return -1;
     const std::string self = "/proc/self/fd/" + std::to_string(file_->get());
     const int access = ::fcntl(file_->get(), F_GETFL) & O_ACCMODE;
     return ::open(self.c_str(), access | O_DIRECT | O_CLOEXEC);
@@ -307,7 +327,7 @@ Result<> make_directories(const std::filesystem::path& path) {
   if (path.empty() || std::filesystem::is_directory(path, error)) return {};
   const std::filesystem::path parent = path.parent_path();
   if (auto made = make_directories(parent); !made) return made;
-  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return failed(path.string() + ": mkdir");
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return failed_to_write(path.string() + ": mkdir", errno);
   return sync_names_in(parent.empty() ? "." : parent.string());
 }
 
@@ -435,8 +455,10 @@ Result<> RealFiles::lock(const std::string& path) {
   const std::string name = full(path);
   int fd = uninterrupted([&] { return ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });
   // Programs that only read need the lock too, to know that nobody writes elsewhere.
-  const bool may_read_only = fd < 0 && (errno == EROFS || errno == EACCES);
-  if (may_read_only) fd = uninterrupted([&] { return ::open(name.c_str(), O_RDONLY | O_CLOEXEC); });
+  if (const int cause = errno; fd < 0 && (cause == EROFS || cause == EACCES)) {
+    fd = uninterrupted([&] { return ::open(name.c_str(), O_RDONLY | O_CLOEXEC); });
+    if (fd < 0) return failed_to_write(name + ": open", cause);
+  }
   if (fd < 0) return failed(name + ": open");
   if (uninterrupted([&] { return ::flock(fd, LOCK_EX | LOCK_NB); }) != 0) {
     const int number = errno;
