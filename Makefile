@@ -11,7 +11,7 @@ LEADER_KILLS ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-peers bench-micro profile
+.PHONY: bench-build bench-peers bench-micro profile test-aarch64
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -22,6 +22,7 @@ help:
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd's clients; LEADER_KILLS=10: kill the leader every 10 seconds"
+	@echo "make test-aarch64  cross-compile the tests of base and storage, and run them under qemu-user"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
@@ -83,6 +84,10 @@ test-etcd:
 	@test/etcd/beside.py
 	@test/etcd/restore.py
 	@test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS))
+
+test-aarch64:
+	@tools/install_deps.sh aarch64
+	@test/aarch64/run.sh
 
 sim: build
 	@build/release/bin/zraft-sim --minutes $(MINUTES)

@@ -5,7 +5,7 @@
 # nothing and needs neither root nor a network.
 #
 #   tools/install_deps.sh [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test]      (no group: build)
+#     [package_test] [aarch64]      (no group: build)
 set -euo pipefail
 
 build=(g++ cmake ninja-build ccache libssl-dev liburing-dev libcli11-dev libbrotli-dev
@@ -21,6 +21,7 @@ package_test=(debootstrap lintian)
 bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
+aarch64=(cmake ninja-build g++-aarch64-linux-gnu googletest qemu-user)
 
 wanted=()
 for group in "${@:-build}"; do
@@ -33,6 +34,7 @@ for group in "${@:-build}"; do
     bench) wanted+=("${bench[@]}") ;;
     micro) wanted+=("${micro[@]}") ;;
     profile) wanted+=("${profile[@]}") ;;
+    aarch64) wanted+=("${aarch64[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
     *)

@@ -41,6 +41,11 @@ TEST(Checksum, InstructionAndTableAgreeAtEveryLengthAndOffset) {
   }
 }
 
+// Otherwise the comparisons would compare the table with itself. All servers of these kinds have the instruction.
+#if defined(__x86_64__) || defined(__AARCH64EL__)
+TEST(Checksum, UsesTheInstructionOfTheProcessor) { EXPECT_TRUE(has_crc32c_instruction()); }
+#endif
+
 // Long data is processed as several streams.
 TEST(Checksum, InstructionAndTableAgreeForLongData) {
   Random random(3);

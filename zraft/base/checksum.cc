@@ -15,6 +15,9 @@
 
 #if defined(__x86_64__)
 #include <immintrin.h>
+#elif defined(__AARCH64EL__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace zraft {
@@ -57,18 +60,18 @@ constexpr std::array<std::uint32_t, 64> make_powers() {
 
 constexpr auto powers = make_powers();
 
+[[maybe_unused]] std::uint64_t word_at(const char* at) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, at, 8);
+  return word;
+}
+
 #if defined(__x86_64__)
 // x^n modulo the polynomial.
 constexpr std::uint32_t power_of_x(std::size_t n) {
   std::uint32_t power = std::uint32_t{1} << 31;
   for (; n > 0; --n) power = multiply(power, std::uint32_t{1} << 30);
   return power;
-}
-
-std::uint64_t word_at(const char* at) {
-  std::uint64_t word = 0;
-  std::memcpy(&word, at, 8);
-  return word;
 }
 
 // The remainder after `bytes` more bytes, all zero. The product has 63 bits and belongs one bit higher, and the
@@ -144,6 +147,13 @@ __attribute__((target("avx512f,vpclmulqdq,sse4.2"))) std::uint32_t by_vectors(By
   for (const std::uint64_t word : words) crc = _mm_crc32_u64(crc, word);
   return by_instruction({end, data.size() % vectors_size}, ~static_cast<std::uint32_t>(crc));
 }
+#elif defined(__AARCH64EL__)
+__attribute__((target("+crc"))) std::uint32_t by_instruction(BytesView data, std::uint32_t previous) {
+  std::uint32_t crc = ~previous;
+  for (; data.size() >= 8; data.remove_prefix(8)) crc = __crc32cd(crc, word_at(data.data()));
+  for (const char c : data) crc = __crc32cb(crc, static_cast<std::uint8_t>(c));
+  return ~crc;
+}
 #endif
 
 }  // namespace
@@ -162,9 +172,19 @@ std::uint32_t crc32c(BytesView data, std::uint32_t previous) {
   return crc32c_without_vectors(data, previous);
 }
 
-std::uint32_t crc32c_without_vectors(BytesView data, std::uint32_t previous) {
+bool has_crc32c_instruction() {
 #if defined(__x86_64__)
-  static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0 && __builtin_cpu_supports("pclmul") != 0;
+  return __builtin_cpu_supports("sse4.2") != 0 && __builtin_cpu_supports("pclmul") != 0;
+#elif defined(__AARCH64EL__)
+  return (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+#else
+  return false;
+#endif
+}
+
+std::uint32_t crc32c_without_vectors(BytesView data, std::uint32_t previous) {
+#if defined(__x86_64__) || defined(__AARCH64EL__)
+  static const bool has_instruction = has_crc32c_instruction();
   if (has_instruction) return by_instruction(data, previous);
 #endif
   return crc32c_by_table(data, previous);

@@ -17,6 +17,9 @@ namespace zraft {
 // of `second_length`.
 [[nodiscard]] std::uint32_t crc32c_combine(std::uint32_t first, std::uint32_t second, std::uint64_t second_length);
 
+// Whether crc32c() uses the processor's instruction.
+[[nodiscard]] bool has_crc32c_instruction();
+
 // The versions for older processors. Public so that a test can compare all of them.
 [[nodiscard]] std::uint32_t crc32c_without_vectors(BytesView data, std::uint32_t previous = 0);
 [[nodiscard]] std::uint32_t crc32c_by_table(BytesView data, std::uint32_t previous = 0);
