@@ -66,13 +66,16 @@ class SnapshotTest(WriterTest):
 
     def expect_the_same_data(self, nodes):
         """Checks that snapshots at the same index have the same bytes at every member."""
-        wait.until("all have applied the same", self.all_applied_the_same)
-        taken = self.expect(None, 0, "--output", "json", "--timeout", "25", "snapshot", "take", GROUP).stdout
-        taken = json.loads(taken)
-        indexes = {row["snapshot"] for row in taken["members"]}
-        self.assertEqual(len(taken["members"]), len(nodes))
-        self.assertEqual(len(indexes), 1, taken)
-        index, = indexes
+
+        # The members are asked in turn. Meanwhile a new leader or an expired session can add an entry.
+        def common_index():
+            wait.until("all have applied the same", self.all_applied_the_same)
+            taken = self.expect(None, 0, "--output", "json", "--timeout", "25", "snapshot", "take", GROUP).stdout
+            indexes = [row["snapshot"] for row in json.loads(taken)["members"]]
+            self.assertEqual(len(indexes), len(nodes))
+            return len(set(indexes)) == 1 and indexes[0]
+
+        index = wait.until("all take a snapshot at the same index", common_index, PATIENCE)
         files = [self.snapshot_files(node, index) for node in nodes]
         self.assertTrue(files[0], index)
         for found in files[1:]:
