@@ -50,6 +50,10 @@ Result<> perform(Transfer& transfer) {
     const ssize_t written =
         ::pwritev2(fd, transfer.part(), transfer.part_count(), static_cast<off_t>(transfer.offset), flags);
     if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EOPNOTSUPP && flags != 0) {  // emulators and some sandboxes lack the flag
+      transfer.sync = Transfer::Sync::file;
+      continue;
+    }
     if (written < 0) return std::unexpected(system_error(transfer.path + ": write", errno));
     if (written == 0) return fail(Code::io, transfer.path + ": write: nothing was written");
     transfer.advance(static_cast<std::size_t>(written));
