@@ -28,6 +28,7 @@
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
 #include "zraft/net/standard_descriptors.h"
+#include "zraft/net/tls.h"
 
 namespace {
 
@@ -96,7 +97,9 @@ void start_front_ends(FrontEnds& ends, const server::Settings& given, host::Embe
   // The setting keeps the name of a host, which a certificate may need. It is empty if it has port 0.
   const auto report = [&ends, &host, named = settings.host.host.etcd_address](const std::string& problem) {
     const std::string address = ends.etcd == nullptr ? "" : named.empty() ? ends.etcd->address() : named;
-    host.post([address, problem](host::Host& running) { running.set_ports({address, problem}); });
+    host::Host::Ports open{.etcd_address = address, .problem = problem};
+    if (const auto tls = host.tls()) open.is_in_certificate = [tls](const auto& one) { return tls->is_valid_for(one); };
+    host.post([open](host::Host& running) { running.set_ports(open); });
   };
   ends.keeper.emplace(std::move(ports), port_retry_pause, log, report);
 }

@@ -338,11 +338,26 @@ TEST_F(AccessToHost, LetsAGroupKeepMembersWhoseNodesDoNotKnowTheRoles) {
   EXPECT_EQ(change({here, {lost.id, "p2@n2:2"}}, {here.id}).text, "");
 }
 
+TEST_F(AccessToHost, ClientsOfEtcdGetAnAddressThatIsInTheCertificate) {
+  const auto told = [this](const std::string& listens, const std::string& certified) {
+    world_.host().set_ports({.etcd_address = listens,
+                             .problem = "",
+                             .is_in_certificate = [certified](const std::string& host) { return host == certified; }});
+    return std::get<net::Status>(world_.told(net::GetStatus{"kv"}).body).peers.front().etcd_address;
+  };
+  EXPECT_EQ(told("192.0.2.1:2379", "192.0.2.1"), "192.0.2.1:2379");
+  EXPECT_EQ(told("192.0.2.1:2379", "other"), "n1:2379");
+  EXPECT_EQ(told("0.0.0.0:2379", "n1"), "0.0.0.0:2379") << "the host of the member";
+}
+
 TEST_F(AccessToHost, IsRefusedUntilTheRolesAreKnown) {
   create(roles::roles_group, 78);
   set_roles("ops admin\n");
   world_.end();
   ASSERT_TRUE(world_.begin().has_value());
+  net::RequestBody request = put("x");
+  EXPECT_FALSE(world_.host().authorise({.names = {"lost"}, .may_be_host = true}, "the etcd port", request))
+      << "also with a certificate that is valid for servers";
   Caller alice(world_);
   alice.greet();
   alice.request(1, get("x"));

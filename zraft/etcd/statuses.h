@@ -25,7 +25,6 @@ inline const Status future_revision{Status::Code::out_of_range,
 inline const Status lease_not_found{Status::Code::not_found, "etcdserver: requested lease not found"};
 inline const Status lease_exists{Status::Code::failed_precondition, "etcdserver: lease already exists"};
 inline const Status lease_too_long{Status::Code::out_of_range, "etcdserver: too large lease TTL"};
-inline const Status too_large{Status::Code::invalid_argument, "etcdserver: request is too large"};
 inline const Status too_many_requests{Status::Code::resource_exhausted, "etcdserver: too many requests"};
 inline const Status not_leader{Status::Code::failed_precondition, "etcdserver: not leader"};
 inline const Status bad_target{Status::Code::failed_precondition, "etcdserver: bad leader transferee"};

@@ -24,7 +24,6 @@
 #include "zraft/base/check.h"
 #include "zraft/host/host.h"
 #include "zraft/host/link_rules.h"
-#include "zraft/net/address.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
@@ -79,17 +78,6 @@ std::uint32_t milliseconds_of(Duration timeout) {
 void watch_certificates(node::Loop& loop, std::shared_ptr<net::TlsContext> tls) {
   tls->look_at_files(loop.now());
   loop.wake_at(loop.now() + certificates_pause, [&loop, tls = std::move(tls)] { watch_certificates(loop, tls); });
-}
-
-// Clients of etcd that follow the list of members connect to this address, and look for it in the certificate.
-void check_etcd_address(const Options& options, const net::TlsContext& tls, const LogSink& log) {
-  const auto is_any = [](const net::Address& one) { return one.host == "0.0.0.0" || one.host == "::"; };
-  auto address = net::parse_address(options.etcd_address);
-  if (address && is_any(*address)) address = net::parse_address(options.listen);
-  if (!log || !address || is_any(*address) || tls.is_valid_for(address->host)) return;
-  log(LogLevel::warning, "tls_cert lacks the address " + address->host + ", so clients of etcd refuse this node " +
-                             "there; create it again with: zraft certs create DIR " + options.name + "@" +
-                             address->host);
 }
 
 Result<Bytes> data_of(net::Reply reply) {
@@ -245,7 +233,6 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
                   "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
   }
   if (tls != nullptr) {
-    check_etcd_address(options.host, *tls, one_at_a_time);
     post([&loop = *shards.front().loop, own = tls] { watch_certificates(loop, own); });
   }
   if (Result<> run = run_loops(); !run) return run;

@@ -17,6 +17,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration hand_over_max = Duration::seconds(10);
+constexpr Duration time_for_roles_member = Duration::seconds(1);  // to report, after the groups are loaded
 constexpr Duration farewell = Duration::milliseconds(50);
 
 // These requests create or remove members, so all shards must be loaded first.
@@ -162,7 +163,10 @@ Result<> Host::open_shards() {
     if (!opened) return fail(opened);
     shards_.push_back(std::move(*opened));
     // Until the member has read the roles, clients are refused.
-    if (shards_.back()->has(roles::roles_group)) roles_.state = roles::KnownRoles::State::unknown;
+    if (shards_.back()->has(roles::roles_group)) {
+      roles_ = {.state = roles::KnownRoles::State::unknown, .hosts = {options_.name}};
+      is_roles_member_awaited_ = true;
+    }
   }
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     for (const directories::CatalogueEntry& entry : shards_[number]->catalogue()) {
@@ -182,6 +186,12 @@ void Host::on_shard_loaded(const Result<>& loaded) {
   }
   if (--loading_ > 0) return;
   say(LogLevel::info, options_.name + " has loaded its groups");
+  // If the member of `_roles` cannot run, the certificate of any node must be able to repair it (roles::rights_of).
+  if (is_roles_member_awaited_) {
+    loop().wake_at(loop().now() + time_for_roles_member, [this, life = lifetime_.watch()] {
+      if (!life.is_over() && is_roles_member_awaited_) set_roles({.state = roles::KnownRoles::State::unknown});
+    });
+  }
   if (options_.on_loaded) options_.on_loaded({});
 }
 
@@ -397,11 +407,23 @@ void Host::serve(net::Request request, Answer answer) {
   serve_at(shard, std::move(request), std::move(answer));
 }
 
+// Clients look for the host of an address in the certificate. It has at least the name of the node.
+std::string Host::etcd_address_of(const net::PeerStatus& member) const {
+  auto address = net::parse_address(ports_->etcd_address);
+  const auto peer = net::parse_peer(member.peer);
+  if (!ports_->is_in_certificate || !address || !peer) return ports_->etcd_address;
+  const bool is_any = address->host == "0.0.0.0" || address->host == "::";
+  const auto reached = is_any ? net::parse_address(peer->address) : address;
+  if (!reached || ports_->is_in_certificate(reached->host)) return ports_->etcd_address;
+  address->host = options_.name;
+  return net::to_text(*address);
+}
+
 void Host::add_ports(net::Reply& reply) const {
   auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr || !ports_) return;
   for (net::PeerStatus& peer : status->peers) {
-    peer.etcd_address = ports_->etcd_address;
+    peer.etcd_address = etcd_address_of(peer);
     if (peer.problem.empty() && peer.role != "removed") peer.problem = ports_->problem;
   }
 }

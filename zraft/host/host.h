@@ -64,6 +64,7 @@ class Host {
   struct Ports {
     std::string etcd_address;  // replaces Options::etcd_address
     std::string problem;       // why a port is not open; empty: all are
+    std::function<bool(const std::string& host)> is_in_certificate = {};  // null: there is no TLS
   };
   void set_ports(Ports ports) { ports_ = std::move(ports); }
 
@@ -114,6 +115,7 @@ class Host {
                   Shard::Fetched fetched);
   void add_transfers(net::Reply& reply) const;
   void add_ports(net::Reply& reply) const;
+  [[nodiscard]] std::string etcd_address_of(const net::PeerStatus& member) const;
   void set_roles(roles::KnownRoles roles);
   // Whether a client may send the request, over whichever protocol. `client` null: there is no TLS.
   [[nodiscard]] Result<> check(const roles::Rights& rights, const node::Principal* client, const std::string& from,
@@ -164,6 +166,7 @@ class Host {
   std::set<std::uint64_t> client_links_;  // links of clients
   std::optional<Ports> ports_;
   roles::KnownRoles roles_;
+  bool is_roles_member_awaited_ = false;  // it has not reported since the start
   AuditLog audit_;
   snapshots::RateLimiter bulk_rate_;
   struct Told {

@@ -81,6 +81,7 @@ Audited Host::audited(const node::Principal& client, const std::string& from, co
 void Host::set_roles(roles::KnownRoles roles) {
   using State = roles::KnownRoles::State;
   if (roles.state == State::unknown && roles_.state == State::known) return;  // a second member has started
+  is_roles_member_awaited_ = false;
   roles_ = std::move(roles);
   for (const auto& [id, inbound] : inbound_) inbound->update_rights();
 }
