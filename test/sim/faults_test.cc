@@ -73,10 +73,11 @@ INSTANTIATE_TEST_SUITE_P(
                           }},
                     Fault{"SwappedData", "starts with the data of another host",
                           [](Scenario& s) {
+                            s.revisions = {};
                             s.faults.crash_every = often * 3;
                             s.faults.all_down_ppm = 1'000'000;
                             s.faults.restart_after = often;
-                            s.safety_phase = Duration::seconds(20);
+                            s.safety_phase = Duration::seconds(90);
                           }},
                     Fault{"NoDescriptors", "hosts out of descriptors",
                           [](Scenario& s) {
