@@ -55,7 +55,11 @@ void Lockers::call() {
   if (holder_->lease() == 0) return;
   calls_.push_back(std::make_unique<etcd::Candidate>(
       group_, hub_, std::make_shared<SilentCaller>(),
-      etcd::Candidate::Wanted{.name = lock_name, .lease = holder_->lease()}, [this](const auto& won) {
+      etcd::Candidate::Wanted{.name = lock_name, .lease = holder_->lease()},
+      [this, lease = holder_->lease()](const auto& won) {
+        if (!won && won.error().text.ends_with("session is expired") && checker_.leases().contains(lease)) {
+          findings_.broken.push_back("I62: a call has lost its place, although its lease lives");
+        }
         if (!won) return;
         ++findings_.counts["locks: held with a lease"];
         on_held(won->place.key, won->place.created);

@@ -4,7 +4,7 @@
 // production client::LockQueue and a session. A client of etcd gives calls up, and calls again while an earlier call
 // waits or while it holds the lock.
 //   I61 nobody gets a lock while an earlier candidate of either kind exists
-//   I62 the key of a holder exists until it unlocks or its lease ends
+//   I62 the key of a holder, or of a call that waits, exists until it unlocks or its lease ends
 #pragma once
 
 #include <cstdint>

@@ -36,6 +36,7 @@ TESTS = {
     "machines": ["machines_tests", "host_tests"],
     "host": ["host_tests", "embed_tests"],
     "client": ["client_tests"],
+    "etcd": ["etcd_group_tests", "etcd_calls_tests"],
 }
 BEGIN, END = "<!-- mutants: written by test/mutants/run.py -->", "<!-- end of mutants -->"
 
