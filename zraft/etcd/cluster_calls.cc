@@ -32,7 +32,7 @@ const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end
 
 // --- members ---
 
-void member_list(Group& group, ClientUrls& urls, const Reply<pb::MemberListResponse>& reply) {
+void list_members(Group& group, ClientUrls& urls, const Reply<pb::MemberListResponse>& reply) {
   if (group.member().membership.members.empty()) {
     return reply.refuse(
         {Status::Code::unavailable,
@@ -55,6 +55,18 @@ void member_list(Group& group, ClientUrls& urls, const Reply<pb::MemberListRespo
   });
 }
 
+// A group whose store does not serve this API has members all the same.
+void member_list(Group& group, ClientUrls& urls, const pb::MemberListRequest& request,
+                 const Reply<pb::MemberListResponse>& reply) {
+  const auto list = [&group, &urls, reply] {
+    group.learn_member([&group, &urls, reply] { list_members(group, urls, reply); });
+  };
+  if (!request.linearizable()) return list();
+  group.read(nullptr, kv::ReadOverview{}, [list, reply](const auto& read) {
+    read || read.error().code != Status::Code::unavailable ? list() : reply.refuse(read.error());
+  });
+}
+
 // --- maintenance ---
 
 void tell_status(const Group& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
@@ -68,6 +80,7 @@ void tell_status(const Group& group, kv::Revision revision, const Reply<pb::Stat
     if (one.peer == member.leader) answer.set_leader(one.id.value);
   }
   if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
+  if (group.leader_problem().empty() && !group.problem().empty()) answer.add_errors(group.problem());
   if (const Health::Alarm alarm = alarm_of(group); alarm != Health::Alarm::none) {
     const std::string name = alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
     answer.add_errors("memberID:" + std::to_string(member.self.value) + " alarm:" + name);
@@ -199,9 +212,9 @@ void add_with_new_member(Methods& methods, const std::string& name, Group& group
 }  // namespace
 
 void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls) {
-  add_with_new_member<pb::MemberListRequest, pb::MemberListResponse>(
-      methods, "/etcdserverpb.Cluster/MemberList", group,
-      [&urls](Group& its, const auto&, const auto& reply) { member_list(its, urls, reply); });
+  add<pb::MemberListRequest, pb::MemberListResponse>(
+      methods, "/etcdserverpb.Cluster/MemberList",
+      [&group, &urls](const auto& request, const auto& reply) { member_list(group, urls, request, reply); });
   add<pb::StatusRequest, pb::StatusResponse>(
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });

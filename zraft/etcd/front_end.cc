@@ -116,7 +116,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_lock_calls(methods, *world->group, *world->watches);
   add_cluster_calls(methods, *world->group, *world->reads, *world->urls);
   add_snapshot_calls(methods, *world->group);
-  const auto problem = [&group = *world->group] { return group.problem(); };
+  const auto problem = [&group = *world->group] { return group.leader_problem(); };
   const auto health = [&node = *world->health] { return node.now(); };
   add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
   std::array<char, 256> machine{};

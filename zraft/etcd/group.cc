@@ -311,7 +311,9 @@ void Group::read_after(kv::Revision after, const kv::RevisionQuery& query, Then<
     const auto* data = std::get_if<net::Data>(&reply.body);
     return take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
   };
-  client_.ask(options_.own_address, request, deadline,
+  const bool cannot_follow = has_member_ && (!is_current_ || is_stalled_ || !member_.problem.empty());
+  const bool has_leader = !member_.leader.empty() && !client_.leader().empty();
+  client_.ask(cannot_follow && has_leader ? client_.leader() : options_.own_address, request, deadline,
               [this, request, deadline, told, then = std::move(then)](const net::Reply& reply) mutable {
                 const std::string leader = client_.leader();
                 const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
@@ -337,6 +339,8 @@ void Group::learn_member(std::move_only_function<void()> then) {
     if (is_another) {
       has_begun_ = false;
       is_replaced_ = true;
+      ++generation_;
+      committed_ = {};
       told_ = applied_here_ = 0;
       client_.forget_term();
     }
@@ -381,6 +385,7 @@ void Group::refresh() {
         is_replaced_ = is_replaced_ || (!begun && begun.error().code == Status::Code::unavailable);
       });
     }
+    is_stalled_ = member_.applied < std::exchange(committed_, member_.commit);
     if (!has_member_) return again();
     ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded, loop_.now() + request_time,
                [this, again](const std::optional<Answer>& answer) {
@@ -392,11 +397,15 @@ void Group::refresh() {
   });
 }
 
-std::string Group::problem() const {
+std::string Group::leader_problem() const {
   if (learnt_ == Instant{} || loop_.now() - learnt_ > silence_max) {
     return "no member of the group " + options_.name + " answers";
   }
-  if (member_.leader.empty()) return "the group " + options_.name + " has no leader";
+  return member_.leader.empty() ? "the group " + options_.name + " has no leader" : "";
+}
+
+std::string Group::problem() const {
+  if (std::string why = leader_problem(); !why.empty()) return why;
   return has_member_ && !is_current_ ? "this member of the group " + options_.name + " is catching up" : "";
 }
 

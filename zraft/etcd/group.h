@@ -71,7 +71,8 @@ class Group {
   // For what etcd serves locally, where its members know of a write sooner than ours: read() if a leader answers at
   // once, otherwise read_here().
   void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Waits until a change after this revision is applied here, or for some seconds.
+  // Waits until a change after this revision is applied here, or for some seconds. If this node's member cannot follow,
+  // it waits at the leader.
   void read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
   void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
@@ -98,6 +99,10 @@ class Group {
   [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
   // Why this node cannot serve clients now; empty: it can.
   [[nodiscard]] std::string problem() const;
+  // The part of it that concerns the leader.
+  [[nodiscard]] std::string leader_problem() const;
+  // Rises when another group has got the name of this one.
+  [[nodiscard]] std::uint64_t generation() const { return generation_; }
 
   [[nodiscard]] node::Loop& loop() { return loop_; }
   [[nodiscard]] client::AsyncClient& client() { return client_; }
@@ -147,6 +152,9 @@ class Group {
   std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
   bool is_catching_up_ = false;       // the member is asking the leader for them
   bool is_current_ = false;           // the member answers in time, with all that was told
+  bool is_stalled_ = false;           // the member has not applied what was committed at the refresh before
+  raft::Index committed_;             // at the last refresh
+  std::uint64_t generation_ = 0;
   net::PeerStatus member_;
   bool has_member_ = false;       // on this node
   bool does_leader_tell_ = true;  // false: the last answer about another member was none

@@ -54,7 +54,9 @@ Health NodeHealth::now() {
   const net::PeerStatus& member = group_.member();
   if (health.leader.empty()) caught_up_ = member.self;
   if (caught_up_ != member.self) health.local_reads = "this member has not caught up with a leader since its start";
-  if (const std::string why = unsuitability_of(member); !why.empty()) health.member = health.local_reads = why;
+  // A member learns the version of its group from the log.
+  const std::string why = caught_up_ == member.self ? unsuitability_of(member) : "";
+  if (!why.empty()) health.member = health.local_reads = why;
   if (!member.problem.empty() || member.role == "incomplete") health.member = client::problem_of(member);
   health.is_learner = !member.membership.is_voter(member.self);
   return health;

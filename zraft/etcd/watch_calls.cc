@@ -120,6 +120,7 @@ class WatchCall final : public Call {
 
   void serve_waiting();
   void serve_batch();
+  void read_revision();
   void serve_batch_at(kv::Revision revision);
   void serve(const Waiting& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
@@ -171,6 +172,13 @@ void WatchCall::serve_batch() {
       if (!life.is_over()) serve_batch_at(group_.told());
     });
   }
+  // The hub ends all watches when it learns that the group was replaced, so it learns this before new ones begin.
+  group_.learn_member([this, life = lifetime_.watch()] {
+    if (!life.is_over()) read_revision();
+  });
+}
+
+void WatchCall::read_revision() {
   group_.read_newest(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     if (!answer) return answers_->finish(answer.error());

@@ -19,6 +19,7 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 }  // namespace
 
 std::uint64_t WatchHub::add(Wanted wanted, Watcher& watcher) {
+  end_watches_of_former_group();
   const std::uint64_t number = ++last_;
   watches_.emplace(number, Watch{.wanted = std::move(wanted), .watcher = &watcher});
   group_.loop().post([this, number, life = lifetime_.watch()] {
@@ -44,6 +45,16 @@ kv::Revision WatchHub::reached(std::uint64_t watch) const {
   return found == watches_.end() || !found->second.is_fed ? 0 : next_ - 1;
 }
 
+// The revisions of the former group mean nothing in the new one, which may begin at 1 again.
+void WatchHub::end_watches_of_former_group() {
+  if (std::exchange(generation_, group_.generation()) == group_.generation()) return;
+  while (!watches_.empty()) {
+    Watcher& watcher = *watches_.begin()->second.watcher;
+    remove(watches_.begin()->first);
+    watcher.on_compacted(std::max<kv::Revision>(group_.told(), 1));
+  }
+}
+
 // --- the history ---
 
 void WatchHub::read_history(std::uint64_t number) {
@@ -62,6 +73,7 @@ void WatchHub::read_history(std::uint64_t number) {
 }
 
 void WatchHub::on_history(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer) {
+  end_watches_of_former_group();
   const auto found = watches_.find(number);
   if (found == watches_.end()) return;
   Watch& watch = found->second;
@@ -148,6 +160,7 @@ void WatchHub::read_feed() {
       [this, life = lifetime_.watch(), from = next_](auto answer) {
         if (life.is_over()) return;
         is_reading_ = false;
+        end_watches_of_former_group();
         // All watches may have left during this read, and the next one have begun the feed at an earlier revision.
         next_ < from ? read_feed() : on_feed(std::move(answer));
       });

@@ -57,6 +57,7 @@ class WatchHub {
   };
   using Changes = std::vector<const kv::ChangeOfKey*>;
 
+  void end_watches_of_former_group();
   void read_history(std::uint64_t number);
   void on_history(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer);
   void read_feed();
@@ -72,6 +73,7 @@ class WatchHub {
   Group& group_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
+  std::uint64_t generation_ = 0;  // of the group of all watches
   // The watches of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
   // change is compared only with watches that it may concern.
   std::map<std::size_t, std::map<Bytes, std::set<std::uint64_t>, std::less<>>> fed_;

@@ -6,6 +6,7 @@
 #include "zraft/etcd/cluster_calls.h"
 #include "zraft/etcd/key_value_calls.h"
 #include "zraft/etcd/lease_calls.h"
+#include "zraft/etcd/node_health.h"
 #include "zraft/etcd/rpc.pb.h"
 #include "zraft/etcd/statuses.h"
 #include "zraft/etcd/watch_calls.h"
@@ -31,6 +32,7 @@ class AtAFollower : public client::test::LongBench {
     net::PeerStatus here{.group = "kv", .role = "follower", .leader = has_leader_ ? "y@b:1" : "", .term = {1}};
     here.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}});
     here.group_id = group_id_;
+    here.problem = problem_;
     here.version = is_confirmed_ ? raft::version_newest : raft::version_first;
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
   }
@@ -60,7 +62,7 @@ class AtAFollower : public client::test::LongBench {
         if (ask.is<net::Query>()) {
           answer_query(ask);
         } else if (ask.is<net::QueryChanges>()) {
-          continue;
+          if (ask.host() == "b:1") reply(ask, net::Data{leader_->query(ask.body<net::QueryChanges>().data)->result});
         } else if (!has_leader_) {
           reply(ask, {Code::not_leader, "there is no leader"});
         } else if (ask.is<net::OpenSession>()) {
@@ -99,6 +101,11 @@ class AtAFollower : public client::test::LongBench {
     request.set_serializable(is_serializable);
     return request;
   }
+  Running watch() {
+    etcdserverpb::WatchRequest request;
+    request.mutable_create_request()->set_key("k");
+    return call("Watch/Watch", request);
+  }
   // Of a read of the key "k": the number of keys, or the error.
   std::string read(bool is_serializable) {
     const auto heard = call("KV/Range", range(is_serializable)).heard;
@@ -113,6 +120,7 @@ class AtAFollower : public client::test::LongBench {
   bool has_leader_ = true;
   bool is_confirmed_ = false;  // the state of the member, since its start
   bool is_stalled_ = false;    // the member applies nothing
+  std::string problem_;        // of the member
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
@@ -168,15 +176,15 @@ TEST_F(AtAFollower, WithoutAMajorityServesWhatEtcdServes) {
   etcdserverpb::WatchRequest request;
   request.mutable_create_request()->set_key("k");
   request.mutable_create_request()->set_start_revision(written);
-  const Running watch = call("Watch/Watch", request);
+  const Running stream = call("Watch/Watch", request);
   serve_for(100);
-  EXPECT_EQ(watch.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
+  EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
   restart_member();
-  request.mutable_cancel_request()->set_watch_id(watch.heard->last<etcdserverpb::WatchResponse>().watch_id());
-  watch.call->on_message(request);
+  request.mutable_cancel_request()->set_watch_id(stream.heard->last<etcdserverpb::WatchResponse>().watch_id());
+  stream.call->on_message(request);
   serve_for(100);
-  EXPECT_TRUE(watch.heard->last<etcdserverpb::WatchResponse>().canceled());
-  EXPECT_FALSE(watch.heard->end);
+  EXPECT_TRUE(stream.heard->last<etcdserverpb::WatchResponse>().canceled());
+  EXPECT_FALSE(stream.heard->end);
 }
 
 TEST_F(AtAFollower, TheFirstRequestToANewGroupWaitsForItsLeader) {
@@ -204,12 +212,42 @@ TEST_F(AtAFollower, AWriteIsNotSentAgainAfterItsClientHasLeft) {
 // Otherwise its watches would miss the writes of other protocols.
 TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
   put("k");
+  const Running former = watch();
   ++group_id_.value;
   log_.clear();
   leader_ = std::make_unique<machines::MemoryKv>();
   restart_member();
   serve_for(2'000);
   EXPECT_EQ(log_, std::vector{encode(kv::RevisionCommand(kv::KeepHistory{}))});
+  serve_for(4'000);
+  EXPECT_GT(former.heard->last<etcdserverpb::WatchResponse>().compact_revision(), 0) << "it would miss events";
+}
+
+TEST_F(AtAFollower, WatchesGoOnWhileTheDiskOfTheMemberIsFull) {
+  put("other");
+  const Running stream = watch();
+  is_stalled_ = true;
+  problem_ = "the disk of its log is full";
+  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "k"}}}})));
+  serve_for(6'000);
+  EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
+  EXPECT_EQ(group_.leader_problem(), "");
+}
+
+TEST_F(AtAFollower, OnlyALinearizableListOfMembersNeedsAMajority) {
+  put("k");
+  has_leader_ = false;
+  etcdserverpb::MemberListRequest request;
+  EXPECT_EQ(call("Cluster/MemberList", request).heard->end->code, Status::Code::ok);
+  request.set_linearizable(true);
+  EXPECT_EQ(call("Cluster/MemberList", request).heard->end->code, Status::Code::unavailable);
+}
+
+TEST_F(AtAFollower, AMemberThatCatchesUpAsksForNoUpgrade) {
+  is_stalled_ = true;
+  NodeHealth health(group_);
+  serve_for(1'500);
+  EXPECT_TRUE(health.now().problem().ends_with("is catching up")) << health.now().problem();
 }
 
 TEST_F(AtAFollower, EachRenewalEndsWithinTheTimeOfARequest) {
