@@ -32,6 +32,7 @@ class AtAFollower : public client::test::LongBench {
     net::PeerStatus here{.group = "kv", .role = "follower", .leader = has_leader_ ? "y@b:1" : "", .term = {1}};
     here.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}});
     here.group_id = group_id_;
+    here.self = {1};
     here.problem = problem_;
     here.version = is_confirmed_ ? raft::version_newest : raft::version_first;
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
