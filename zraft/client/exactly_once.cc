@@ -52,14 +52,17 @@ void ExactlyOnce::cancel(std::uint64_t write) {
 }
 
 // A session must not be destroyed in its own callback, so old sessions are destroyed later.
+void ExactlyOnce::forget_session() {
+  if (session_ == nullptr) return;
+  former_.push_back(std::move(session_));
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    std::erase_if(former_, [](const auto& session) { return session->under_way() == 0; });
+  });
+}
+
 void ExactlyOnce::open() {
-  if (session_ != nullptr) {
-    former_.push_back(std::move(session_));
-    loop_.post([this, life = lifetime_.watch()] {
-      if (life.is_over()) return;
-      std::erase_if(former_, [](const auto& session) { return session->under_way() == 0; });
-    });
-  }
+  forget_session();
   session_ = std::make_unique<Session>(loop_, light_, SessionOptions{}, random_.fork());
 }
 

@@ -27,6 +27,8 @@ class ExactlyOnce {
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
+  // Later writes use a new session. For a group that was created again, where the id may be that of another session.
+  void forget_session();
   // Ends the session if it has no writes in progress. Otherwise the group ends it after its timeout.
   void close(Instant deadline, std::move_only_function<void()> done);
 

@@ -343,6 +343,7 @@ void Group::learn_member(std::move_only_function<void()> then) {
       committed_ = {};
       told_ = applied_here_ = 0;
       client_.forget_term();
+      writes_.forget_session();
     }
     member_ = there;
     client_.learn(*status);

@@ -67,6 +67,7 @@ class AtAFollower : public client::test::LongBench {
         } else if (!has_leader_) {
           reply(ask, {Code::not_leader, "there is no leader"});
         } else if (ask.is<net::OpenSession>()) {
+          ++sessions_;
           reply(ask, net::SessionOpened{{9}});
         } else if (ask.is<net::SessionWrite>()) {
           reply(ask, net::Data{.data = commit(ask.body<net::SessionWrite>().data), .term = term_});
@@ -118,6 +119,7 @@ class AtAFollower : public client::test::LongBench {
   std::unique_ptr<machines::MemoryKv> member_ = std::make_unique<machines::MemoryKv>();
   std::vector<Bytes> log_;
   std::size_t applied_ = 0;
+  int sessions_ = 0;  // that were opened
   bool has_leader_ = true;
   bool is_confirmed_ = false;  // the state of the member, since its start
   bool is_stalled_ = false;    // the member applies nothing
@@ -220,6 +222,7 @@ TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
   restart_member();
   serve_for(2'000);
   EXPECT_EQ(log_, std::vector{encode(kv::RevisionCommand(kv::KeepHistory{}))});
+  EXPECT_EQ(sessions_, 2) << "the former id may be that of another session now";
   serve_for(4'000);
   EXPECT_GT(former.heard->last<etcdserverpb::WatchResponse>().compact_revision(), 0) << "it would miss events";
 }
