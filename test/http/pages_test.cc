@@ -57,7 +57,7 @@ TEST(Readiness, WaitsForAMemberThatCatchesUp) {
   fetching.peers[0].fetching.bytes_total = 1;
   EXPECT_NE(problems_of(fetching).find("catching up"), std::string::npos);
   net::Status joining = leader_of_three();
-  joining.peers[0].commit = {};
+  joining.peers[0].membership = {};
   EXPECT_NE(problems_of(joining).find("catching up"), std::string::npos);
   net::Status replaying = leader_of_three();
   replaying.peers[0].commit = {50'000};

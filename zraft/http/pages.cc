@@ -191,7 +191,7 @@ void add_load(Metrics& metrics, const monitoring::Load& load) {
 // A member under load has far fewer entries to apply than one that has just started.
 bool is_catching_up(const net::PeerStatus& peer) {
   constexpr std::uint64_t unapplied_max = 10'000;
-  const bool has_no_state = peer.commit == raft::Index{} || peer.membership.members.empty();
+  const bool has_no_state = peer.membership.members.empty();  // it has just joined
   return has_no_state || peer.fetching.bytes_total > 0 || peer.commit.value > peer.applied.value + unapplied_max;
 }
 
