@@ -119,6 +119,7 @@ class WatchCall final : public Call {
   };
 
   void serve_waiting();
+  [[nodiscard]] bool only_cancels() const;
   void serve_batch();
   void read_revision();
   void serve_batch_at(kv::Revision revision);
@@ -164,10 +165,13 @@ void WatchCall::serve_waiting() {
   }
 }
 
+bool WatchCall::only_cancels() const {
+  return std::ranges::all_of(batch_, [](const Waiting& waiting) { return waiting.request.has_cancel_request(); });
+}
+
 // A cancellation needs no member that answers.
 void WatchCall::serve_batch() {
-  const auto cancels = [](const Waiting& waiting) { return waiting.request.has_cancel_request(); };
-  if (std::ranges::all_of(batch_, cancels)) {
+  if (only_cancels() && !group_.problem().empty()) {
     return group_.loop().post([this, life = lifetime_.watch()] {
       if (!life.is_over()) serve_batch_at(group_.told());
     });
@@ -181,7 +185,7 @@ void WatchCall::serve_batch() {
 void WatchCall::read_revision() {
   group_.read_newest(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
-    if (!answer) return answers_->finish(answer.error());
+    if (!answer) return only_cancels() ? serve_batch_at(group_.told()) : answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);
     if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
     serve_batch_at(overview->revision);

@@ -227,6 +227,16 @@ TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
   EXPECT_GT(former.heard->last<etcdserverpb::WatchResponse>().compact_revision(), 0) << "it would miss events";
 }
 
+TEST_F(AtAFollower, ACancellationNamesTheWritesOfOtherNodes) {
+  const Running stream = watch();
+  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "other"}}}})));
+  etcdserverpb::WatchRequest request;
+  request.mutable_cancel_request()->set_watch_id(stream.heard->last<etcdserverpb::WatchResponse>().watch_id());
+  stream.call->on_message(request);
+  serve_for(100);
+  EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().header().revision(), std::ssize(log_) + 1);
+}
+
 TEST_F(AtAFollower, WatchesGoOnWhileTheDiskOfTheMemberIsFull) {
   put("other");
   const Running stream = watch();
