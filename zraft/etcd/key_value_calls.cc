@@ -87,7 +87,7 @@ void txn(Group& group, const pb::TxnRequest& request, const Reply<pb::TxnRespons
     group.complete(*answer.mutable_header());
     reply(answer);
   };
-  if (is_serializable(request)) return group.read_here(reply.caller(), std::move(operations), std::move(then));
+  if (is_serializable(request)) return group.read_newest(reply.caller(), std::move(operations), std::move(then));
   group.read(reply.caller(), std::move(operations), std::move(then));
 }
 

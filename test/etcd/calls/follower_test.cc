@@ -237,6 +237,13 @@ TEST_F(AtAFollower, ACancellationNamesTheWritesOfOtherNodes) {
   EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().header().revision(), std::ssize(log_) + 1);
 }
 
+TEST_F(AtAFollower, AnEmptyTransactionSeesTheWritesOfOtherNodes) {
+  put("k");
+  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "other"}}}})));
+  const auto answer = call("KV/Txn", etcdserverpb::TxnRequest()).heard->last<etcdserverpb::TxnResponse>();
+  EXPECT_EQ(answer.header().revision(), std::ssize(log_) + 1);
+}
+
 TEST_F(AtAFollower, WatchesGoOnWhileTheDiskOfTheMemberIsFull) {
   put("other");
   const Running stream = watch();
