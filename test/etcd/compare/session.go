@@ -39,6 +39,7 @@ type session struct {
 	etcd        []member
 	tested      []member
 	revisions   revisions
+	revoked     int64           // the tested server's revision after the last revocation, which may have no partner
 	leases      map[int64]int64 // ids that the servers chose: etcd's, and that of the tested server
 	leasesKnown []int64
 	streams     []*watchStream
@@ -212,6 +213,9 @@ func (s *session) compare(request proto.Message, etcd, tested result) {
 			s.leases[grant.ID] = tested.answer.(*pb.LeaseGrantResponse).ID
 		}
 	}
+	if _, isRevoke := request.(*pb.LeaseRevokeRequest); isRevoke {
+		s.revoked = tested.revision()
+	}
 	if etcd.revision() > 0 && (s.isAlone || hasChanged(etcd.answer)) {
 		s.revisions.learn(pair{etcd.revision(), tested.revision()})
 	}
@@ -253,7 +257,7 @@ func (s *session) catchUp(server member) {
 		if found.err != nil {
 			s.fail("a serializable read fails: %s", found)
 		}
-		if found.revision() >= s.revisions.last().tested {
+		if found.revision() >= max(s.revisions.last().tested, s.revoked) {
 			return
 		}
 		if time.Now().After(deadline) {
