@@ -10,7 +10,7 @@
 #include "test/etcd/transport/protocol_world.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/random.h"
-#include "zraft/etcd/http2_session.h"
+#include "zraft/etcd/transport/http2_session.h"
 #include "zraft/http/http1_session.h"
 
 namespace zraft::fuzz {

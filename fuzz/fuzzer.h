@@ -17,10 +17,10 @@
 
 namespace zraft::fuzz {
 
-// Memory limit: this for each byte of the input, and a constant. A PeerStatus without text needs the most: it has 100
-// bytes on the wire and four times as many in memory, and a growing vector uses up to three times the size of its
-// elements.
-inline constexpr std::size_t memory_per_byte = 16;
+// Memory limit: this for each byte of the input, and a constant. A list of empty elements needs the most. A
+// kv::Condition has 5 bytes on the wire and 16 times as many in memory, and a growing vector uses up to three times the
+// size of its elements. The seeds named `many_empty_*` are such lists.
+inline constexpr std::size_t memory_per_byte = 48;
 inline constexpr std::size_t memory_besides = 4096;
 
 [[nodiscard]] inline BytesView view(const std::uint8_t* data, std::size_t size) {

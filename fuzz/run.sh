@@ -4,7 +4,8 @@
 # fuzz/run.sh SECONDS [NAME...]: runs all fuzzers, or the named ones (for example `frame`), for SECONDS each. They start
 # with the inputs in fuzz/corpus and those of earlier runs. Prints the last line of each fuzzer, and a total. Writes
 # only to the build directory: found/<name> has inputs that reached new code, findings/ has inputs that revealed a bug.
-# FUZZ_BUILD names another build directory. Exit status: 0 no bug found, 1 a bug was found, 2 nothing to run.
+# FUZZ_BUILD names another build directory, FUZZ_SEED the seed of the mutations (default: a new one). Exit status: 0 no
+# bug found, 1 a bug was found, 2 nothing to run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ $# -gt 0 ] || { echo "usage: fuzz/run.sh SECONDS [NAME...]" >&2; exit 2; }
@@ -40,8 +41,8 @@ for name in "${names[@]}"; do
   mkdir -p "$found" "$findings"
   # An allocation above 64 MiB, more than 1 GiB of memory, or an input that takes 10 s counts as a bug, too.
   if "$build/bin/${name}_fuzz" -max_total_time="$seconds" -max_len="$(length_max "$name")" -rss_limit_mb=1024 \
-    -malloc_limit_mb=64 -timeout=10 -print_final_stats=1 -artifact_prefix="$findings/" "$found" "fuzz/corpus/$name" \
-    >"$log" 2>&1; then
+    -malloc_limit_mb=64 -timeout=10 -seed="${FUZZ_SEED:-0}" -print_final_stats=1 -artifact_prefix="$findings/" \
+    "$found" "fuzz/corpus/$name" >"$log" 2>&1; then
     printf '%-12s %s\n' "$name" "$(grep -a '^Done ' "$log" | tail -n 1)"
   else
     failed+=("$name")

@@ -89,6 +89,8 @@ TEST(KvFormat, TheCorpusOfTheFuzzerMatchesTheSamples) {
     file.replace(file.find(' '), 1, "_");
     seeds[file] = bytes;
   }
+  // The last element makes the vector grow, so this takes the most memory for its size.
+  seeds["many_empty_conditions"] = encode(Command(Transaction{.conditions = std::vector<Condition>(513)}));
   zraft::test::expect_seeds("kv_wire", seeds);
 }
 

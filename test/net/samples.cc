@@ -208,6 +208,9 @@ std::vector<Sample> watch_events() {
       {"changed", encode(WatchEvent{.watch = 76, .is_last = true, .index = {8}, .changes = changes, .error = {}})},
       {"progress",
        encode(WatchEvent{.watch = 76, .what = What::progress, .index = {9}, .changes = {}, .error = {}})},
+      // The last element makes the vector grow, so this takes the most memory for its size.
+      {"many_empty_changes",
+       encode(WatchEvent{.watch = 76, .index = {8}, .changes = std::vector<node::Change>(129), .error = {}})},
       {"leader_changed", end(What::leader_changed, {Code::leader_changed, "ask b"})},
       {"closed", end(What::closed, {Code::session_expired, "it is over"})},
   };
