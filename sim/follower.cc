@@ -15,12 +15,13 @@ constexpr std::uint64_t slow_ppm = 100'000;  // of the events
 constexpr Duration slow_mean = Duration::milliseconds(100);
 
 std::string shown(const kv::ChangeOfKey& change) {
-  return change.now.key + (change.is_deletion ? " deleted" : " written") + " at " + std::to_string(change.now.changed);
+  return change.now.key + (change.is_deletion ? " deleted" : " written") + " at " +
+         std::to_string(change.now.changed.value);
 }
 
 std::string shown(const kv::Stored& stored) {
-  return "created " + std::to_string(stored.created) + ", changed " + std::to_string(stored.changed) + ", writes " +
-         std::to_string(stored.writes) + ", owner " + std::to_string(stored.owner) + ", value '" +
+  return "created " + std::to_string(stored.created.value) + ", changed " + std::to_string(stored.changed.value) +
+         ", writes " + std::to_string(stored.writes) + ", owner " + std::to_string(stored.owner) + ", value '" +
          stored.value.substr(0, 20) + "'";
 }
 
@@ -48,7 +49,7 @@ void Follower::watch() {
 
 void Follower::broken(const std::string& law) {
   broken_.push_back(law + " (" + name_ + " follows " + keys_.key + (keys_.end.empty() ? "" : " and more") +
-                    ", next is revision " + std::to_string(next_) + ")");
+                    ", next is revision " + std::to_string(next_.value) + ")");
 }
 
 bool Follower::on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) {
@@ -66,7 +67,7 @@ bool Follower::on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv
     if (!broken_.empty()) break;
   }
   counts_["revisions: changes reported"] += changes.size();
-  world_.trace(static_cast<std::uint64_t>(next));
+  world_.trace(kv::version_of(next));
   next_ = std::max(next_, next);
   if (!random_.chance(slow_ppm)) return true;
   const auto resume = [this, hub = hub_, watch = watch_] {
@@ -91,7 +92,7 @@ void Follower::on_compacted(kv::Revision compacted) {
   ++counts_["revisions: watches compacted"];
   watch_ = 0;
   if (compacted <= next_ || compacted > checker_.compacted()) {
-    broken("I38: a watch ends, because revisions before " + std::to_string(compacted) + " are compacted");
+    broken("I38: a watch ends, because revisions before " + std::to_string(compacted.value) + " are compacted");
   }
   next_ = std::max(next_, compacted);
   const auto again = [this, hub = hub_] {
@@ -109,15 +110,16 @@ void Follower::check_progress() {
   const kv::Revision reached = hub_ == nullptr || watch_ == 0 ? 0 : hub_->reached(watch_);
   if (reached < next_) return;
   const auto skipped = checker_.changes(keys_, next_, reached + 1);
-  if (!skipped.empty()) broken("I39: it has reached " + std::to_string(reached) + " without " + shown(skipped.front()));
+  if (!skipped.empty())
+    broken("I39: it has reached " + std::to_string(reached.value) + " without " + shown(skipped.front()));
   next_ = reached + 1;
 }
 
 bool Follower::has_seen(kv::Revision revision) const { return !checker_.has_changes(keys_, next_, revision + 1); }
 
 std::string Follower::state() const {
-  return name_ + " has seen all changes before revision " + std::to_string(next_) + " of " +
-         std::to_string(checker_.revision());
+  return name_ + " has seen all changes before revision " + std::to_string(next_.value) + " of " +
+         std::to_string(checker_.revision().value);
 }
 
 }  // namespace zraft::sim

@@ -17,7 +17,7 @@
 
 #include "sim/revision_checker.h"
 #include "sim/world.h"
-#include "zraft/etcd/watch_hub.h"
+#include "zraft/etcd/group/watch_hub.h"
 
 namespace zraft::sim {
 

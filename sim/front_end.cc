@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "sim/distributions.h"
-#include "zraft/etcd/operations.h"
+#include "zraft/etcd/group/operations.h"
 
 namespace zraft::sim {
 
@@ -186,8 +186,8 @@ void FrontEnd::read_here() {
     ++counts_[overview == nullptr ? "revisions: local reads refused" : "revisions: local reads"];
     if (overview == nullptr) return;
     if (overview->revision < least) {
-      broken_.push_back("I60: " + world_.name_of(host_) + " shows revision " + std::to_string(overview->revision) +
-                        " after " + std::to_string(least));
+      broken_.push_back("I60: " + world_.name_of(host_) + " shows revision " +
+                        std::to_string(overview->revision.value) + " after " + std::to_string(least.value));
     }
     life_->shown = std::max(life_->shown, overview->revision);
     shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.applied_here());
@@ -195,7 +195,8 @@ void FrontEnd::read_here() {
 }
 
 void FrontEnd::compact() {
-  const kv::Revision revision = random_.between(std::max<kv::Revision>(checker_.compacted(), 1), checker_.revision());
+  const kv::Revision revision =
+      random_.between(std::max<kv::Revision>(checker_.compacted(), 1).value, checker_.revision().value);
   life_->group.write(nullptr, kv::Compact{revision}, [](const auto&) {});
 }
 
@@ -203,7 +204,7 @@ void FrontEnd::compact() {
 void FrontEnd::read() {
   const kv::Revision lowest = std::max<kv::Revision>(checker_.compacted(), 2);
   if (lowest > checker_.revision()) return;
-  kv::RangeOperation range{.keys = all_keys, .revision = random_.between(lowest, checker_.revision())};
+  kv::RangeOperation range{.keys = all_keys, .revision = random_.between(lowest.value, checker_.revision().value)};
   if (random_.chance(500'000)) range.keys = {.key = options_.keys[draw_index(random_, options_.keys.size())]};
   const bool is_newest = random_.chance(200'000);
   const kv::Operations query{.then = {{range}}};
@@ -215,7 +216,8 @@ void FrontEnd::read() {
 }
 
 void FrontEnd::on_read(const kv::RangeOperation& range, bool is_newest, const kv::RevisionAnswer& answer) {
-  const std::string what = "a read of revision " + std::to_string(range.revision) + " by " + world_.name_of(host_);
+  const std::string what =
+      "a read of revision " + std::to_string(range.revision.value) + " by " + world_.name_of(host_);
   if (const auto* refusal = std::get_if<kv::Refusal>(&answer)) {
     const kv::Revision there = refusal->revision;
     const bool is_compacted =
@@ -225,7 +227,7 @@ void FrontEnd::on_read(const kv::RangeOperation& range, bool is_newest, const kv
     if (!is_compacted && !is_behind) {
       broken_.push_back("I56: " + what + " is refused for reason " +
                         std::to_string(static_cast<unsigned>(refusal->why)) + " with revision " +
-                        std::to_string(there));
+                        std::to_string(there.value));
     }
     return;
   }

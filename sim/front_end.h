@@ -24,8 +24,8 @@
 #include "sim/network.h"
 #include "sim/revision_checker.h"
 #include "sim/world.h"
-#include "zraft/etcd/lease_clock.h"
-#include "zraft/etcd/watch_hub.h"
+#include "zraft/etcd/group/lease_clock.h"
+#include "zraft/etcd/group/watch_hub.h"
 
 namespace zraft::sim {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "sim/world.h"
-#include "zraft/etcd/lease_clock.h"
+#include "zraft/etcd/group/lease_clock.h"
 
 namespace zraft::sim {
 

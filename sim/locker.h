@@ -18,7 +18,7 @@
 #include "sim/lease_holder.h"
 #include "sim/revision_checker.h"
 #include "zraft/client/lock_queue.h"
-#include "zraft/etcd/candidate.h"
+#include "zraft/etcd/group/candidate.h"
 
 namespace zraft::sim {
 

@@ -43,7 +43,7 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
     return;
   }
   changed_.push_back(sum);
-  const auto at = static_cast<kv::Revision>(index);
+  const auto at = kv::revision_of_version(index);
   const std::optional<BytesView> command = command_of(record, outcome);
   ended_.clear();
   if (command && kv::is_revision_command(*command)) {
@@ -118,7 +118,7 @@ void RevisionChecker::check_ended(kv::Revision index, const std::vector<node::Ch
   for (const node::Change& one : changes) deleted.insert(one.key);
   counts_["keys deleted with their lease"] += deleted.size();
   if (deleted != expected) {
-    broken("I55: the entry " + std::to_string(index) + " deletes " + std::to_string(deleted.size()) +
+    broken("I55: the entry " + std::to_string(index.value) + " deletes " + std::to_string(deleted.size()) +
            " keys, but the leases that it ends own " + std::to_string(expected.size()));
   }
 }
@@ -131,7 +131,7 @@ void RevisionChecker::begin_history(kv::Revision index) {
   past_.clear();
   changes_.clear();
   revision_ = 1;
-  if (keys_.empty() && std::cmp_less(index, raft::indexes_skipped_min)) return;
+  if (keys_.empty() && std::cmp_less(index.value, raft::indexes_skipped_min)) return;
   revision_ = compacted_ = index;
   for (const auto& [key, stored] : keys_) past_[key][0] = stored;
 }
@@ -144,7 +144,7 @@ void RevisionChecker::on(const kv::Compact& compact, kv::Revision, Instant) {
 
 void RevisionChecker::change(kv::Revision index, const node::Change& change) {
   const auto event = kv::decode_event(change.event);
-  if (!event) return broken("I40: the event of index " + std::to_string(index) + " is invalid");
+  if (!event) return broken("I40: the event of index " + std::to_string(index.value) + " is invalid");
   kv::ChangeOfKey& here = changes_[index].emplace_back();
   here.now.key = change.key;
   here.now.changed = index;

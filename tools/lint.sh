@@ -21,7 +21,7 @@ build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0
 tidy() {
   local units=build/lint/units file unit
   rm -rf "$units" && mkdir -p "$units"
-  protoc --cpp_out="$units" zraft/etcd/*.proto
+  protoc --cpp_out="$units" zraft/etcd/messages/*.proto
   for file in "$@"; do
     [[ $file == *.cc ]] || continue
     unit=${file%/*}

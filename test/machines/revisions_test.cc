@@ -85,7 +85,7 @@ void run_against_a_model(std::uint64_t seed) {
   const std::size_t keys = draw(2) == 0 ? 3 : 100;
   for (int step = 0; step < 400; ++step) {
     const Bytes key = "key" + std::to_string(draw(keys));
-    const auto now = static_cast<Revision>(member.index + 1);
+    const auto now = kv::revision_of_version(member.index + 1);
     if (draw(4) == 0) {
       const DeleteOperation erase{.keys = {.key = key}};
       const auto result = std::get<DeleteResult>(member.run({.then = {{erase}}}).results.at(0).what);
@@ -108,9 +108,7 @@ void run_against_a_model(std::uint64_t seed) {
     const auto overview = std::get<Overview>(member.ask(ReadOverview{}));
     states[overview.revision] = model;
     if (draw(100) == 0) {
-      const Revision to =
-          overview.compacted +
-          static_cast<Revision>(draw(static_cast<std::size_t>(overview.revision - overview.compacted))) + 1;
+      const Revision to = random.between(overview.compacted.value + 1, overview.revision.value);
       EXPECT_TRUE(std::holds_alternative<kv::Applied>(member.apply(RevisionCommand(Compact{to}))));
       EXPECT_EQ(why(member.apply(RevisionCommand(Compact{to}))), Refusal::Why::compacted);
     }
@@ -154,7 +152,7 @@ TEST(Revisions, ASnapshotIsWrittenOnAnotherThreadWhileTheStoreChanges) {
   std::thread thread([task = std::move(task), &writer]() mutable { EXPECT_TRUE(task(writer).has_value()); });
   for (int i = 0; i < 2'000; ++i) {
     member.run(put("key" + std::to_string(i % 50), "later"));
-    if (i % 100 == 0) member.apply(RevisionCommand(Compact{static_cast<Revision>(member.index)}));
+    if (i % 100 == 0) member.apply(RevisionCommand(Compact{kv::revision_of_version(member.index)}));
   }
   thread.join();
   EXPECT_EQ(writer.files, expected);
@@ -163,7 +161,7 @@ TEST(Revisions, ASnapshotIsWrittenOnAnotherThreadWhileTheStoreChanges) {
 TEST(Revisions, OldOnesAreForgottenByAge) {
   Member member;
   member.run(put("a", "1"));
-  const auto first = static_cast<Revision>(member.index);
+  const auto first = kv::revision_of_version(member.index);
   member.run(put("a", "2"));
   member.run(put("b", "3"));
   for (int i = 0; i < 3; ++i) {
@@ -242,7 +240,7 @@ TEST(Revisions, ThePreviousValueIsTheOneBeforeTheWholeTransaction) {
   const DeleteOperation erase{.keys = all};
   member.run({.then = {{erase}, put("a", "new").then[0], {erase}}});
   const auto found = std::get<Changes>(
-      member.ask(ReadChanges{.from = static_cast<Revision>(member.index), .keys = all, .wants_previous = true}));
+      member.ask(ReadChanges{.from = kv::revision_of_version(member.index), .keys = all, .wants_previous = true}));
   ASSERT_EQ(found.changes.size(), 3U);
   EXPECT_EQ(found.changes[0].previous->value, "old");
   EXPECT_FALSE(found.changes[1].previous.has_value()) << "the key is new";
@@ -273,7 +271,7 @@ class LargeResults : public testing::Test {
  protected:
   LargeResults() {
     for (int i = 10; i < 50; ++i) member_.run(put("a" + std::to_string(i), "small"));
-    first_large_ = static_cast<Revision>(member_.index) + 1;
+    first_large_ = kv::revision_of_version(member_.index) + 1;
     for (int i = 10; i < 50; ++i) member_.run(put("b" + std::to_string(i), Bytes(std::size_t{1} << 20, 'x')));
   }
   bool is_refused(std::vector<Operation> operations) {
@@ -292,7 +290,7 @@ TEST_F(LargeResults, AreRefusedWhateverChoosesTheirKeys) {
   EXPECT_TRUE(is_refused({{small_ones}, {RangeOperation{.keys = all, .limit = 40}}}));
   std::vector<Operation> touches;
   for (int i = 10; i < 50; ++i) touches.push_back({PutOperation{.key = "b" + std::to_string(i), .keeps_value = true}});
-  touches.push_back({RangeOperation{.keys = all, .changed_min = static_cast<Revision>(member_.index) + 1}});
+  touches.push_back({RangeOperation{.keys = all, .changed_min = kv::revision_of_version(member_.index) + 1}});
   EXPECT_TRUE(is_refused(touches));
 }
 
@@ -386,7 +384,7 @@ TEST(Revisions, ARestoreCompactsAllThatTheFormerGroupCanHaveShown) {
   member.machine.begin_entry({.index = {member.index}, .version = 5, .begins_term = true});
   EXPECT_EQ(member.read({.keys = all}).revision, before) << "older members of the group do not know the rule";
   member.machine.begin_entry({.index = {++member.index}, .version = 6});
-  const auto restored = static_cast<Revision>(member.index);
+  const auto restored = kv::revision_of_version(member.index);
   EXPECT_EQ(std::get<Refusal>(member.ask(ReadChanges{.from = before + 9, .keys = all})),
             (Refusal{.why = Refusal::Why::compacted, .revision = restored}));
   EXPECT_EQ(member.read({.keys = all}).revision, restored);

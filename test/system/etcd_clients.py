@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# A gRPC client for the etcd API in Python. Its messages are generated from zraft/etcd/*.proto. grpc comes from Debian,
-# whose packages only Debian's own Python finds: call use_python_of_debian() first.
+# A gRPC client for the etcd API in Python. Its messages are generated from zraft/etcd/messages/*.proto. grpc comes
+# from Debian, whose packages only Debian's own Python finds: call use_python_of_debian() first.
 import importlib.util
 import os
 import pathlib
@@ -22,9 +22,10 @@ def use_python_of_debian():
 def messages(place, name="rpc"):
     """Generates the messages into this directory, and returns the module of one file."""
     subprocess.run(["protoc", f"--proto_path={ROOT}", f"--python_out={place}",
-                    *(f"zraft/etcd/{name}.proto" for name in ("auth", "health", "kv", "lock", "rpc"))], check=True)
+                    *(f"zraft/etcd/messages/{name}.proto" for name in ("auth", "health", "kv", "lock", "rpc"))],
+                   check=True)
     sys.path.insert(0, str(place))
-    return importlib.import_module(f"zraft.etcd.{name}_pb2")
+    return importlib.import_module(f"zraft.etcd.messages.{name}_pb2")
 
 
 class Client:

@@ -84,9 +84,9 @@ Result<bool> Candidates::add_with_creations(BytesView answer) {
   if (page == nullptr) return std::unexpected(kv::not_a_store());
   for (kv::Stored& stored : page->items) {
     last_read_ = stored.key;
-    kv::KeyValue item{static_cast<std::uint64_t>(stored.changed), stored.key, std::move(stored.value), stored.owner};
+    kv::KeyValue item{kv::version_of(stored.changed), stored.key, std::move(stored.value), stored.owner};
     if (!is_candidate(item)) continue;
-    created_[item.key] = static_cast<std::uint64_t>(stored.created);
+    created_[item.key] = kv::version_of(stored.created);
     candidates_.push_back(std::move(item));
   }
   return page->is_cut;

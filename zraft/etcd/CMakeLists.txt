@@ -8,13 +8,14 @@ find_package(OpenSSL 3 REQUIRED)
 find_path(NGHTTP2_INCLUDE_DIR nghttp2/nghttp2.h REQUIRED)
 find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 
+file(GLOB protos CONFIGURE_DEPENDS messages/*.proto)
 set(generated "")
 foreach(name auth election health kv lock rpc)
-  set(output ${CMAKE_CURRENT_BINARY_DIR}/generated/zraft/etcd/${name}.pb)
+  set(output ${CMAKE_CURRENT_BINARY_DIR}/generated/zraft/etcd/messages/${name}.pb)
   add_custom_command(OUTPUT ${output}.cc ${output}.h
     COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated
-      zraft/etcd/${name}.proto
-    DEPENDS auth.proto election.proto health.proto kv.proto lock.proto rpc.proto VERBATIM)
+      zraft/etcd/messages/${name}.proto
+    DEPENDS ${protos} VERBATIM)
   list(APPEND generated ${output}.cc)
 endforeach()
 file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/generated)
@@ -26,11 +27,9 @@ target_compile_options(zraft_etcd_messages PRIVATE -w)
 set_target_properties(zraft_etcd_messages PROPERTIES POSITION_INDEPENDENT_CODE ON UNITY_BUILD OFF)
 
 # What the simulator runs as well: it needs neither of them.
-set(group candidate.cc group.cc lease_clock.cc statuses.cc watch_hub.cc)
+file(GLOB group CONFIGURE_DEPENDS group/*.cc)
 zraft_layer(etcd_group SOURCES ${group} EXPORT none DEPENDS zraft_client)
-file(GLOB calls CONFIGURE_DEPENDS *.cc)
-list(TRANSFORM group PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
-list(REMOVE_ITEM calls ${group})
+file(GLOB calls CONFIGURE_DEPENDS *.cc bbolt/*.cc calls/*.cc messages/*.cc transport/*.cc)
 zraft_layer(etcd SOURCES ${calls} EXPORT none DEPENDS zraft_etcd_group zraft_host zraft_etcd_messages
   zraft_http PRIVATE ${NGHTTP2_LIBRARY} OpenSSL::Crypto ZLIB::ZLIB)
 target_include_directories(zraft_etcd SYSTEM PRIVATE ${NGHTTP2_INCLUDE_DIR})

@@ -8,6 +8,8 @@
 // messages.h: 6 for every command, 4 for every query, and 4 for their results.
 #pragma once
 
+#include <compare>
+#include <concepts>
 #include <cstdint>
 #include <optional>
 #include <variant>
@@ -19,7 +21,24 @@
 
 namespace zraft::kv {
 
-using Revision = std::int64_t;
+// The number of a state of the store. It is signed, as in etcd. It converts from no unsigned number, and to no number,
+// so it cannot be mixed with the index of a log entry.
+struct Revision {
+  std::int64_t value = 0;
+
+  constexpr Revision() = default;
+  constexpr Revision(std::signed_integral auto number) : value(number) {}
+  friend constexpr auto operator<=>(const Revision&, const Revision&) = default;
+  friend constexpr Revision operator+(Revision revision, std::int64_t steps) { return revision.value + steps; }
+  friend constexpr Revision operator-(Revision revision, std::int64_t steps) { return revision.value - steps; }
+  friend auto& operator<<(auto& stream, Revision revision) { return stream << revision.value; }
+};
+// A revision is the version of the native messages (messages.h).
+constexpr Revision revision_of_version(std::uint64_t version) { return static_cast<std::int64_t>(version); }
+constexpr std::uint64_t version_of(Revision revision) { return static_cast<std::uint64_t>(revision.value); }
+
+// The index of the log entry that granted or renewed a lease. A renewal makes no revision.
+using Renewal = std::int64_t;
 
 // Versions of a group.
 constexpr std::uint16_t version_of_revisions = 5;
@@ -218,7 +237,7 @@ struct RenewLeases {
 struct EndLeases {
   struct Overdue {
     std::int64_t lease = 0;
-    Revision renewed = 0;  // as in LeaseState
+    Renewal renewed = 0;
     static void list(auto& self, auto& fields) { fields(self.lease, self.renewed); }
     friend bool operator==(const Overdue&, const Overdue&) = default;
   };
@@ -281,13 +300,20 @@ using RevisionOutcome = std::variant<Refusal, OperationsResult, Granted, Renewed
 
 // --- queries ---
 
-// All changes of the keys from this revision on, in order. Changes with one revision are never separated.
+// All changes of the keys from this revision on, in order.
 struct ReadChanges {
   Revision from = 0;
   KeyRange keys = {};
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
-  static void list(auto& self, auto& fields) { fields(self.from, self.keys, self.wants_previous, self.page_bytes); }
+  // Without a value, the changes of one revision are never separated, and a large revision may not fit into an answer.
+  // With one, the answer leaves out so many changes of the revision `from`, and may end inside a revision. Builds
+  // before group version 7 refuse a value.
+  std::optional<std::uint64_t> passed = {};
+  static void list(auto& self, auto& fields) {
+    fields(self.from, self.keys, self.wants_previous, self.page_bytes);
+    fields.ending(self.passed, [](const auto& passed) { return passed.has_value(); });
+  }
   friend bool operator==(const ReadChanges&, const ReadChanges&) = default;
 };
 struct ReadLease {
@@ -296,11 +322,11 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// The leases that were granted or renewed after this revision, in this order. Continue after the last one of the
+// The leases that were granted or renewed after this entry, in this order. Continue after the last one of the
 // answer until Leases::is_last_page(). A lease that is renewed meanwhile comes again, so an empty page may never come.
 struct ReadLeases {
   static constexpr std::size_t page_size = 10'000;  // and the rest of those with the same renewal
-  Revision after = 0;
+  Renewal after = 0;
   static void list(auto& self, auto& fields) { fields(self.after); }
   friend bool operator==(const ReadLeases&, const ReadLeases&) = default;
 };
@@ -328,13 +354,18 @@ struct Changes {
   Revision revision = 0;  // of the store
   Revision next = 0;      // all changes before this revision are here
   std::vector<ChangeOfKey> changes = {};
-  static void list(auto& self, auto& fields) { fields(self.revision, self.next, self.changes); }
+  // For ReadChanges::passed: so many changes of the revision `next` were read too, those of other keys included.
+  std::uint64_t passed = 0;
+  static void list(auto& self, auto& fields) {
+    fields(self.revision, self.next, self.changes);
+    fields.ending(self.passed, [](std::uint64_t passed) { return passed != 0; });
+  }
   friend bool operator==(const Changes&, const Changes&) = default;
 };
 struct LeaseState {
   std::int64_t lease = 0;
   std::int64_t seconds = 0;
-  Revision renewed = 0;  // the index of the last renewal
+  Renewal renewed = 0;
   static void list(auto& self, auto& fields) { fields(self.lease, self.seconds, self.renewed); }
   friend bool operator==(const LeaseState&, const LeaseState&) = default;
 };

@@ -137,10 +137,10 @@ class RecordReader {
   // The changes are in order, and the items are older. Otherwise the versions of a key would not be in order.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.created != 0 && item.created <= item.version && item.writes != 0;
-    return is_possible && std::cmp_less(item.version, numbers_.compacted);
+    return is_possible && std::cmp_less(item.version, numbers_.compacted.value);
   }
   bool begin_change(std::uint64_t version) {
-    const auto revision = static_cast<kv::Revision>(version);
+    const auto revision = kv::revision_of_version(version);
     if (revision < std::max(last_change_, numbers_.compacted) || revision > numbers_.revision) return false;
     last_change_ = revision;
     values_.begin_entry(version);
@@ -176,14 +176,14 @@ Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& wr
   if (auto ok = out.begin(); !ok) return ok;
   const VersionedMap::Numbers& numbers = values.numbers();
   out.add(Kind::numbers, [&](Encoder& to) {
-    to.i64(numbers.revision);
-    to.i64(numbers.compacted);
+    to.i64(numbers.revision.value);
+    to.i64(numbers.compacted.value);
     to.u64(numbers.bytes);
   });
   for (const VersionedMap::Moment& moment : values.moments()) {
     out.add(Kind::moment, [&](Encoder& to) {
       to.i64(moment.time.ns);
-      to.i64(moment.revision);
+      to.i64(moment.revision.value);
       to.u64(moment.bytes);
     });
   }

@@ -8,7 +8,7 @@
 namespace zraft::machines {
 namespace {
 
-std::uint64_t digest_of(std::int64_t lease, std::int64_t seconds, kv::Revision renewed) {
+std::uint64_t digest_of(std::int64_t lease, std::int64_t seconds, kv::Renewal renewed) {
   return mix(mix(static_cast<std::uint64_t>(lease), static_cast<std::uint64_t>(seconds)),
              static_cast<std::uint64_t>(renewed));
 }
@@ -27,7 +27,7 @@ void LeaseTable::grant(const kv::LeaseState& lease, ClusterTime time) {
   digest_ += digest_of(lease.lease, lease.seconds, lease.renewed);
 }
 
-std::int64_t LeaseTable::renew(std::int64_t lease, kv::Revision index, ClusterTime time) {
+std::int64_t LeaseTable::renew(std::int64_t lease, kv::Renewal index, ClusterTime time) {
   const auto found = leases_.find(lease);
   if (found == leases_.end()) return 0;
   Lease& state = found->second;

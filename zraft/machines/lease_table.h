@@ -28,11 +28,11 @@ class LeaseTable {
   [[nodiscard]] ClusterTime renewed_at(std::int64_t lease) const { return leases_.at(lease).renewed_at; }
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: it does not exist
   // Returns the time to live in seconds, 0 if there is no such lease.
-  std::int64_t renew(std::int64_t lease, kv::Revision index, ClusterTime time = {});
+  std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
   bool end(std::int64_t lease);  // false: there is no such lease
   // Calls `visit` for the leases that were renewed after this index, in order, until it returns false.
   template <class Visit>
-  void visit_after(kv::Revision index, Visit visit) const {
+  void visit_after(kv::Renewal index, Visit visit) const {
     for (auto at = by_renewal_.upper_bound({index, INT64_MAX}); at != by_renewal_.end(); ++at) {
       if (!visit(*find(at->second))) return;
     }
@@ -42,11 +42,11 @@ class LeaseTable {
  private:
   struct Lease {
     std::int64_t seconds = 0;
-    kv::Revision renewed = 0;
+    kv::Renewal renewed = 0;
     ClusterTime renewed_at;
   };
   std::map<std::int64_t, Lease> leases_;
-  std::set<std::pair<kv::Revision, std::int64_t>> by_renewal_;
+  std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
   std::uint64_t digest_ = 0;  // a sum, so the order does not matter
 };
 

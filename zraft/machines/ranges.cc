@@ -27,8 +27,8 @@ kv::Revision revision_of(const VersionedMap& values, const kv::RangeOperation& r
 }
 
 bool is_wanted(const kv::RangeOperation& range, const CowMap::Item& item) {
-  const auto changed = static_cast<kv::Revision>(item.version());
-  const auto created = static_cast<kv::Revision>(item.created());
+  const auto changed = kv::revision_of_version(item.version());
+  const auto created = kv::revision_of_version(item.created());
   return (range.changed_max == 0 || changed <= range.changed_max) &&
          (range.changed_min == 0 || changed >= range.changed_min) &&
          (range.created_max == 0 || created <= range.created_max) &&
@@ -99,8 +99,8 @@ Chosen choose(const VersionedMap& values, const kv::RangeOperation& range) {
 kv::Stored stored_of(const CowMap::Item& item, bool without_value) {
   return {.key = Bytes(item.key()),
           .value = without_value ? Bytes() : Bytes(item.value()),
-          .created = static_cast<kv::Revision>(item.created()),
-          .changed = static_cast<kv::Revision>(item.version()),
+          .created = kv::revision_of_version(item.created()),
+          .changed = kv::revision_of_version(item.version()),
           .writes = static_cast<std::int64_t>(item.writes()),
           .owner = item.owner()};
 }

@@ -251,7 +251,7 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   }
   if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
   const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
-  leases.grant({.lease = lease, .seconds = seconds, .renewed = static_cast<Revision>(entry.version)},
+  leases.grant({.lease = lease, .seconds = seconds, .renewed = static_cast<Renewal>(entry.version)},
                entry.store.entry().time);
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
 }
@@ -283,7 +283,7 @@ RevisionOutcome carry_out(Entry& entry, const RenewLeases& renew) {
   Renewed renewed{.revision = entry.store.values().revision()};
   for (const std::int64_t lease : renew.leases) {
     renewed.seconds.push_back(
-        entry.store.values().leases().renew(lease, static_cast<Revision>(entry.version), entry.store.entry().time));
+        entry.store.values().leases().renew(lease, static_cast<Renewal>(entry.version), entry.store.entry().time));
   }
   return renewed;
 }
@@ -374,14 +374,18 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
   const std::size_t bytes_max = query.page_bytes == 0 ? page_bytes_usual : query.page_bytes;
   std::size_t bytes = 0;
   std::size_t read = 0;
-  Revision last = 0;
+  Revision last = query.from;
+  std::uint64_t passed = 0;  // of the revision `last`
   values.visit_changes(query.from, [&](const ChangeLog::Change& change) {
-    const auto revision = static_cast<Revision>(change.version);
-    if (revision != last && (bytes >= bytes_max || read >= changes_read)) {
+    const auto revision = kv::revision_of_version(change.version);
+    if (std::exchange(last, revision) != revision) passed = 0;
+    if (revision == query.from && passed < query.passed.value_or(0)) return ++passed > 0;
+    if ((passed == 0 || query.passed) && (bytes >= bytes_max || read >= changes_read)) {
       result.next = revision;
+      result.passed = passed;
       return false;
     }
-    last = revision;
+    ++passed;
     ++read;
     if (!query.keys.contains(change.now->key())) return true;
     ChangeOfKey& one = result.changes.emplace_back();

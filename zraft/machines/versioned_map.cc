@@ -37,7 +37,7 @@ void VersionedMap::begin_history() {
   if (history_ != nullptr) return;
   history_ = std::make_unique<History>();
   if (now_.size() == 0) return;
-  history_->numbers.revision = history_->numbers.compacted = static_cast<kv::Revision>(entry_);
+  history_->numbers.revision = history_->numbers.compacted = kv::revision_of_version(entry_);
 }
 
 void VersionedMap::forget(ClusterTime time) {
@@ -83,7 +83,7 @@ std::optional<std::uint64_t> VersionedMap::erase(BytesView key) {
 
 void VersionedMap::add_change(const Item* now, const Item* before) {
   history_->log.add({.version = entry_, .now = now, .before = before});
-  history_->numbers.revision = static_cast<kv::Revision>(entry_);
+  history_->numbers.revision = kv::revision_of_version(entry_);
   history_->numbers.bytes += change_bytes + (before == nullptr ? 0 : before->key().size() + before->value().size());
 }
 
@@ -94,9 +94,9 @@ void VersionedMap::compact(kv::Revision revision) { history_->numbers.compacted 
 void VersionedMap::compact_if_restored() {
   if (history_ == nullptr) return;
   Numbers& numbers = history_->numbers;
-  const auto oldest = static_cast<std::uint64_t>(std::max<kv::Revision>(numbers.compacted, 0));
+  const auto oldest = kv::version_of(std::max<kv::Revision>(numbers.compacted, 0));
   if (entry_ < oldest + raft::indexes_skipped_min) return;
-  numbers.revision = numbers.compacted = static_cast<kv::Revision>(entry_);
+  numbers.revision = numbers.compacted = kv::revision_of_version(entry_);
 }
 
 void VersionedMap::free_compacted(std::size_t changes_max) {
@@ -104,7 +104,7 @@ void VersionedMap::free_compacted(std::size_t changes_max) {
   ChangeLog& log = history_->log;
   for (; changes_max > 0 && log.size() > 0; --changes_max) {
     const ChangeLog::Change change = log.front();
-    if (static_cast<kv::Revision>(change.version) >= history_->numbers.compacted) return;
+    if (kv::revision_of_version(change.version) >= history_->numbers.compacted) return;
     if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
       Item::drop(history_->deleted.take(change.now->key()));
     }
@@ -125,8 +125,7 @@ kv::Revision VersionedMap::compacted() const { return history_ == nullptr ? -1 :
 std::uint64_t VersionedMap::digest() const {
   if (history_ == nullptr) return now_.digest();
   const Numbers& numbers = history_->numbers;
-  return mix(mix(mix(now_.digest(), static_cast<std::uint64_t>(numbers.revision)),
-                 static_cast<std::uint64_t>(numbers.compacted)),
+  return mix(mix(mix(now_.digest(), kv::version_of(numbers.revision)), kv::version_of(numbers.compacted)),
              history_->leases.digest());
 }
 
@@ -134,7 +133,7 @@ const CowMap::Item* VersionedMap::find(BytesView key, kv::Revision revision) con
   const Item* item = now_.find(key);
   if (history_ == nullptr || revision >= this->revision()) return item;
   if (item == nullptr) item = history_->deleted.find(key);
-  return Item::at(item, static_cast<std::uint64_t>(revision));
+  return Item::at(item, kv::version_of(revision));
 }
 
 std::int64_t VersionedMap::count(const kv::KeyRange& keys, kv::Revision revision) const {

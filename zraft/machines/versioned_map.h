@@ -78,8 +78,7 @@ class VersionedMap {
   // Calls `visit` for the changes from this revision on, until it returns false.
   template <class Visit>
   void visit_changes(kv::Revision from, Visit visit) const {
-    if (history_ != nullptr)
-      history_->log.visit_from(static_cast<std::uint64_t>(std::max<kv::Revision>(from, 0)), visit);
+    if (history_ != nullptr) history_->log.visit_from(kv::version_of(std::max<kv::Revision>(from, 0)), visit);
   }
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   // Requires: compacted() < revision <= revision().
@@ -148,7 +147,7 @@ void VersionedMap::visit(const kv::KeyRange& keys, kv::Revision revision, Visit 
     const Item* gone = is_over(deleted.item()) ? nullptr : deleted.item();
     if (here == nullptr && gone == nullptr) return;
     const bool is_gone = here == nullptr || (gone != nullptr && gone->key() < here->key());
-    const Item* then = Item::at(is_gone ? gone : here, static_cast<std::uint64_t>(revision));
+    const Item* then = Item::at(is_gone ? gone : here, kv::version_of(revision));
     if (then != nullptr && !visit(*then)) return;
     is_gone ? deleted.advance() : now.advance();
   }

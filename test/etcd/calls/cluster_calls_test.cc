@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What clients of etcd learn about the cluster.
-#include "zraft/etcd/cluster_calls.h"
+#include "zraft/etcd/calls/cluster_calls.h"
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/node_health.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {

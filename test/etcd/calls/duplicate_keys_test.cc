@@ -6,7 +6,7 @@
 #include <string>
 
 #include "zraft/base/random.h"
-#include "zraft/etcd/messages.h"
+#include "zraft/etcd/messages/messages.h"
 
 namespace zraft::etcd {
 namespace {

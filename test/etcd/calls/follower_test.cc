@@ -3,13 +3,13 @@
 // The calls at a node that does not lead: after its start, without a majority, and when their clients leave. The test
 // plays the member of this node, a:1, and the leader, b:1, each with a real store.
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/cluster_calls.h"
-#include "zraft/etcd/key_value_calls.h"
-#include "zraft/etcd/lease_calls.h"
-#include "zraft/etcd/node_health.h"
-#include "zraft/etcd/rpc.pb.h"
-#include "zraft/etcd/statuses.h"
-#include "zraft/etcd/watch_calls.h"
+#include "zraft/etcd/calls/cluster_calls.h"
+#include "zraft/etcd/calls/key_value_calls.h"
+#include "zraft/etcd/calls/lease_calls.h"
+#include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/calls/watch_calls.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {

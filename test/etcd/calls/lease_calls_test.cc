@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The service Lease, and the end of leases, in a group whose other leases are renewed all the time.
-#include "zraft/etcd/lease_calls.h"
+#include "zraft/etcd/calls/lease_calls.h"
 
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {

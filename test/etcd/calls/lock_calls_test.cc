@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The services Lock and Election.
-#include "zraft/etcd/lock_calls.h"
+#include "zraft/etcd/calls/lock_calls.h"
 
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/election.pb.h"
-#include "zraft/etcd/lock.pb.h"
+#include "zraft/etcd/messages/election.pb.h"
+#include "zraft/etcd/messages/lock.pb.h"
 
 namespace zraft::etcd {
 namespace {

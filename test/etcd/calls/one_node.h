@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "test/client/long_bench.h"
-#include "zraft/etcd/call.h"
-#include "zraft/etcd/watch_hub.h"
+#include "zraft/etcd/group/watch_hub.h"
+#include "zraft/etcd/transport/call.h"
 #include "zraft/machines/memory_kv.h"
 
 namespace zraft::etcd::test {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The method RangeStream. test/etcd/compare compares its answers with etcd's.
-#include "zraft/etcd/range_stream.h"
+#include "zraft/etcd/calls/range_stream.h"
 
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {

@@ -2,11 +2,11 @@
 //
 // Calls of clients of etcd whose roles are limited.
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/lease_calls.h"
-#include "zraft/etcd/range_stream.h"
-#include "zraft/etcd/rpc.pb.h"
-#include "zraft/etcd/snapshot_calls.h"
-#include "zraft/etcd/watch_calls.h"
+#include "zraft/etcd/calls/lease_calls.h"
+#include "zraft/etcd/calls/range_stream.h"
+#include "zraft/etcd/calls/snapshot_calls.h"
+#include "zraft/etcd/calls/watch_calls.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::etcd {

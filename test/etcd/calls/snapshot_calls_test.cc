@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The method Snapshot. A small reader of bbolt's files follows every page from the head.
-#include "zraft/etcd/snapshot_calls.h"
+#include "zraft/etcd/calls/snapshot_calls.h"
 
 #include <map>
 #include <set>
 
 #include "test/etcd/calls/one_node.h"
 #include "zraft/base/codec.h"
-#include "zraft/etcd/bolt_file.h"
-#include "zraft/etcd/operations.h"
-#include "zraft/etcd/rpc.pb.h"
-#include "zraft/etcd/sha256.h"
+#include "zraft/etcd/bbolt/bolt_file.h"
+#include "zraft/etcd/bbolt/sha256.h"
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/kv/messages.h"
 
 namespace zraft::etcd {
@@ -156,7 +156,7 @@ TEST_F(SnapshotCalls, TheFileHasAllKeysAtOneRevision) {
   }
   EXPECT_TRUE(found == wanted);
   // Two changes of one revision.
-  const Bytes revision(1, static_cast<char>(first));
+  const Bytes revision(1, static_cast<char>(first.value));
   EXPECT_EQ(buckets.at("key")[0].key, Bytes(7, '\0') + revision + '_' + Bytes(8, '\0'));
   EXPECT_EQ(buckets.at("key")[1].key, Bytes(7, '\0') + revision + '_' + Bytes(7, '\0') + '\1');
 

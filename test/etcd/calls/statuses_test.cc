@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a client of etcd is told when the group refuses its request.
-#include "zraft/etcd/statuses.h"
+#include "zraft/etcd/group/statuses.h"
 
 #include <gtest/gtest.h>
 

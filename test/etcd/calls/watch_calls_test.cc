@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The service Watch: who hears of a change, progress, and limits.
-#include "zraft/etcd/watch_calls.h"
+#include "zraft/etcd/calls/watch_calls.h"
 
 #include "test/etcd/calls/one_node.h"
-#include "zraft/etcd/operations.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
 namespace {
@@ -25,7 +25,7 @@ class WatchCalls : public test::OneNode {
     WatchRequest request;
     request.mutable_create_request()->set_key(keys.key);
     request.mutable_create_request()->set_range_end(keys.end);
-    request.mutable_create_request()->set_start_revision(first);
+    request.mutable_create_request()->set_start_revision(first.value);
     request.mutable_create_request()->set_progress_notify(true);
     return request;
   }

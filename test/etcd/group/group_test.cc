@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "test/client/long_bench.h"
-#include "zraft/etcd/group.h"
+#include "zraft/etcd/group/group.h"
 
 namespace zraft::etcd {
 namespace {

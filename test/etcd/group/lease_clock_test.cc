@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The time that clients see of their leases.
-#include "zraft/etcd/lease_clock.h"
+#include "zraft/etcd/group/lease_clock.h"
 
 #include "test/client/bench.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd::test {
 namespace {

@@ -17,7 +17,7 @@
 #include <memory>
 #include <vector>
 
-#include "zraft/etcd/call.h"
+#include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd::test {
 

@@ -6,8 +6,8 @@
 
 #include "test/etcd/transport/http2_client.h"
 #include "test/etcd/transport/protocol_world.h"
-#include "zraft/etcd/http2_session.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/etcd/transport/http2_session.h"
 
 namespace zraft::etcd {
 namespace {

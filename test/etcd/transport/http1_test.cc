@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "test/etcd/transport/protocol_world.h"
-#include "zraft/etcd/json_format.h"
-#include "zraft/etcd/json_request.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/json_format.h"
+#include "zraft/etcd/messages/json_request.h"
+#include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/http/http1_session.h"
 
 namespace zraft::etcd {

@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "zraft/etcd/grpc_format.h"
-#include "zraft/etcd/rpc.pb.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/etcd/transport/grpc_format.h"
 
 namespace zraft::etcd::test {
 namespace {

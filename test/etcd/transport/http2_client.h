@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "zraft/base/bytes.h"
-#include "zraft/etcd/call.h"
+#include "zraft/etcd/transport/call.h"
 
 struct nghttp2_session;
 

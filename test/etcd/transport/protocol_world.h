@@ -9,7 +9,7 @@
 
 #include "test/etcd/transport/fake_methods.h"
 #include "test/storage/manual_loop.h"
-#include "zraft/etcd/service.h"
+#include "zraft/etcd/transport/service.h"
 
 namespace zraft::etcd::test {
 

@@ -14,8 +14,8 @@
 #include "test/etcd/transport/http2_client.h"
 #include "test/net_real/real_world.h"
 #include "test/net_real/tls_files.h"
-#include "zraft/etcd/rpc.pb.h"
-#include "zraft/etcd/service.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/etcd/transport/service.h"
 
 namespace zraft::etcd {
 namespace {

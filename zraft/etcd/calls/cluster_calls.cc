@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See cluster_calls.h.
+#include "zraft/etcd/calls/cluster_calls.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "zraft/base/checksum.h"
+#include "zraft/client/async_admin.h"
+#include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/net/address.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace pb = ::etcdserverpb;
+
+constexpr Duration transfer_time = Duration::seconds(10);
+
+const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
+const Status no_role{Status::Code::failed_precondition, "etcdserver: role name not found"};
+
+const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
+
+// --- members ---
+
+void list_members(Group& group, ClientUrls& urls, const Reply<pb::MemberListResponse>& reply) {
+  if (group.member().membership.members.empty()) {
+    return reply.refuse(
+        {Status::Code::unavailable,
+         "the group " + group.options().name + " has no member on this node yet; create it with zraft create"});
+  }
+  urls.refresh([&group, &urls, reply] {
+    const raft::Membership& membership = group.member().membership;
+    pb::MemberListResponse answer;
+    group.complete(*answer.mutable_header());
+    for (const raft::Member& member : membership.members) {
+      const auto peer = net::parse_peer(member.peer);
+      pb::Member& to = *answer.add_members();
+      to.set_id(member.id.value);
+      to.set_name(peer ? peer->name : member.peer);
+      to.add_peerurls((group.options().tls != nullptr ? "https://" : "http://") + (peer ? peer->address : member.peer));
+      to.set_islearner(!membership.is_voter(member.id));
+      if (const std::string url = urls.url_of(member); !url.empty()) to.add_clienturls(url);
+    }
+    reply(answer);
+  });
+}
+
+// A group whose store does not serve this API has members all the same.
+void member_list(Group& group, ClientUrls& urls, const pb::MemberListRequest& request,
+                 const Reply<pb::MemberListResponse>& reply) {
+  const auto list = [&group, &urls, reply] {
+    group.learn_member([&group, &urls, reply] { list_members(group, urls, reply); });
+  };
+  if (!request.linearizable()) return list();
+  group.read(nullptr, kv::ReadOverview{}, [list, reply](const auto& read) {
+    read || read.error().code != Status::Code::unavailable ? list() : reply.refuse(read.error());
+  });
+}
+
+// --- maintenance ---
+
+void tell_status(const Group& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
+  const net::PeerStatus& member = group.member();
+  pb::StatusResponse answer;
+  group.complete(*answer.mutable_header());
+  answer.mutable_header()->set_revision(revision.value);
+  answer.set_version(etcd_version);
+  answer.set_storageversion("3.6.0");
+  for (const raft::Member& one : member.membership.members) {
+    if (one.peer == member.leader) answer.set_leader(one.id.value);
+  }
+  if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
+  if (group.leader_problem().empty() && !group.problem().empty()) answer.add_errors(group.problem());
+  if (const Health::Alarm alarm = alarm_of(group); alarm != Health::Alarm::none) {
+    const std::string name = alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
+    answer.add_errors("memberID:" + std::to_string(member.self.value) + " alarm:" + name);
+  }
+  answer.set_raftindex(member.commit.value);
+  answer.set_raftappliedindex(member.applied.value);
+  answer.set_raftterm(group.term().value);
+  answer.set_islearner(!member.membership.is_voter(member.self));
+  // etcdctl divides by the size.
+  answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
+  answer.set_dbsizeinuse(answer.dbsize());
+  reply(answer);
+}
+
+// The read comes first, because it waits for a member that has just started.
+void status(Group& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
+  group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
+    if (!read) return reply.refuse(read.error());
+    const auto* overview = std::get_if<kv::Overview>(&*read);
+    group.learn_member([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
+      tell_status(group, revision, reply);
+    });
+  });
+}
+
+// A list of what zraft does not have. Some programs ask for one only to see whether the group answers.
+template <class Request, class Answer>
+void add_empty_list(Methods& methods, const std::string& name, Group& group) {
+  add<Request, Answer>(methods, name, [&group](const Request& /*request*/, const Reply<Answer>& reply) {
+    group.read(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
+      if (!read) return reply.refuse(read.error());
+      Answer answer;
+      answer.mutable_header()->set_revision(std::get<kv::Overview>(*read).revision.value);
+      group.complete(*answer.mutable_header());
+      reply(answer);
+    });
+  });
+}
+
+// `etcdctl endpoint health` looks here. Only this member's alarm is listed, because the others go on without it. An
+// alarm ends with its cause, so clients can neither raise nor disarm one.
+void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
+  const Health::Alarm alarm = alarm_of(group);
+  const pb::AlarmType type = alarm == Health::Alarm::no_space ? pb::NOSPACE : pb::CORRUPT;
+  const bool is_wanted =
+      request.action() == pb::AlarmRequest::GET && (request.alarm() == pb::NONE || request.alarm() == type);
+  const bool is_listed = alarm != Health::Alarm::none && is_wanted;
+  auto then = [&group, reply, is_listed, type](auto read) {
+    if (!read) return reply.refuse(read.error());
+    pb::AlarmResponse answer;
+    answer.mutable_header()->set_revision(std::get<kv::Overview>(*read).revision.value);
+    group.complete(*answer.mutable_header());
+    if (is_listed) {
+      pb::AlarmMember& listed = *answer.add_alarms();
+      listed.set_memberid(group.member().self.value);
+      listed.set_alarm(type);
+    }
+    reply(answer);
+  };
+  // A member with a full disk may be unable to serve a read through the leader.
+  is_listed ? group.read_here(nullptr, kv::ReadOverview{}, then) : group.read(nullptr, kv::ReadOverview{}, then);
+}
+
+void move_leader(Group& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
+  if (!group.leads()) return reply.refuse(statuses::not_leader);
+  const raft::Member* target = group.member().membership.find({request.targetid()});
+  if (target == nullptr) return reply.refuse(statuses::bad_target);
+  const std::string& name = group.options().name;
+  group.check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
+              [&group, reply, name, peer = target->peer](Result<Group::Audited> may) {
+                if (!may) return reply.refuse(status_of(may.error()));
+                client::transfer_leadership(group.loop(), group.client(), name, peer,
+                                            group.loop().now() + transfer_time,
+                                            [reply, audited = std::move(*may)](const auto& moved) mutable {
+                                              if (audited) audited(moved ? Error() : moved.error());
+                                              if (!moved) return reply.refuse(status_of(moved.error()));
+                                              reply({});
+                                            });
+              });
+}
+
+// A checksum of all keys at a revision, with which members can be compared.
+template <class Answer>
+void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<Answer>& reply) {
+  group.read_here(reply.caller(), kv::ReadOverview{}, [&group, &reads, revision, reply](auto read) {
+    if (!read) return reply.refuse(read.error());
+    const auto overview = std::get<kv::Overview>(*read);
+    if (revision > 0 && revision < overview.compacted) return reply.refuse(statuses::compacted);
+    const kv::Revision at = revision > 0 ? revision : overview.revision;
+    const auto checksum = std::make_shared<std::uint32_t>(0);
+    const auto take = [checksum](const kv::RangeResult& page) {
+      for (const kv::Stored& item : page.items) {
+        const Bytes numbers = std::to_string(item.created.value) + "," + std::to_string(item.changed.value) + "," +
+                              std::to_string(item.writes) + "," + std::to_string(item.owner) + ",";
+        *checksum = crc32c(item.value, crc32c(item.key, crc32c(numbers, *checksum)));
+      }
+    };
+    reads.read(reply.answers(), {.keys = hashed_keys, .revision = at}, /*is_stale=*/true, take,
+               [&group, reply, checksum, told = revision == 0 ? at : revision, overview](auto done) {
+                 if (!done) return reply.refuse(done.error());
+                 Answer answer;
+                 answer.mutable_header()->set_revision(overview.revision.value);
+                 group.complete(*answer.mutable_header());
+                 answer.set_hash(*checksum);
+                 if constexpr (requires { answer.set_hash_revision(told.value); }) {
+                   answer.set_compact_revision(overview.compacted.value);
+                   answer.set_hash_revision(told.value);
+                 } else {
+                   static_cast<void>(told);
+                 }
+                 reply(answer);
+               });
+  });
+}
+
+template <class Request, class Answer>
+void add_refused(Methods& methods, const std::string& name, const Status& why) {
+  add<Request, Answer>(methods, name, [why](const auto&, const auto& reply) { reply.refuse(why); });
+}
+
+// For calls that show members: an operator looks whether a change has worked.
+template <class Request, class Answer, class Serve>
+void add_with_new_member(Methods& methods, const std::string& name, Group& group, Serve serve) {
+  add<Request, Answer>(methods, name, [&group, serve](const Request& request, const Reply<Answer>& reply) {
+    group.learn_member([&group, serve, request, reply] { serve(group, request, reply); });
+  });
+}
+
+}  // namespace
+
+void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls) {
+  add<pb::MemberListRequest, pb::MemberListResponse>(
+      methods, "/etcdserverpb.Cluster/MemberList",
+      [&group, &urls](const auto& request, const auto& reply) { member_list(group, urls, request, reply); });
+  add<pb::StatusRequest, pb::StatusResponse>(
+      methods, "/etcdserverpb.Maintenance/Status",
+      [&group](const auto& request, const auto& reply) { status(group, request, reply); });
+  // There are no passwords. Programs that have one learn this, and go on without it.
+  add<pb::AuthStatusRequest, pb::AuthStatusResponse>(methods, "/etcdserverpb.Auth/AuthStatus",
+                                                     [&group](const auto&, const auto& reply) {
+                                                       pb::AuthStatusResponse answer;
+                                                       group.complete(*answer.mutable_header());
+                                                       reply(answer);
+                                                     });
+  add_refused<pb::AuthenticateRequest, pb::AuthenticateResponse>(methods, "/etcdserverpb.Auth/Authenticate",
+                                                                 statuses::no_authentication);
+  add_empty_list<pb::AuthUserListRequest, pb::AuthUserListResponse>(methods, "/etcdserverpb.Auth/UserList", group);
+  add_empty_list<pb::AuthRoleListRequest, pb::AuthRoleListResponse>(methods, "/etcdserverpb.Auth/RoleList", group);
+  add_refused<pb::AuthUserGetRequest, pb::AuthUserGetResponse>(methods, "/etcdserverpb.Auth/UserGet", no_user);
+  add_refused<pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse>(methods, "/etcdserverpb.Auth/UserDelete", no_user);
+  add_refused<pb::AuthRoleGetRequest, pb::AuthRoleGetResponse>(methods, "/etcdserverpb.Auth/RoleGet", no_role);
+  add_refused<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>(methods, "/etcdserverpb.Auth/RoleDelete", no_role);
+  add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
+  // Memory of old revisions returns by itself.
+  add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
+                                                     [](const auto&, const auto& reply) { reply({}); });
+  add_with_new_member<pb::MoveLeaderRequest, pb::MoveLeaderResponse>(methods, "/etcdserverpb.Maintenance/MoveLeader",
+                                                                     group, move_leader);
+  add<pb::HashRequest, pb::HashResponse>(
+      methods, "/etcdserverpb.Maintenance/Hash",
+      [&group, &reads](const auto&, const auto& reply) { hash<pb::HashResponse>(group, reads, 0, reply); });
+  add<pb::HashKVRequest, pb::HashKVResponse>(methods, "/etcdserverpb.Maintenance/HashKV",
+                                             [&group, &reads](const auto& request, const auto& reply) {
+                                               hash<pb::HashKVResponse>(group, reads, request.revision(), reply);
+                                             });
+}
+
+std::string instead_of(std::string_view method) {
+  static constexpr std::array<std::pair<std::string_view, std::string_view>, 6> commands{{
+      {"/etcdserverpb.Cluster/MemberAdd", "use zraft add GROUP NAME@HOST:PORT"},
+      {"/etcdserverpb.Cluster/MemberRemove", "use zraft remove GROUP NAME@HOST:PORT"},
+      {"/etcdserverpb.Cluster/MemberUpdate", "use zraft replace GROUP NAME@HOST:PORT NAME@HOST:PORT"},
+      {"/etcdserverpb.Cluster/MemberPromote", "a new member votes as soon as it has caught up"},
+      {"/etcdserverpb.Maintenance/Downgrade", "a group keeps its version until zraft upgrade"},
+      {"/etcdserverpb.Auth/", "use zraft role, and certificates for the clients"},
+  }};
+  const auto found =
+      std::ranges::find_if(commands, [method](const auto& one) { return method.starts_with(one.first); });
+  return found == commands.end() ? std::string() : std::string(found->second);
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The methods of etcd's service KV: Range, Put, DeleteRange, Txn and Compact.
+#pragma once
+
+#include "zraft/etcd/calls/paged_reads.h"
+#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Requires: the group and the reads outlive the methods and their calls.
+void add_key_value_calls(Methods& methods, Group& group, PagedReads& reads);
+
+}  // namespace zraft::etcd

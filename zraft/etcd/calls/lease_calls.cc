@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See lease_calls.h.
+#include "zraft/etcd/calls/lease_calls.h"
+
+#include <memory>
+#include <set>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "zraft/etcd/calls/allowance.h"
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace pb = ::etcdserverpb;
+
+constexpr std::int64_t seconds_max = 9'000'000'000;
+const Status reserved_id{Status::Code::invalid_argument,
+                         "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
+                         "one, or 0 to let the server choose"};
+
+void grant(Group& group, const pb::LeaseGrantRequest& request, const Reply<pb::LeaseGrantResponse>& reply) {
+  if (request.ttl() > seconds_max) return reply.refuse(statuses::lease_too_long);
+  if (!kv::has_own_number(request.id())) return reply.refuse(reserved_id);
+  const std::int64_t id = request.id() == 0 ? group.draw_lease() : request.id();
+  group.write(reply.caller(), kv::GrantLease{.lease = id, .seconds = request.ttl()}, [&group, reply](auto outcome) {
+    if (!outcome) return reply.refuse(outcome.error());
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
+    const auto& granted = std::get<kv::Granted>(*outcome);
+    pb::LeaseGrantResponse answer;
+    answer.mutable_header()->set_revision(granted.revision.value);
+    group.complete(*answer.mutable_header());
+    answer.set_id(granted.lease);
+    answer.set_ttl(granted.seconds);
+    reply(answer);
+  });
+}
+
+// Operations that need the same rights as these keys of a lease.
+template <class Operation>
+kv::Operations all_of(const auto& keys) {
+  kv::Operations operations;
+  for (const Bytes& key : keys) operations.then.push_back({Operation{.keys = {.key = key}}});
+  return operations;
+}
+
+void revoke_allowed(Group& group, std::int64_t lease, Group::Audited audited,
+                    const Reply<pb::LeaseRevokeResponse>& reply) {
+  group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
+    if (!outcome) return reply.refuse(outcome.error());
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
+    pb::LeaseRevokeResponse answer;
+    answer.mutable_header()->set_revision(std::get<kv::Applied>(*outcome).revision.value);
+    group.complete(*answer.mutable_header());
+    reply(answer);
+  });
+}
+
+// The client must be allowed to delete the keys that end with the lease. Whoever adds another one meanwhile has left it
+// to the owner of the lease when it ends.
+void revoke(Group& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
+  const std::int64_t id = request.id();
+  if (reply.caller()->client() == nullptr) return revoke_allowed(group, id, nullptr, reply);
+  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply](const auto& read) {
+    if (!read) return reply.refuse(read.error());
+    const auto* found = std::get_if<kv::Leases>(&*read);
+    const kv::RevisionCommand wanted =
+        all_of<kv::DeleteOperation>(found == nullptr ? std::vector<Bytes>() : found->keys);
+    group.check(reply.caller(), net::Propose{group.options().name, encode(wanted)},
+                [&group, id, reply](Result<Group::Audited> may) {
+                  if (!may) return reply.refuse(status_of(may.error()));
+                  revoke_allowed(group, id, std::move(*may), reply);
+                });
+  });
+}
+
+// The client must be allowed to read the keys in the answer.
+void tell_time_to_live(Group& group, pb::LeaseTimeToLiveResponse answer,
+                       const Reply<pb::LeaseTimeToLiveResponse>& reply) {
+  const kv::RevisionQuery wanted = all_of<kv::RangeOperation>(answer.keys());
+  group.check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
+              [answer = std::move(answer), reply](const Result<Group::Audited>& may) {
+                may ? reply(answer) : reply.refuse(status_of(may.error()));
+              });
+}
+
+void time_to_live(Group& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
+                  const Reply<pb::LeaseTimeToLiveResponse>& reply) {
+  const std::int64_t id = request.id();
+  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = request.keys()}, [&group, &clock, id, reply](auto read) {
+    if (!read) return reply.refuse(read.error());
+    pb::LeaseTimeToLiveResponse answer;
+    answer.set_id(id);
+    answer.set_ttl(-1);
+    group.complete(*answer.mutable_header());
+    answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision; }, *read).value);
+    auto* found = std::get_if<kv::Leases>(&*read);
+    if (found == nullptr) return tell_time_to_live(group, std::move(answer), reply);
+    for (Bytes& key : found->keys) answer.add_keys(std::move(key));
+    answer.set_grantedttl(found->leases.at(0).seconds);
+    clock.ask_left(found->leases.at(0), [&group, answer = std::move(answer), reply](std::int64_t seconds) mutable {
+      answer.set_ttl(seconds);
+      tell_time_to_live(group, std::move(answer), reply);
+    });
+  });
+}
+
+struct LeaseList {
+  pb::LeaseLeasesResponse answer;
+  std::set<std::int64_t> listed;
+};
+
+// Reads the leases in pages, by their last renewal.
+void list(Group& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
+          const Reply<pb::LeaseLeasesResponse>& reply) {
+  group.read_newest(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
+    if (!read) return reply.refuse(read.error());
+    const auto& page = std::get<kv::Leases>(*read);
+    for (const kv::LeaseState& lease : page.leases) {
+      if (all->listed.insert(lease.lease).second) all->answer.add_leases()->set_id(lease.lease);
+    }
+    if (!page.is_last_page()) return list(group, all, page.leases.back().renewed, reply);
+    all->answer.mutable_header()->set_revision(page.revision.value);
+    group.complete(*all->answer.mutable_header());
+    reply(all->answer);
+  });
+}
+
+class KeepAliveCall final : public Call {
+ public:
+  KeepAliveCall(Group& group, LeaseClock& clock, Allowance renewals, std::shared_ptr<Answers> answers)
+      : group_(group), clock_(clock), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
+
+  void on_message(const google::protobuf::Message& request) override {
+    const std::int64_t id = static_cast<const pb::LeaseKeepAliveRequest&>(request).id();
+    const Allowance::Share share = renewals_.take(1);
+    if (share == nullptr) {
+      return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
+    }
+    ++under_way_;
+    if (answers_->client() == nullptr) return renew(id, share);
+    const kv::RevisionCommand wanted = kv::RenewLeases{{id}};
+    group_.check(answers_.get(), net::Propose{group_.options().name, encode(wanted)},
+                 [this, life = lifetime_.watch(), id, share](const Result<Group::Audited>& may) {
+                   if (life.is_over()) return;
+                   may ? renew(id, share) : answers_->finish(status_of(may.error()));
+                 });
+  }
+  void on_last_message() override {
+    is_last_ = true;
+    if (under_way_ == 0) answers_->finish({});
+  }
+
+ private:
+  void renew(std::int64_t id, const Allowance::Share& share) {
+    clock_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
+      if (life.is_over()) return;
+      --under_way_;
+      if (!seconds) return answers_->finish(seconds.error());
+      pb::LeaseKeepAliveResponse answer;
+      group_.complete(*answer.mutable_header());
+      answer.mutable_header()->set_revision(seconds->revision.value);
+      answer.set_id(id);
+      answer.set_ttl(seconds->seconds);
+      answers_->send(answer);
+      if (is_last_ && under_way_ == 0) answers_->finish({});
+    });
+  }
+
+  Group& group_;
+  LeaseClock& clock_;
+  const Allowance renewals_;
+  const std::shared_ptr<Answers> answers_;
+  std::size_t under_way_ = 0;
+  bool is_last_ = false;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace
+
+void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock, std::size_t renewals_max) {
+  add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(
+      methods, "/etcdserverpb.Lease/LeaseGrant",
+      [&group](const auto& request, const auto& reply) { grant(group, request, reply); });
+  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(
+      methods, "/etcdserverpb.Lease/LeaseRevoke",
+      [&group](const auto& request, const auto& reply) { revoke(group, request, reply); });
+  add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
+      methods, "/etcdserverpb.Lease/LeaseTimeToLive",
+      [&group, &clock](const auto& request, const auto& reply) { time_to_live(group, clock, request, reply); });
+  add<pb::LeaseLeasesRequest, pb::LeaseLeasesResponse>(
+      methods, "/etcdserverpb.Lease/LeaseLeases",
+      [&group](const auto&, const auto& reply) { list(group, std::make_shared<LeaseList>(), -1, reply); });
+  add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
+      methods, "/etcdserverpb.Lease/LeaseKeepAlive",
+      [&group, &clock, renewals = Allowance(renewals_max)](auto answers) {
+        return std::make_unique<KeepAliveCall>(group, clock, renewals, std::move(answers));
+      });
+}
+
+}  // namespace zraft::etcd

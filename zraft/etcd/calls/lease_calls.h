@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The methods of etcd's service Lease.
+#pragma once
+
+#include <cstddef>
+
+#include "zraft/etcd/group/lease_clock.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Requires: the group and the clock outlive the methods and their calls. `renewals_max`: of all clients together that
+// wait for their answer.
+void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock, std::size_t renewals_max = 1'000'000);
+
+}  // namespace zraft::etcd

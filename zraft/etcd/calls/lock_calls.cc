@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See lock_calls.h.
+#include "zraft/etcd/calls/lock_calls.h"
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/candidate.h"
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/election.pb.h"
+#include "zraft/etcd/messages/lock.pb.h"
+#include "zraft/etcd/messages/messages.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace locks = ::v3lockpb;
+namespace elections = ::v3electionpb;
+
+const Status nobody_leads{Status::Code::unknown, "election: no leader"};
+const Status is_not_leader{Status::Code::unknown, "election: not leader"};
+const Status no_leader_given{Status::Code::unknown, "\"leader\" field must be provided"};
+
+template <class Answer>
+void complete(Answer& answer, const Group& group, kv::Revision revision) {
+  answer.mutable_header()->set_revision(revision.value);
+  group.complete(*answer.mutable_header());
+}
+
+Bytes value_of(const locks::LockRequest&) { return {}; }
+Bytes value_of(const elections::CampaignRequest& request) { return request.value(); }
+
+void fill_place(locks::LockResponse& answer, const Bytes&, Candidate::Place&& place) {
+  answer.set_key(std::move(place.key));
+}
+void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidate::Place&& place) {
+  elections::LeaderKey& leader = *answer.mutable_leader();
+  leader.set_name(name);
+  leader.set_key(std::move(place.key));
+  leader.set_rev(place.created.value);
+  leader.set_lease(place.lease);
+}
+
+// Answered when the client holds the lock, or leads. If the client gives up before, it leaves the queue.
+template <class Request, class Answer>
+class QueueCall final : public Call {
+ public:
+  QueueCall(Group& group, WatchHub& hub, std::shared_ptr<Answers> answers)
+      : group_(group), hub_(hub), answers_(std::move(answers)) {}
+
+  void on_message(const google::protobuf::Message& message) override {
+    const auto& request = static_cast<const Request&>(message);
+    candidate_.emplace(group_, hub_, answers_,
+                       Candidate::Wanted{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
+                       [this, name = request.name()](std::expected<Candidate::Won, Status> won) {
+                         if (!won) return answers_->finish(won.error());
+                         Answer answer;
+                         complete(answer, group_, won->revision);
+                         fill_place(answer, name, std::move(won->place));
+                         answers_->send(answer);
+                         answers_->finish({});
+                       });
+  }
+
+ private:
+  Group& group_;
+  WatchHub& hub_;
+  const std::shared_ptr<Answers> answers_;
+  std::optional<Candidate> candidate_;
+};
+
+// Writes the operations. `refusal`: the answer if their condition does not hold; ok: it does not matter.
+template <class Answer>
+void write(Group& group, const kv::Operations& operations, const Status& refusal, const Reply<Answer>& reply) {
+  group.write(reply.caller(), operations, [&group, refusal, reply](const auto& outcome) {
+    if (!outcome) return reply.refuse(outcome.error());
+    if (const auto* refused = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(refusal_of(*refused));
+    const auto& result = std::get<kv::OperationsResult>(*outcome);
+    if (!result.has_held && refusal.code != Status::Code::ok) return reply.refuse(refusal);
+    Answer answer;
+    complete(answer, group, result.revision);
+    reply(answer);
+  });
+}
+
+void unlock(Group& group, const locks::UnlockRequest& request, const Reply<locks::UnlockResponse>& reply) {
+  if (request.key().empty()) return reply.refuse({Status::Code::unknown, statuses::no_key.text});
+  write(group, only(kv::DeleteOperation{.keys = {.key = request.key()}}), {}, reply);
+}
+
+void proclaim(Group& group, const elections::ProclaimRequest& request,
+              const Reply<elections::ProclaimResponse>& reply) {
+  if (!request.has_leader()) return reply.refuse(no_leader_given);
+  const elections::LeaderKey& leader = request.leader();
+  const kv::PutOperation put{.key = leader.key(), .value = request.value(), .lease = leader.lease()};
+  write(group, if_created(leader.key(), leader.rev(), put), is_not_leader, reply);
+}
+
+void resign(Group& group, const elections::ResignRequest& request, const Reply<elections::ResignResponse>& reply) {
+  if (!request.has_leader()) return reply.refuse(no_leader_given);
+  const elections::LeaderKey& leader = request.leader();
+  const kv::DeleteOperation deletion{.keys = {.key = leader.key()}};
+  write(group, if_created(leader.key(), leader.rev(), deletion), {}, reply);
+}
+
+// Passes the key of the leader to `then`. Null: the answer is `why` instead. Without a leader there is no item.
+using LeaderRead = std::move_only_function<void(kv::RangeResult* found, const Status& why)>;
+void read_leader(Group& group, const Answers* caller, const Bytes& name, LeaderRead then) {
+  const kv::RangeOperation range{
+      .keys = keys_of_candidates(name), .limit = 1, .sorted_by = kv::RangeOperation::SortedBy::created};
+  group.read(caller, only(range), [then = std::move(then)](auto answer) mutable {
+    if (!answer) return then(nullptr, answer.error());
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return then(nullptr, refusal_of(*refusal));
+    then(&std::get<kv::RangeResult>(std::get<kv::OperationsResult>(*answer).results.at(0).what), {});
+  });
+}
+
+elections::LeaderResponse leader_response(const Group& group, kv::RangeResult& found) {
+  elections::LeaderResponse answer;
+  complete(answer, group, found.revision);
+  fill(*answer.mutable_kv(), std::move(found.items.front()));
+  return answer;
+}
+
+void leader(Group& group, const elections::LeaderRequest& request, const Reply<elections::LeaderResponse>& reply) {
+  read_leader(group, reply.caller(), request.name(), [&group, reply](kv::RangeResult* found, const Status& why) {
+    if (found == nullptr) return reply.refuse(why);
+    found->items.empty() ? reply.refuse(nobody_leads) : reply(leader_response(group, *found));
+  });
+}
+
+// Tells each leader and its value. If several follow each other quickly, or the client reads slowly, it tells the last
+// one.
+class ObserveCall final : public Call {
+ public:
+  ObserveCall(Group& group, WatchHub& hub, std::shared_ptr<Answers> answers)
+      : group_(group), hub_(hub), answers_(std::move(answers)) {}
+
+  void on_message(const google::protobuf::Message& message) override {
+    name_ = static_cast<const elections::LeaderRequest&>(message).name();
+    look();
+  }
+  void on_drained() override {
+    if (std::exchange(is_paused_, false)) look();
+  }
+
+ private:
+  void look() {
+    is_paused_ = answers_->queued_bytes() > 0;
+    if (is_paused_) return;
+    read_leader(group_, answers_.get(), name_,
+                [this, life = lifetime_.watch()](kv::RangeResult* found, const Status& why) {
+                  if (life.is_over()) return;
+                  if (found == nullptr) return answers_->finish(why);
+                  const kv::Revision seen = found->revision;
+                  if (!found->items.empty() && told_ != found->items.front().changed) {
+                    told_ = found->items.front().changed;
+                    answers_->send(leader_response(group_, *found));
+                  }
+                  next_change_.emplace(group_, hub_, keys_of_candidates(name_), seen, [this] { look(); });
+                });
+  }
+
+  Group& group_;
+  WatchHub& hub_;
+  const std::shared_ptr<Answers> answers_;
+  Bytes name_;
+  kv::Revision told_ = 0;  // the last change that the client knows
+  bool is_paused_ = false;
+  std::optional<NextChange> next_change_;
+  node::Lifetime lifetime_;
+};
+
+template <class Request, class Answer>
+void add_queue_call(Methods& methods, const std::string& name, Group& group, WatchHub& hub) {
+  methods.emplace(name, Method{.request = std::make_unique<Request>(),
+                               .answer = std::make_unique<Answer>(),
+                               .begin = [&group, &hub](std::shared_ptr<Answers> answers) -> std::unique_ptr<Call> {
+                                 return std::make_unique<QueueCall<Request, Answer>>(group, hub, std::move(answers));
+                               }});
+}
+
+}  // namespace
+
+void add_lock_calls(Methods& methods, Group& group, WatchHub& hub) {
+  const auto with = [&group](auto serve) {
+    return [&group, serve](const auto& request, const auto& reply) { serve(group, request, reply); };
+  };
+  add_queue_call<locks::LockRequest, locks::LockResponse>(methods, "/v3lockpb.Lock/Lock", group, hub);
+  add<locks::UnlockRequest, locks::UnlockResponse>(methods, "/v3lockpb.Lock/Unlock", with(unlock));
+  add_queue_call<elections::CampaignRequest, elections::CampaignResponse>(methods, "/v3electionpb.Election/Campaign",
+                                                                          group, hub);
+  add<elections::ProclaimRequest, elections::ProclaimResponse>(methods, "/v3electionpb.Election/Proclaim",
+                                                               with(proclaim));
+  add<elections::LeaderRequest, elections::LeaderResponse>(methods, "/v3electionpb.Election/Leader", with(leader));
+  add_answer_stream<elections::LeaderRequest, elections::LeaderResponse>(
+      methods, "/v3electionpb.Election/Observe",
+      [&group, &hub](auto answers) { return std::make_unique<ObserveCall>(group, hub, std::move(answers)); });
+  add<elections::ResignRequest, elections::ResignResponse>(methods, "/v3electionpb.Election/Resign", with(resign));
+}
+
+}  // namespace zraft::etcd

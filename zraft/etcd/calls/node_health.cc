@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See node_health.h.
+#include "zraft/etcd/calls/node_health.h"
+
+#include "zraft/client/member_problem.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr Duration health_look_interval = Duration::milliseconds(500);
+
+// Why the group refuses every request of this API; empty: it does not.
+std::string unsuitability_of(const net::PeerStatus& member) {
+  const std::string group = "the group " + member.group;
+  if (member.backend == "rocksdb") return group + " has the backend rocksdb, and clients of etcd need memory";
+  if (member.version == 0 || member.version >= kv::version_of_revisions) return {};
+  return group + " has version " + std::to_string(member.version) +
+         ", which cannot serve clients of etcd: if this lasts, run zraft upgrade " + member.group;
+}
+
+}  // namespace
+
+// A status has only the text of a problem (host::Group::problem). A damaged log is no alarm: a liveness probe would
+// stop the node, which could not start again.
+Health::Alarm alarm_of(const Group& group) {
+  if (!group.has_member()) return Health::Alarm::none;
+  const std::string& problem = group.member().problem;
+  if (problem.contains(" log is full")) return Health::Alarm::no_space;
+  return problem.contains(" have different data") ? Health::Alarm::corrupt : Health::Alarm::none;
+}
+
+NodeHealth::NodeHealth(Group& group) : group_(group) {
+  group_.loop().post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) look();
+  });
+}
+
+// The first probe may come after the leader is lost.
+void NodeHealth::look() {
+  static_cast<void>(now());
+  group_.loop().wake_at(group_.loop().now() + health_look_interval, [this, life = lifetime_.watch()] {
+    if (!life.is_over()) look();
+  });
+}
+
+Health NodeHealth::now() {
+  Health health{.alarm = alarm_of(group_), .leader = group_.problem()};
+  if (!group_.has_member()) {
+    health.member = health.local_reads = "this node runs no member of the group " + group_.options().name +
+                                         ": it is new, was removed, or has lost its data; see zraft health";
+    return health;
+  }
+  const net::PeerStatus& member = group_.member();
+  if (health.leader.empty()) caught_up_ = member.self;
+  if (caught_up_ != member.self) health.local_reads = "this member has not caught up with a leader since its start";
+  // A member learns the version of its group from the log.
+  const std::string why = caught_up_ == member.self ? unsuitability_of(member) : "";
+  if (!why.empty()) health.member = health.local_reads = why;
+  if (!member.problem.empty() || member.role == "incomplete") health.member = client::problem_of(member);
+  health.is_learner = !member.membership.is_voter(member.self);
+  return health;
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The health of this node for clients of etcd, from the status of its member. Probes, the health service of gRPC and
+// the list of alarms all show this one.
+#pragma once
+
+#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/transport/probes.h"
+
+namespace zraft::etcd {
+
+// Of the member on this node.
+[[nodiscard]] Health::Alarm alarm_of(const Group& group);
+
+class NodeHealth {
+ public:
+  // Requires: the group outlives it.
+  explicit NodeHealth(Group& group);
+
+  [[nodiscard]] Health now();
+
+ private:
+  void look();
+
+  Group& group_;
+  raft::NodeId caught_up_;  // the member here, once it has known a leader and had its state
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

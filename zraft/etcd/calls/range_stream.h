@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The method RangeStream of etcd's service KV: a list in parts, all of one revision. A part is read when the client has
+// taken most of those before it, so a list of any length needs little memory.
+#pragma once
+
+#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Requires: the group outlives the methods and their calls.
+void add_range_stream(Methods& methods, Group& group);
+
+}  // namespace zraft::etcd

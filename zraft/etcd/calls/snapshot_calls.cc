@@ -1,0 +1,336 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See snapshot_calls.h. etcd keeps the keys in the order of their revisions, and the first page of the file says how
+// long it is. So all keys are read twice, as they were at one revision: first only their sizes are kept, and then their
+// contents follow in the order of the file. The member on this node does that work, and not the leader.
+#include "zraft/etcd/calls/snapshot_calls.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <span>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "zraft/etcd/bbolt/bolt_file.h"
+#include "zraft/etcd/bbolt/sha256.h"
+#include "zraft/etcd/calls/allowance.h"
+#include "zraft/etcd/calls/cluster_calls.h"
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/messages.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace pb = ::etcdserverpb;
+
+constexpr std::size_t snapshots_max = 4;                         // at a time. Each needs some memory for each key
+constexpr std::uint32_t read_bytes_max = 1U << 20;               // of a page of keys
+constexpr std::size_t part_bytes = std::size_t{256} << 10;       // of the file, for one answer
+constexpr std::size_t part_items_max = 1000;                     // the same
+constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // by the client; then the call waits
+
+constexpr Duration silence_of_client_max = Duration::seconds(120);
+constexpr Duration time_for_leader = Duration::seconds(2);  // then this member tells the revision
+// Of a lease in the file that the group does not have. Nobody will renew it.
+constexpr std::int64_t seconds_of_stand_in = 5;
+
+// etcd's numbers have the highest byte first.
+void append_number(Bytes& to, std::uint64_t number) {
+  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
+}
+
+constexpr std::size_t change_key_size = 17;
+
+// A revision, and the number of the change in it.
+Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
+  Bytes key;
+  append_number(key, kv::version_of(revision));
+  key += '_';
+  append_number(key, number);
+  return key;
+}
+
+class SnapshotCall final : public Call {
+ public:
+  SnapshotCall(Group& group, std::shared_ptr<Answers> answers, Allowance snapshots)
+      : group_(group), answers_(std::move(answers)), snapshots_(std::move(snapshots)) {}
+
+  void on_message(const google::protobuf::Message& request) override;
+  void on_drained() override {
+    if (is_planned() && !is_reading_) send_more();
+  }
+
+ private:
+  // A key and its place in the file.
+  struct Place {
+    kv::Revision changed;
+    std::uint32_t number;  // among the changes of this revision
+    std::uint32_t size;    // of the record
+    Bytes key;
+  };
+
+  void refuse(Status why);
+  void ask_leader();
+  void ask_member();
+  void begin_at(kv::Revision revision);
+  [[nodiscard]] Bytes record_of(kv::Stored&& item);
+  void read_leases(kv::Renewal after);
+  void read_keys(Bytes from);
+  void plan();
+  [[nodiscard]] bool is_planned() const { return keys_ != nullptr; }
+  void send_more();
+  void wait_for_client();
+  void send_leaves(std::size_t first, std::size_t end);
+  void send(Bytes part);
+  void send_in_parts(BytesView pages);
+  void send_end();
+  // Asks the member on this node. `then` gets the answer if there is a good one.
+  template <class Answer, class Then>
+  void read(const Answers* caller, const kv::RevisionQuery& query, Then then);
+
+  Group& group_;
+  const std::shared_ptr<Answers> answers_;
+  const Allowance snapshots_;
+  Allowance::Share share_;
+  kv::Revision revision_ = 0;                       // of the snapshot
+  std::map<std::uint64_t, std::int64_t> leases_;    // their seconds
+  std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that stands for each
+  std::vector<Place> places_;                       // first by key, then in the order of the file
+  std::unique_ptr<const bolt::Tree> keys_;          // where the places are in the file
+  std::size_t next_leaf_ = 0;
+  std::size_t left_ = 0;  // bytes of the file
+  Sha256 sum_;
+  bool waits_for_leader_ = false;
+  bool is_reading_ = false;
+  node::Lifetime lifetime_;
+};
+
+template <class Answer, class Then>
+void SnapshotCall::read(const Answers* caller, const kv::RevisionQuery& query, Then then) {
+  is_reading_ = true;
+  group_.read_here(caller, query, [this, life = lifetime_.watch(), then = std::move(then)](auto answer) mutable {
+    if (life.is_over()) return;
+    is_reading_ = false;
+    if (!answer) return answers_->finish(answer.error());
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return refuse(status_of(*refusal));
+    then(std::get<Answer>(*std::move(answer)));
+  });
+}
+
+void SnapshotCall::refuse(Status why) {
+  if (why.text == statuses::compacted.text) {
+    why.text =
+        "the keys changed too fast for this snapshot; try again when there are fewer writes, or use zraft backup";
+  }
+  answers_->finish(std::move(why));
+}
+
+void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
+  share_ = snapshots_.take(1);
+  if (share_ == nullptr) {
+    return answers_->finish({.code = Status::Code::resource_exhausted,
+                             .text = "this node sends other snapshots now; try again later, or ask another node"});
+  }
+  group_.learn_member([this, life = lifetime_.watch()] {
+    if (!life.is_over()) group_.member().leader.empty() ? ask_member() : ask_leader();
+  });
+}
+
+// If the leader tells the revision, the snapshot has every write that was answered before. But a snapshot is needed
+// most when the majority is lost.
+void SnapshotCall::ask_leader() {
+  waits_for_leader_ = true;
+  group_.loop().wake_at(group_.loop().now() + time_for_leader, [this, life = lifetime_.watch()] {
+    if (!life.is_over() && std::exchange(waits_for_leader_, false)) ask_member();
+  });
+  group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {
+    if (life.is_over() || !std::exchange(waits_for_leader_, false)) return;
+    if (overview) return begin_at(std::get<kv::Overview>(*overview).revision);
+    overview.error().code == Status::Code::unavailable ? ask_member() : answers_->finish(overview.error());
+  });
+}
+
+void SnapshotCall::ask_member() {
+  read<kv::Overview>(nullptr, kv::ReadOverview{}, [this](const kv::Overview& here) { begin_at(here.revision); });
+}
+
+void SnapshotCall::begin_at(kv::Revision revision) {
+  revision_ = revision;
+  read_leases(-1);
+}
+
+// etcd never deletes a key whose lease is not in the file. So the first reading of a key adds a lease if its owner is
+//   1. a session, whose id a lease of a client may have as well, or
+//   2. a lease that has ended between the revision of the snapshot and the reading of the leases.
+Bytes SnapshotCall::record_of(kv::Stored&& item) {
+  const std::uint64_t owner = item.owner;
+  mvccpb::KeyValue record;
+  fill(record, std::move(item));
+  if (record.lease() > 0 && static_cast<std::uint64_t>(record.lease()) == owner) {
+    const auto [session, is_new] = sessions_.try_emplace(owner, record.lease());
+    while (is_new && leases_.contains(static_cast<std::uint64_t>(session->second))) ++session->second;
+    record.set_lease(session->second);
+  } else if (!leases_.contains(static_cast<std::uint64_t>(record.lease())) && leases_.contains(owner) &&
+             owner >= kv::lease_bit) {
+    record.set_lease(static_cast<std::int64_t>(owner));  // a negative id, which the key shows without its highest bit
+  }
+  if (record.lease() != 0) leases_.try_emplace(static_cast<std::uint64_t>(record.lease()), seconds_of_stand_in);
+  return record.SerializeAsString();
+}
+
+void SnapshotCall::read_leases(kv::Renewal after) {
+  read<kv::Leases>(answers_.get(), kv::ReadLeases{.after = after}, [this](const kv::Leases& page) {
+    for (const kv::LeaseState& lease : page.leases) leases_[static_cast<std::uint64_t>(lease.lease)] = lease.seconds;
+    page.is_last_page() ? read_keys(Bytes(kv::no_end)) : read_leases(page.leases.back().renewed);
+  });
+}
+
+void SnapshotCall::read_keys(Bytes from) {
+  const kv::RangeOperation range{.keys = {.key = std::move(from), .end = Bytes(kv::no_end)},
+                                 .revision = revision_,
+                                 .without_count = true,
+                                 .page_bytes = read_bytes_max};
+  read<kv::OperationsResult>(answers_.get(), only(range), [this](kv::OperationsResult result) {
+    auto& page = std::get<kv::RangeResult>(result.results.at(0).what);
+    for (kv::Stored& item : page.items) {
+      Place place{.changed = item.changed, .number = 0, .size = 0, .key = item.key};
+      place.size = static_cast<std::uint32_t>(record_of(std::move(item)).size());
+      places_.push_back(std::move(place));
+    }
+    page.is_cut ? read_keys(places_.back().key + '\0') : plan();
+  });
+}
+
+// Everything before the keys is small, and sent at once. A million keys need about 0.2 s here, in which this node
+// answers no other client of etcd.
+void SnapshotCall::plan() {
+  std::ranges::sort(places_, {}, [](const Place& place) { return std::pair(place.changed, BytesView(place.key)); });
+  for (std::size_t at = 1; at < places_.size(); ++at) {
+    if (places_[at].changed == places_[at - 1].changed) places_[at].number = places_[at - 1].number + 1;
+  }
+  std::vector<bolt::Item> leases;
+  for (const auto& [lease, seconds] : leases_) {
+    pb::StoredLease stored;
+    stored.set_id(static_cast<std::int64_t>(lease));
+    stored.set_ttl(seconds);
+    leases.push_back({.key = {}, .value = stored.SerializeAsString()});
+    append_number(leases.back().key, lease);
+  }
+  // So the revisions of the restored cluster begin after this one, also if the newest key was deleted since.
+  const std::vector<bolt::Item> meta{{.key = "finishedCompactRev", .value = key_of_change(revision_, 0)}};
+  const bolt::Bucket lease_bucket = bolt::bucket_of(bolt::first_page, leases);
+  const std::uint64_t after_leases = bolt::first_page + lease_bucket.pages.size() / bolt::page_size;
+  const bolt::Bucket meta_bucket = bolt::bucket_of(after_leases, meta);
+  keys_ = std::make_unique<bolt::Tree>(
+      after_leases + meta_bucket.pages.size() / bolt::page_size, places_.size(),
+      [this](std::size_t at) { return key_of_change(places_[at].changed, places_[at].number); },
+      [this](std::size_t at) { return change_key_size + places_[at].size; });
+  left_ = keys_->end() * bolt::page_size;
+  send(bolt::head_pages({{"alarm", 0},
+                         {"auth", 0},
+                         {"authRoles", 0},
+                         {"authUsers", 0},
+                         {"cluster", 0},
+                         {"key", keys_->root()},
+                         {"lease", lease_bucket.root},
+                         {"members", 0},
+                         {"members_removed", 0},
+                         {"meta", meta_bucket.root}},
+                        keys_->end()));
+  send_in_parts(lease_bucket.pages);
+  send_in_parts(meta_bucket.pages);
+  send_more();
+}
+
+// on_drained() continues. A client that has stopped must not keep its place for ever.
+void SnapshotCall::wait_for_client() {
+  group_.loop().wake_at(group_.loop().now() + silence_of_client_max,
+                        [this, life = lifetime_.watch(), leaf = next_leaf_] {
+                          if (life.is_over() || leaf != next_leaf_) return;
+                          answers_->finish({Status::Code::deadline_exceeded, "the client did not read the snapshot"});
+                        });
+}
+
+void SnapshotCall::send_more() {
+  if (answers_->queued_bytes() >= waiting_bytes_max) return wait_for_client();
+  const auto& leaves = keys_->leaves();
+  if (next_leaf_ == leaves.size()) return send_end();
+  const std::size_t first = std::exchange(next_leaf_, next_leaf_ + 1);
+  const auto is_small = [&] {
+    const auto& next = leaves[next_leaf_];
+    return (next.page - leaves[first].page) * bolt::page_size < part_bytes &&
+           next.end - leaves[first].begin <= part_items_max;
+  };
+  while (next_leaf_ < leaves.size() && is_small()) ++next_leaf_;
+  send_leaves(first, next_leaf_);
+}
+
+void SnapshotCall::send_leaves(std::size_t first, std::size_t end) {
+  const auto& leaves = keys_->leaves();
+  const std::size_t begin = leaves[first].begin;
+  kv::Operations contents;
+  for (std::size_t at = begin; at < leaves[end - 1].end; ++at) {
+    contents.then.emplace_back().what.emplace<kv::RangeOperation>().keys.key = places_[at].key;
+    std::get<kv::RangeOperation>(contents.then.back().what).revision = revision_;
+  }
+  // The client may read all keys: that was checked above.
+  read<kv::OperationsResult>(nullptr, contents, [this, first, end, begin](kv::OperationsResult found) {
+    std::vector<bolt::Item> items;
+    for (std::size_t at = begin; at < begin + found.results.size(); ++at) {
+      auto& stored = std::get<kv::RangeResult>(found.results[at - begin].what).items;
+      const Place& place = places_[at];
+      Bytes record = stored.empty() ? Bytes() : record_of(std::move(stored.front()));
+      if (record.size() != place.size) return refuse(statuses::compacted);
+      items.push_back({.key = key_of_change(place.changed, place.number), .value = std::move(record)});
+    }
+    Bytes part;
+    for (const auto& leaf : std::span(keys_->leaves()).subspan(first, end - first)) {
+      part += bolt::leaf_pages(leaf.page, std::span(items).subspan(leaf.begin - begin, leaf.end - leaf.begin));
+    }
+    send(std::move(part));
+    send_more();
+  });
+}
+
+void SnapshotCall::send(Bytes part) {
+  sum_.add(part);
+  left_ -= part.size();
+  pb::SnapshotResponse answer;
+  answer.mutable_header()->set_revision(revision_.value);
+  group_.complete(*answer.mutable_header());
+  answer.set_remaining_bytes(left_);
+  answer.set_blob(std::move(part));
+  answer.set_version(etcd_version);
+  answers_->send(answer);
+}
+
+void SnapshotCall::send_in_parts(BytesView pages) {
+  for (; !pages.empty(); pages.remove_prefix(std::min(part_bytes, pages.size()))) {
+    send(Bytes(pages.substr(0, part_bytes)));
+  }
+}
+
+void SnapshotCall::send_end() {
+  send_in_parts(keys_->branches());
+  const Bytes sum = sum_.end();
+  pb::SnapshotResponse answer;
+  answer.set_blob(sum);
+  answers_->send(answer);
+  answers_->finish({});
+}
+
+}  // namespace
+
+void add_snapshot_calls(Methods& methods, Group& group) {
+  add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
+      methods, "/etcdserverpb.Maintenance/Snapshot", [&group, snapshots = Allowance(snapshots_max)](auto answers) {
+        return std::make_unique<SnapshotCall>(group, std::move(answers), snapshots);
+      });
+}
+
+}  // namespace zraft::etcd

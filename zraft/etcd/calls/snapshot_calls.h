@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The method Snapshot of etcd's service Maintenance. The client gets a file with all keys and leases, as etcd itself
+// would write it, so etcd's tools can check it, and restore it to a cluster of etcd.
+#pragma once
+
+#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Requires: the group outlives the methods and their calls.
+void add_snapshot_calls(Methods& methods, Group& group);
+
+}  // namespace zraft::etcd

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The method Watch of etcd's service Watch: one stream with many watches.
+#pragma once
+
+#include <cstddef>
+
+#include "zraft/etcd/group/watch_hub.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Memory for all clients of a node together.
+struct WatchLimits {
+  std::size_t watches_bytes = std::size_t{1} << 30;     // about a million watches
+  std::size_t requests_bytes = std::size_t{256} << 20;  // that are not answered yet
+};
+
+// Requires: the group and the hub outlive the methods and their calls.
+void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits = {});
+
+}  // namespace zraft::etcd

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a call of the etcd API ends, and the way back to its client. Nothing in this folder needs protobuf or HTTP,
+// so the simulator runs all of it.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "zraft/base/time.h"
+#include "zraft/node/network.h"
+
+namespace google::protobuf {
+class Message;
+}
+
+namespace zraft::etcd {
+
+// The end of a call: a status code of gRPC, and a text that clients compare.
+struct Status {
+  enum class Code : int {
+    ok = 0,
+    cancelled = 1,
+    unknown = 2,
+    invalid_argument = 3,
+    deadline_exceeded = 4,
+    not_found = 5,
+    already_exists = 6,
+    permission_denied = 7,
+    resource_exhausted = 8,
+    failed_precondition = 9,
+    aborted = 10,
+    out_of_range = 11,
+    unimplemented = 12,
+    internal = 13,
+    unavailable = 14,
+    data_loss = 15,
+    unauthenticated = 16,
+  };
+  Code code = Code::ok;
+  std::string text = {};
+};
+
+// The way back to the client of one call. The call may keep it after the client has gone: then nothing happens.
+class Answers {
+ public:
+  virtual ~Answers() = default;
+  virtual void send(const google::protobuf::Message& answer) = 0;
+  // Ends the call. Nothing may follow.
+  virtual void finish(Status status) = 0;
+  // Bytes that the client has not taken yet. A call that sends many answers pauses while there are too many.
+  [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  // The certificate of the client; null without TLS, or if it has none.
+  [[nodiscard]] virtual const node::Principal* client() const = 0;
+  [[nodiscard]] virtual std::string remote() const = 0;  // the address of the client
+  // When the client stops waiting (grpc-timeout); Instant::never() if it did not say.
+  [[nodiscard]] virtual Instant deadline() const = 0;
+
+  // The call is over: nobody waits for its answer any more.
+  void end_call() {
+    has_call_ended_ = true;
+    if (auto cancel = std::exchange(cancel_, nullptr)) cancel();
+  }
+  [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
+  // end_call() calls this function, which cancels the write in flight. It replaces an earlier one.
+  void set_cancel(std::move_only_function<void()> cancel) const { cancel_ = std::move(cancel); }
+
+ private:
+  bool has_call_ended_ = false;
+  mutable std::move_only_function<void()> cancel_;
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See candidate.h.
+#include "zraft/etcd/group/candidate.h"
+
+#include <array>
+#include <charconv>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::int64_t seconds_of_new_lease = 60;
+const Status lease_has_ended{Status::Code::unknown, "mutex: session is expired"};
+
+Bytes in_hexadecimal(std::int64_t number) {
+  std::array<char, 20> digits{};
+  return {digits.data(), std::to_chars(digits.begin(), digits.end(), number, 16).ptr};
+}
+
+// When the key of a candidate was created, from the result of its first write.
+kv::Revision created_in(const kv::OperationsResult& joined) {
+  if (joined.has_held) return joined.revision;
+  return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).created;
+}
+
+// Deletes the key unless it was written after its creation.
+void leave(Group& group, const Candidate::Place& place) {
+  kv::Operations leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
+  leaving.comparisons.push_back(
+      {.keys = {.key = place.key}, .of = kv::Comparison::Of::changed, .number = place.created.value});
+  group.write_patiently(std::move(leaving), [](const auto&) {});
+}
+
+}  // namespace
+
+Status refusal_of(const kv::Refusal& refusal) { return {Status::Code::unknown, status_of(refusal).text}; }
+
+kv::KeyRange keys_of_candidates(const Bytes& name) {
+  return {.key = name + "/", .end = name + static_cast<char>('/' + 1)};
+}
+
+// --- NextChange ---
+
+NextChange::NextChange(Group& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
+                       std::move_only_function<void()> then)
+    : loop_(group.loop()),
+      hub_(hub),
+      then_(std::move(then)),
+      watch_(hub.add({.keys = std::move(keys), .next = after + 1}, *this)) {}
+
+bool NextChange::on_changes(const std::vector<const kv::ChangeOfKey*>&, kv::Revision) {
+  tell();
+  return false;
+}
+
+void NextChange::on_compacted(kv::Revision) { tell(); }
+void NextChange::on_failed(const Status&) { tell(); }
+
+void NextChange::tell() {
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over() || !then_) return;
+    auto then = std::exchange(then_, nullptr);
+    then();  // may destroy this object
+  });
+}
+
+// --- Candidate ---
+
+Candidate::Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> caller, Wanted wanted, Done done)
+    : group_(group), hub_(hub), caller_(std::move(caller)), wanted_(std::move(wanted)), done_(std::move(done)) {
+  place_.lease = wanted_.lease;
+  if (place_.lease != 0) {
+    check_rights();
+    return;
+  }
+  group_.write(caller_.get(), kv::GrantLease{.lease = group_.draw_lease(), .seconds = seconds_of_new_lease},
+               [this, life = lifetime_.watch()](auto outcome) {
+                 if (life.is_over()) return;
+                 if (!outcome) return end(std::unexpected(outcome.error()));
+                 if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) {
+                   return end(std::unexpected(refusal_of(*refusal)));
+                 }
+                 place_.lease = std::get<kv::Granted>(*outcome).lease;
+                 check_rights();
+               });
+}
+
+Candidate::~Candidate() {
+  caller_->end_call();
+  if (done_ && has_made_) group_.loop().post([&group = group_, place = place_] { leave(group, place); });
+}
+
+kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wanted_.value, .lease = place_.lease}; }
+
+void Candidate::check_rights() {
+  place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
+  kv::Operations wanted = if_created(place_.key, 0, put());
+  group_.check(caller_.get(), net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
+               [this, life = lifetime_.watch()](Result<Group::Audited> may) {
+                 if (life.is_over()) return;
+                 may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
+               });
+}
+
+// The write outlasts the call, because only its outcome tells whether there is a place to give up.
+void Candidate::join(Group::Audited audited) {
+  const auto is_answered = std::make_shared<bool>(false);
+  group_.loop().wake_at(group_.loop().now() + Group::request_time, [this, life = lifetime_.watch(), is_answered] {
+    if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
+  });
+  kv::Operations joining = if_created(place_.key, 0, put());
+  joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
+  group_.write_patiently(std::move(joining), [this, life = lifetime_.watch(), &group = group_, place = place_,
+                                              is_answered, audited = std::move(audited)](const auto& outcome) mutable {
+    *is_answered = true;
+    if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
+    const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
+    if (joined != nullptr) place.created = created_in(*joined);
+    if (life.is_over() || !done_) {
+      if (joined != nullptr && joined->has_held) leave(group, place);
+      return;
+    }
+    if (!outcome) return end(std::unexpected(outcome.error()));
+    if (joined == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+    place_ = place;
+    has_made_ = joined->has_held;
+    has_made_ ? look() : take_over();
+  });
+}
+
+void Candidate::take_over() {
+  group_.write_allowed(caller_.get(), if_created(place_.key, place_.created, put()), nullptr,
+                       [this, life = lifetime_.watch()](const auto& outcome) {
+                         if (life.is_over()) return;
+                         if (!outcome) return end(std::unexpected(outcome.error()));
+                         const auto* taken = std::get_if<kv::OperationsResult>(&*outcome);
+                         if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+                         // Otherwise the call that made the place has given it up meanwhile.
+                         taken->has_held ? look() : join(nullptr);
+                       });
+}
+
+// Reads this key and the one before it.
+void Candidate::look() {
+  const kv::Operations reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
+                                                         .limit = 2,
+                                                         .sorted_by = kv::RangeOperation::SortedBy::created,
+                                                         .is_descending = true,
+                                                         .without_values = true,
+                                                         .created_max = place_.created});
+  group_.read(nullptr, reading, [this, life = lifetime_.watch()](const auto& answer) {
+    if (life.is_over()) return;
+    if (!answer) return end(std::unexpected(answer.error()));
+    if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));
+    on_seen(std::get<kv::RangeResult>(std::get<kv::OperationsResult>(*answer).results.at(0).what));
+  });
+}
+
+void Candidate::on_seen(const kv::RangeResult& found) {
+  if (found.items.empty() || found.items[0].key != place_.key) {
+    has_made_ = false;
+    return end(std::unexpected(lease_has_ended));
+  }
+  if (found.items.size() == 1) return end(Won{.place = place_, .revision = found.revision});
+  next_change_ = std::make_unique<NextChange>(group_, hub_, kv::KeyRange{.key = found.items[1].key}, found.revision,
+                                              [this] { look(); });
+}
+
+void Candidate::end(std::expected<Won, Status> how) {
+  if (!how && has_made_) leave(group_, place_);
+  std::exchange(done_, nullptr)(std::move(how));
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,423 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See group.h.
+#include "zraft/etcd/group/group.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr Duration patient_time = Duration::seconds(600);
+constexpr Duration wait_for_change = Duration::seconds(4);
+constexpr Duration time_to_catch_up = Duration::seconds(1);
+constexpr Duration time_of_lagging_member = Duration::milliseconds(100);
+constexpr Duration refresh_interval = Duration::seconds(1);
+constexpr Duration refresh_interval_while_lagging = Duration::milliseconds(200);
+constexpr Duration silence_max = Duration::seconds(3);
+constexpr Duration idle_look_interval = Duration::seconds(60);
+
+template <class Value>
+std::expected<Value, Status> result_of(Result<Value> decoded) {
+  if (!decoded) return std::unexpected(status_of(decoded.error()));
+  return std::move(*decoded);
+}
+
+// The revision of the store. 0: the message does not tell it.
+template <class Message>
+kv::Revision revision_of(const Message& message) {
+  const auto* refusal = std::get_if<kv::Refusal>(&message);
+  if (refusal != nullptr && refusal->why == kv::Refusal::Why::compacted) return 0;
+  return std::visit([](const auto& any) { return any.revision; }, message);
+}
+
+Error caller_has_left() { return {Code::cancelled, "the client has left before the write was sent"}; }
+
+// Failures of a node that another one need not have.
+bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
+
+}  // namespace
+
+Group::Group(node::Loop& loop, node::Network& network, Options options, Random random)
+    : loop_(loop),
+      options_(std::move(options)),
+      client_(loop, network,
+              {.hosts = {options_.own_address}, .group = options_.name, .name = "etcd", .loaded_tls = options_.tls},
+              random.fork()),
+      writes_(loop, client_, random.fork()),
+      random_(random.fork()) {
+  loop_.post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) refresh();
+  });
+}
+
+Instant Group::deadline_of(const Answers* caller) const {
+  const Instant usual = loop_.now() + request_time;
+  return caller == nullptr ? usual : std::min(usual, caller->deadline());
+}
+
+Instant Group::deadline_of_member(Instant deadline) const {
+  const Instant now = loop_.now();
+  return now + std::min(is_current_ ? time_to_catch_up : time_of_lagging_member, (deadline - now) / 2);
+}
+
+std::int64_t Group::draw_lease() { return random_.between(1, INT64_MAX - 1); }
+
+void Group::check(const Answers* caller, net::RequestBody request,
+                  std::move_only_function<void(Result<Audited>)> then) {
+  const node::Principal* client = caller == nullptr ? nullptr : caller->client();
+  if (client == nullptr || options_.authorise == nullptr) return then(nullptr);
+  options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
+}
+
+// A member knows the version of its group only when its state is confirmed. So this reads first.
+void Group::begin(Instant deadline, Then<void> then) {
+  if (has_begun_) return then({});
+  is_used_ = true;
+  ask_here(encode(kv::RevisionQuery(kv::ReadOverview{})), deadline,
+           [this, deadline, then = std::move(then)](Answer answer) mutable {
+             const bool is_of_store = answer || answer.error().code == Status::Code::invalid_argument ||
+                                      answer.error().code == Status::Code::unimplemented;
+             if (!is_of_store) return then(std::unexpected(std::move(answer.error())));
+             const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+             learn_member([this, deadline, has_history = overview != nullptr && overview->has_history,
+                           then = std::move(then)]() mutable {
+               if (!has_history) return begin_history(deadline, std::move(then));
+               has_begun_ = true;
+               then({});
+             });
+           });
+}
+
+void Group::begin_history(Instant deadline, Then<void> then) {
+  const bool is_old = member_.version != 0 && member_.version < kv::version_of_revisions;
+  // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
+  const Instant until = is_old ? std::min(deadline, loop_.now() + time_to_catch_up) : deadline;
+  writes_.write(encode(kv::RevisionCommand(kv::KeepHistory{})), until,
+                [this, is_old, deadline, then = std::move(then)](const client::Outcome& outcome) mutable {
+                  if (outcome.error.code != Code::ok) {
+                    const bool is_sure = is_old && (is_current_ || !has_member_);
+                    return then(std::unexpected(status_of(is_sure ? too_old() : outcome.error)));
+                  }
+                  const auto applied = kv::decode_revision_outcome(outcome.data);
+                  await_applied(applied ? revision_of(*applied) : 0, deadline,
+                                [this, then = std::move(then)]() mutable {
+                                  has_begun_ = true;
+                                  then({});
+                                });
+                });
+}
+
+Error Group::too_old() const {
+  const std::string needed = std::to_string(kv::version_of_revisions);
+  return {Code::unsupported, "the group " + options_.name + " has version " + std::to_string(member_.version) +
+                                 ", and clients of etcd need version " + needed +
+                                 ": upgrade zraft on all its nodes, then run zraft upgrade " + options_.name};
+}
+
+// --- writes ---
+
+void Group::write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+  if (caller == nullptr || caller->client() == nullptr || options_.authorise == nullptr) {
+    return write_allowed(caller, command, nullptr, std::move(then));
+  }
+  Bytes data = encode(command);
+  net::Propose wanted{.group = options_.name, .data = data};
+  const auto has_left = std::make_shared<bool>(false);
+  caller->set_cancel([has_left] { *has_left = true; });
+  check(caller, std::move(wanted),
+        [this, caller, has_left, data = std::move(data), then = std::move(then)](Result<Audited> may) mutable {
+          if (!may) return then(std::unexpected(status_of(may.error())));
+          if (!*has_left) return send(caller, std::move(data), deadline_of(caller), std::move(*may), std::move(then));
+          if (*may) (*may)(caller_has_left());
+          then(std::unexpected(status_of(caller_has_left())));
+        });
+}
+
+void Group::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
+                          Then<kv::RevisionOutcome> then) {
+  send(caller, encode(command), deadline_of(caller), std::move(audited), std::move(then));
+}
+
+void Group::write_patiently(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+  send(nullptr, encode(command), loop_.now() + patient_time, nullptr, std::move(then));
+}
+
+void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited audited,
+                 Then<kv::RevisionOutcome> then) {
+  struct Progress {
+    bool has_left = false;
+    std::uint64_t number = 0;  // in `writes_`
+  };
+  const auto progress = std::make_shared<Progress>(Progress{.has_left = caller != nullptr && caller->has_call_ended()});
+  if (caller != nullptr) {
+    caller->set_cancel([this, progress, life = lifetime_.watch()] {
+      progress->has_left = true;
+      if (!life.is_over()) writes_.cancel(progress->number);
+    });
+  }
+  begin(deadline, [this, deadline, progress, command = std::move(command), audited = std::move(audited),
+                   then = std::move(then)](std::expected<void, Status> begun) mutable {
+    if (progress->has_left) begun = std::unexpected(status_of(caller_has_left()));
+    if (!begun && audited) audited({Code::all_failed, begun.error().text});
+    if (!begun) return then(std::unexpected(std::move(begun.error())));
+    progress->number = writes_.write(
+        std::move(command), deadline,
+        [this, deadline, audited = std::move(audited), then = std::move(then)](const client::Outcome& outcome) mutable {
+          if (audited) audited(outcome.error);
+          if (outcome.error.code != Code::ok) return then(std::unexpected(status_of(outcome.error)));
+          auto result = result_of(kv::decode_revision_outcome(outcome.data));
+          const kv::Revision revision = result ? revision_of(*result) : 0;
+          await_applied(revision, deadline,
+                        [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); });
+        });
+  });
+}
+
+// The answer is told only afterwards, so reads of this member need not wait for it.
+void Group::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
+  const bool has_time = loop_.now() + time_of_lagging_member < deadline;
+  if (revision <= applied_here_ || !has_member_ || leads() || !has_time) {
+    told_ = std::max(told_, revision);
+    return then();
+  }
+  unapplied_.push_back({.revision = revision, .then = std::move(then)});
+  if (!is_catching_up_) catch_up();
+}
+
+// A follower learns with the next heartbeat that a write is committed. A read makes the leader send one now.
+void Group::catch_up() {
+  is_catching_up_ = true;
+  ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::follower, loop_.now() + request_time,
+             [this, asked_for = unapplied_.size()](const std::optional<Answer>& answer) {
+               std::vector<Unapplied> all = std::exchange(unapplied_, {});
+               for (std::size_t at = 0; at < all.size(); ++at) {
+                 if (answer && at >= asked_for && all[at].revision > applied_here_) {
+                   unapplied_.push_back(std::move(all[at]));
+                   continue;
+                 }
+                 told_ = std::max(told_, all[at].revision);
+                 all[at].then();
+               }
+               is_catching_up_ = false;
+               if (!unapplied_.empty()) catch_up();
+             });
+}
+
+// --- reads ---
+
+void Group::check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                       std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read) {
+  Bytes data = encode(query);
+  const Instant deadline = deadline_of(caller);
+  if (caller == nullptr || caller->client() == nullptr) return read(std::move(data), deadline, std::move(then));
+  net::Query wanted{.group = options_.name, .data = data};
+  check(caller, std::move(wanted),
+        [deadline, data = std::move(data), read = std::move(read),
+         then = std::move(then)](const Result<Audited>& may) mutable {
+          if (!may) return then(std::unexpected(status_of(may.error())));
+          read(std::move(data), deadline, std::move(then));
+        });
+}
+
+void Group::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
+    begin(deadline, [this, deadline, data = std::move(data), done = std::move(done)](auto begun) mutable {
+      if (!begun) return done(std::unexpected(std::move(begun.error())));
+      ask_newest(std::move(data), deadline, std::move(done));
+    });
+  });
+}
+
+void Group::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
+    ask_here(std::move(data), deadline, std::move(done));
+  });
+}
+
+void Group::read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
+    begin(deadline, [this, deadline, data = std::move(data), done = std::move(done)](auto begun) mutable {
+      if (!begun) return done(std::unexpected(std::move(begun.error())));
+      ask_member(data, net::Consistency::follower, deadline,
+                 [this, deadline, data, done = std::move(done)](std::optional<Answer> answer) mutable {
+                   answer ? done(std::move(*answer)) : ask_here(std::move(data), deadline, std::move(done));
+                 });
+    });
+  });
+}
+
+void Group::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  if (!has_member_ || leads()) return ask_leader(std::move(query), deadline, std::move(then));
+  ask_member(query, net::Consistency::follower, deadline,
+             [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
+               answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
+             });
+}
+
+// A bounded read with the longest bound asks the leader once after the start of the member.
+void Group::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  ask_member(query, net::Consistency::bounded, deadline,
+             [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
+               answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
+             });
+}
+
+void Group::ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+                       std::move_only_function<void(std::optional<Answer>)> then) {
+  net::Query request{.group = options_.name,
+                     .consistency = consistency,
+                     .data = std::move(query),
+                     .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
+  client_.ask(options_.own_address, std::move(request), deadline_of_member(deadline),
+              [this, least = told_, then = std::move(then)](const net::Reply& reply) mutable {
+                // An error of the state machine has data too. Every member would give it.
+                const auto* data = std::get_if<net::Data>(&reply.body);
+                if (data == nullptr) return then(std::nullopt);
+                Answer answer = take_answer(reply.error, data->data);
+                const kv::Revision revision = answer ? revision_of(*answer) : 0;
+                applied_here_ = std::max(applied_here_, revision);
+                if (revision != 0 && revision < least) return then(std::nullopt);
+                is_current_ = true;
+                then(std::move(answer));
+              });
+}
+
+void Group::ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  client_.query(std::move(query), net::Consistency::linearizable, deadline,
+                [this, then = std::move(then)](const client::Outcome& outcome) mutable {
+                  then(take_answer(outcome.error, outcome.data));
+                });
+}
+
+Group::Answer Group::take_answer(const Error& error, BytesView data) {
+  if (error.code != Code::ok) return std::unexpected(status_of(error));
+  Answer answer = result_of(kv::decode_revision_answer(data));
+  if (answer) told_ = std::max(told_, revision_of(*answer));
+  return answer;
+}
+
+// Asks this node, and then the leader.
+void Group::read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  const auto index = raft::Index{kv::version_of(std::max<kv::Revision>(after, 0))};
+  const net::QueryChanges request{.group = options_.name, .after = index, .data = encode(query)};
+  const Instant deadline = loop_.now() + wait_for_change;
+  const auto told = [this](const net::Reply& reply) {
+    const auto* data = std::get_if<net::Data>(&reply.body);
+    return take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
+  };
+  const bool cannot_follow = has_member_ && (!is_current_ || is_stalled_ || !member_.problem.empty());
+  const bool has_leader = !member_.leader.empty() && !client_.leader().empty();
+  client_.ask(cannot_follow && has_leader ? client_.leader() : options_.own_address, request, deadline,
+              [this, request, deadline, told, then = std::move(then)](const net::Reply& reply) mutable {
+                const std::string leader = client_.leader();
+                const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
+                                          leader != options_.own_address && loop_.now() < deadline;
+                if (!is_elsewhere) return then(told(reply));
+                client_.ask(leader, request, deadline,
+                            [told, then = std::move(then)](const net::Reply& other) mutable { then(told(other)); });
+              });
+}
+
+// --- this member ---
+
+void Group::learn_member(std::move_only_function<void()> then) {
+  const Instant deadline = loop_.now() + refresh_interval;
+  const auto take = [this](const net::Reply& reply) {
+    const auto* status = std::get_if<net::Status>(&reply.body);
+    if (status == nullptr || status->peers.empty()) return false;
+    // A member that was removed knows no others, and one that has stopped knows no leader.
+    const net::PeerStatus& there = status->peers.front();
+    if (there.membership.members.empty() || there.role == "stopped") return false;
+    // The group was destroyed, and created or restored again.
+    const bool is_another = member_.group_id.value != 0 && member_.group_id != there.group_id;
+    if (is_another) {
+      has_begun_ = false;
+      is_replaced_ = true;
+      ++generation_;
+      committed_ = {};
+      told_ = applied_here_ = 0;
+      client_.forget_term();
+      writes_.forget_session();
+    }
+    member_ = there;
+    client_.learn(*status);
+    learnt_ = loop_.now();
+    return true;
+  };
+  client_.ask(options_.own_address, net::GetStatus{options_.name}, deadline,
+              [this, deadline, take, then = std::move(then)](const net::Reply& reply) mutable {
+                has_member_ = take(reply);
+                const std::string node = has_member_ ? std::string() : another_node();
+                if (node.empty()) return then();
+                client_.ask(node, net::GetStatus{options_.name}, deadline,
+                            [this, take, then = std::move(then)](const net::Reply& other) mutable {
+                              does_leader_tell_ = take(other);
+                              then();
+                            });
+              });
+}
+
+// The leader, or the next one of the other known nodes, if the leader is unknown or its node has no member either.
+// Empty: no other node is known.
+std::string Group::another_node() {
+  if (does_leader_tell_ && !client_.leader().empty()) return client_.leader();
+  const std::vector<std::string>& nodes = client_.hosts();  // the first is this one
+  return nodes.size() == 1 ? std::string() : nodes[1 + next_node_++ % (nodes.size() - 1)];
+}
+
+void Group::refresh() {
+  const auto again = [this] {
+    const bool is_lagging = has_member_ && !is_current_ && !member_.leader.empty();
+    loop_.wake_at(loop_.now() + (is_lagging ? refresh_interval_while_lagging : refresh_interval),
+                  [this, life = lifetime_.watch()] {
+                    if (!life.is_over()) refresh();
+                  });
+  };
+  learn_member([this, again] {
+    // A group that has replaced the former one may have no history, and watches that wait send no request.
+    if (is_used_ && std::exchange(is_replaced_, false)) {
+      begin(loop_.now() + request_time, [this](const auto& begun) {
+        is_replaced_ = is_replaced_ || (!begun && begun.error().code == Status::Code::unavailable);
+      });
+    }
+    is_stalled_ = member_.applied < std::exchange(committed_, member_.commit);
+    if (!has_member_) return again();
+    ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded, loop_.now() + request_time,
+               [this, again](const std::optional<Answer>& answer) {
+                 is_current_ = answer.has_value();
+                 const auto* overview = answer && *answer ? std::get_if<kv::Overview>(&**answer) : nullptr;
+                 if (overview != nullptr) forget_if_idle(*overview);
+                 again();
+               });
+  });
+}
+
+std::string Group::leader_problem() const {
+  if (learnt_ == Instant{} || loop_.now() - learnt_ > silence_max) {
+    return "no member of the group " + options_.name + " answers";
+  }
+  return member_.leader.empty() ? "the group " + options_.name + " has no leader" : "";
+}
+
+std::string Group::problem() const {
+  if (std::string why = leader_problem(); !why.empty()) return why;
+  return has_member_ && !is_current_ ? "this member of the group " + options_.name + " is catching up" : "";
+}
+
+// The history becomes shorter with each write. So if there are none, the node of the leader adds one from time to time,
+// until the memory holds only what the keys need.
+void Group::forget_if_idle(const kv::Overview& overview) {
+  const Instant now = loop_.now();
+  if (!leads() || now < next_look_) return;
+  next_look_ = now + idle_look_interval;
+  if (std::exchange(seen_, overview.revision) != overview.revision) return;
+  if (overview.changes > 1) write(nullptr, kv::KeepHistory{}, [](const auto&) {});
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The group whose keys the API serves, as its calls see it. Writes are applied exactly once, whichever member leads
+// meanwhile. With TLS, each request is first checked against the roles of the client that sent it.
+//
+// The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
+// keeps none.
+//
+// The revision that clients see at a node never falls, not even when the node restarts:
+//   1. A member answers only after a leader has confirmed its state, once after each start.
+//   2. An answer of the leader waits until this node's member has applied it too, as in etcd. So this member can go on
+//      without a majority.
+//   3. If the member is behind all the same, the leader answers, or nobody.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/base/random.h"
+#include "zraft/client/async_client.h"
+#include "zraft/client/exactly_once.h"
+#include "zraft/etcd/group/answers.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/net/status.h"
+#include "zraft/node/loop.h"
+#include "zraft/node/network.h"
+
+namespace zraft::etcd {
+
+class Group {
+ public:
+  // Takes the outcome of a request, for the audit log. Null: the log does not include it.
+  using Audited = std::move_only_function<void(const Error& outcome)>;
+  struct Options {
+    std::string own_address = {};  // of this node, "host:port"
+    std::string name = "kv";       // of the group
+    std::shared_ptr<net::TlsContext> tls = {};
+    // Checks the roles of a client, and calls `then` on the loop of this object. Null: there are no roles.
+    std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
+                       std::move_only_function<void(Result<Audited>)> then)>
+        authorise = {};
+  };
+  template <class Value>
+  using Then = std::move_only_function<void(std::expected<Value, Status>)>;
+
+  // The loop and the network must outlive it.
+  Group(node::Loop& loop, node::Network& network, Options options, Random random);
+
+  // A request that takes longer ends with `Unavailable`, so that its client asks another node. etcd takes 7 seconds.
+  static constexpr Duration request_time = Duration::milliseconds(6'500);
+
+  // `caller`: the call for which this is done; null: this node itself. A refusal of the store is no status. The write
+  // is not sent again after the call has ended.
+  void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // The same after check() has allowed it. `audited` may be null.
+  void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
+                     Then<kv::RevisionOutcome> then);
+  // A write of this node itself that outlasts a time without a majority.
+  void write_patiently(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // Sees every write that was answered before.
+  void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // Sees what this node has applied, and every revision that an answer of this object has named. Needs no leader. If
+  // the node has no member of the group, or one that is behind, the leader answers.
+  void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // For what etcd serves locally, where its members know of a write sooner than ours: read() if a leader answers at
+  // once, otherwise read_here().
+  void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // Waits until a change after this revision is applied here, or for some seconds. If this node's member cannot follow,
+  // it waits at the leader.
+  void read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // Checks whether the client may send this request. `caller`: see write().
+  void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
+
+  // Fills in all but the revision of an etcdserverpb::ResponseHeader.
+  template <class Header>
+  void complete(Header& header) const {
+    header.set_cluster_id(member_.group_id.value);
+    header.set_member_id(member_.self.value);
+    header.set_raft_term(term().value);
+  }
+  // At least the term of each answer so far.
+  [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
+  // The greatest revision in an answer so far, and in one of this node's own member.
+  [[nodiscard]] kv::Revision told() const { return told_; }
+  [[nodiscard]] kv::Revision applied_here() const { return applied_here_; }
+  // For a new lease. It is random, so a client cannot renew a lease of another cluster with it.
+  [[nodiscard]] std::int64_t draw_lease();
+  // The member on this node; without one, that of the leader, or of another node. Refreshed every second.
+  [[nodiscard]] const net::PeerStatus& member() const { return member_; }
+  // Refreshes member() now.
+  void learn_member(std::move_only_function<void()> then);
+  [[nodiscard]] bool has_member() const { return has_member_; }  // that runs on this node
+  [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
+  // Why this node cannot serve clients now; empty: it can.
+  [[nodiscard]] std::string problem() const;
+  // The part of it that concerns the leader.
+  [[nodiscard]] std::string leader_problem() const;
+  // Rises when another group has got the name of this one.
+  [[nodiscard]] std::uint64_t generation() const { return generation_; }
+
+  [[nodiscard]] node::Loop& loop() { return loop_; }
+  [[nodiscard]] client::AsyncClient& client() { return client_; }
+  [[nodiscard]] const Options& options() const { return options_; }
+
+ private:
+  using Answer = std::expected<kv::RevisionAnswer, Status>;
+  struct Unapplied {
+    kv::Revision revision = 0;
+    std::move_only_function<void()> then;
+  };
+
+  // Calls `then` once the history has begun and the member is known.
+  void begin(Instant deadline, Then<void> then);
+  void begin_history(Instant deadline, Then<void> then);
+  void send(const Answers* caller, Bytes command, Instant deadline, Audited audited, Then<kv::RevisionOutcome> then);
+  // Calls `then` with the encoded query if the caller may read.
+  void check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                  std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read);
+  void ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // `then` gets nothing if this node's member cannot answer in time, or only with an older revision than it should.
+  void ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+                  std::move_only_function<void(std::optional<Answer>)> then);
+  void ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  [[nodiscard]] Answer take_answer(const Error& error, BytesView data);
+  // Calls `then` when this node's member has applied the revision, or cannot do so soon.
+  void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
+  void catch_up();
+  [[nodiscard]] Instant deadline_of_member(Instant deadline) const;
+  [[nodiscard]] Error too_old() const;
+  [[nodiscard]] std::string another_node();
+  void refresh();
+  void forget_if_idle(const kv::Overview& overview);
+  [[nodiscard]] Instant deadline_of(const Answers* caller) const;
+
+  node::Loop& loop_;
+  const Options options_;
+  client::AsyncClient client_;
+  client::ExactlyOnce writes_;
+  bool has_begun_ = false;
+  bool is_used_ = false;      // by a client of this API
+  bool is_replaced_ = false;  // by a group whose history is yet to begin
+  Random random_;
+  kv::Revision told_ = 0;
+  kv::Revision applied_here_ = 0;
+  std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
+  bool is_catching_up_ = false;       // the member is asking the leader for them
+  bool is_current_ = false;           // the member answers in time, with all that was told
+  bool is_stalled_ = false;           // the member has not applied what was committed at the refresh before
+  raft::Index committed_;             // at the last refresh
+  std::uint64_t generation_ = 0;
+  net::PeerStatus member_;
+  bool has_member_ = false;       // on this node
+  bool does_leader_tell_ = true;  // false: the last answer about another member was none
+  std::size_t next_node_ = 0;     // to ask about its member
+  Instant learnt_;                // when a member has told its state last
+  Instant next_look_;             // at the history of an idle group
+  kv::Revision seen_ = 0;         // at the last one
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

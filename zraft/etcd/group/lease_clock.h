@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Ends the leases of the group that nobody renews, and renews many with one write. Each node watches the leases with a
+// clock of its own, and the node of the leader ends them; another one only if it fails to do so for a while.
+//
+// A lease lives longer rather than shorter:
+//   - The clock runs only while the group answers, and at most one interval at a time. After a pause of the process,
+//     the renewals that wait come first.
+//   - A new leader gives each lease its whole time again.
+//   - The write that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "zraft/etcd/group/group.h"
+
+namespace zraft::etcd {
+
+class LeaseClock {
+ public:
+  explicit LeaseClock(Group& group) : group_(group) { look_later(); }
+
+  struct Renewed {
+    kv::Revision revision = 0;  // of the store
+    std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
+  };
+  void renew(std::int64_t lease, Group::Then<Renewed> then);
+  // Full seconds until the lease ends, if it is not renewed, by the clock of this node.
+  [[nodiscard]] std::int64_t left(const kv::LeaseState& lease) const;
+  // The same by the clock of the leader, which ends the lease. A leader before version 6 does not tell it.
+  void ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then);
+
+ private:
+  struct Known {
+    std::int64_t seconds = 0;
+    kv::Renewal renewed = 0;
+    Duration seen;          // on the clock
+    bool is_listed = true;  // false: the list of all leases that is being read has not had it yet
+  };
+  struct Waiting {
+    std::int64_t lease = 0;
+    Group::Then<Renewed> then;
+  };
+
+  void renew_waiting();
+  void look_later();
+  void look();
+  void read_leases();
+  void take(const kv::Leases& leases);
+  void forget_ended(std::size_t count);
+  void end_overdue();
+
+  Group& group_;
+  std::vector<Waiting> waiting_;
+  bool is_renewing_ = false;
+  std::map<std::int64_t, Known> leases_;  // also some that have ended
+  bool is_listing_ = false;               // all leases are read again
+  kv::Renewal newest_ = -1;               // the greatest index of a renewal that was read
+  Duration clock_;
+  Instant looked_;
+  raft::Term term_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Transactions with one operation. They construct it in place: gcc 12 warns of uninitialized memory otherwise.
+#pragma once
+
+#include <utility>
+
+#include "zraft/kv/revisions.h"
+
+namespace zraft::etcd {
+
+template <class Operation>
+[[nodiscard]] kv::Operations only(Operation operation) {
+  kv::Operations operations;
+  operations.then.emplace_back().what.template emplace<Operation>(std::move(operation));
+  return operations;
+}
+
+// Does the operation if the key exists since this revision. 0: if it does not exist.
+template <class Operation>
+[[nodiscard]] kv::Operations if_created(const Bytes& key, kv::Revision created, Operation operation) {
+  kv::Operations operations = only(std::move(operation));
+  operations.comparisons.push_back({.keys = {.key = key}, .of = kv::Comparison::Of::created, .number = created.value});
+  return operations;
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,288 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See json_request.h. The values go into the message while the text is read, so unknown fields need no memory.
+#include "zraft/etcd/messages/json_request.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/base/bytes.h"
+
+namespace zraft::etcd {
+namespace {
+
+using ProtoField = google::protobuf::FieldDescriptor;
+using ProtoMessage = google::protobuf::Message;
+
+constexpr std::size_t message_depth_max = 100;  // as for gRPC
+constexpr std::size_t json_error_max = 200;     // bytes of an error, which may quote the request
+
+// The value of each digit of base64, in both alphabets; -1: none.
+constexpr auto base64_values = [] {
+  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  std::array<int, 256> values{};
+  values.fill(-1);
+  for (std::size_t at = 0; at < digits.size(); ++at)
+    values[static_cast<std::uint8_t>(digits[at])] = static_cast<int>(at);
+  values['-'] = values['+'];
+  values['_'] = values['/'];
+  return values;
+}();
+
+std::optional<Bytes> decode_base64(std::string text) {
+  std::erase_if(text, [](char each) { return each == '\r' || each == '\n'; });
+  if (text.size() % 4 == 0 && text.ends_with('=')) text.resize(text.size() - (text.ends_with("==") ? 2 : 1));
+  const bool is_mixed = (text.contains('-') || text.contains('_')) && (text.contains('+') || text.contains('/'));
+  if (is_mixed || text.size() % 4 == 1) return std::nullopt;
+  Bytes bytes;
+  bytes.reserve(text.size() / 4 * 3 + 2);
+  std::uint32_t bits = 0;
+  int count = 0;
+  for (const char digit : text) {
+    const int value = base64_values[static_cast<std::uint8_t>(digit)];
+    if (value < 0) return std::nullopt;
+    bits = bits << 6 | static_cast<std::uint32_t>(value);
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    bytes += static_cast<char>(bits >> count);
+  }
+  return bytes;
+}
+
+std::string_view take_digits(std::string_view& text) {
+  const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
+  text.remove_prefix(digits.size());
+  return digits;
+}
+
+bool take_one_of(std::string_view& text, std::string_view characters) {
+  if (text.empty() || !characters.contains(text.front())) return false;
+  text.remove_prefix(1);
+  return true;
+}
+
+template <class Integer>
+std::optional<Integer> plain_integer(std::string_view digits) {
+  Integer number = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return error == std::errc{} && end == digits.data() + digits.size() ? std::optional(number) : std::nullopt;
+}
+
+// A number of JSON. It never becomes a double, which would change the id of a lease.
+template <class Integer>
+std::optional<Integer> whole_number(std::string_view text) {
+  const bool is_negative = take_one_of(text, "-");
+  std::string digits(take_digits(text));
+  if (digits.empty() || (digits.size() > 1 && digits.front() == '0')) return std::nullopt;
+  std::int64_t zeros = 0;  // that follow the digits
+  if (take_one_of(text, ".")) {
+    const std::string_view fraction = take_digits(text);
+    if (fraction.empty()) return std::nullopt;
+    digits += fraction;
+    zeros -= std::ssize(fraction);
+  }
+  if (take_one_of(text, "eE")) {
+    const bool is_smaller = text.starts_with('-');
+    take_one_of(text, "+-");
+    const auto exponent = plain_integer<std::int32_t>(take_digits(text));
+    if (!exponent) return std::nullopt;
+    zeros += is_smaller ? -*exponent : *exponent;
+  }
+  if (!text.empty()) return std::nullopt;
+  for (; digits.ends_with('0'); ++zeros) digits.pop_back();
+  if (digits.empty()) return 0;
+  if (zeros < 0 || zeros > 20) return std::nullopt;
+  return plain_integer<Integer>((is_negative ? "-" : "") + digits + std::string(static_cast<std::size_t>(zeros), '0'));
+}
+
+const ProtoField* find_field(const google::protobuf::Descriptor& type, const std::string& name) {
+  for (int at = 0; at < type.field_count(); ++at) {
+    if (type.field(at)->name() == name || type.field(at)->json_name() == name) return type.field(at);
+  }
+  return nullptr;
+}
+
+class RequestReader final : public nlohmann::json_sax<nlohmann::json> {
+ public:
+  explicit RequestReader(ProtoMessage& request) : request_(request) {}
+  [[nodiscard]] const std::string& problem() const { return problem_; }
+
+  bool null() override { return is_ignored() || (!open_.empty() && !open_.back().is_in_list) || refuse_value(); }
+  bool boolean(bool value) override { return take(value ? Kind::yes : Kind::no, {}); }
+  bool number_integer(std::int64_t value) override { return take(Kind::number, std::to_string(value)); }
+  bool number_unsigned(std::uint64_t value) override { return take(Kind::number, std::to_string(value)); }
+  bool number_float(double /*rounded*/, const std::string& text) override { return take(Kind::number, text); }
+  bool string(std::string& text) override { return take(Kind::string, std::move(text)); }
+  bool binary(binary_t& /*value*/) override { return false; }  // only other formats have it
+  bool start_object(std::size_t /*size*/) override;
+  bool key(std::string& name) override;
+  bool end_object() override;
+  bool start_array(std::size_t /*size*/) override;
+  bool end_array() override;
+  bool parse_error(std::size_t /*position*/, const std::string& /*token*/,
+                   const nlohmann::json::exception& error) override {
+    const std::string_view text = error.what();  // begins with a code in brackets
+    return refuse(std::string(text.substr(text.find(' ') + 1)));
+  }
+
+ private:
+  enum class Kind { yes, no, number, string };
+  struct Open {
+    ProtoMessage* message = nullptr;
+    const ProtoField* field = nullptr;  // whose value is next; null: an unknown one
+    bool is_in_list = false;
+    std::vector<const ProtoField*> seen = {};
+  };
+
+  [[nodiscard]] bool is_ignored() const { return !open_.empty() && open_.back().field == nullptr; }
+  bool refuse(std::string why) {
+    problem_ = std::move(why);
+    return false;
+  }
+  bool refuse_value();
+  bool may_set();
+  bool take(Kind kind, std::string text);
+  bool set(Kind kind, std::string text);
+
+  ProtoMessage& request_;
+  std::vector<Open> open_;
+  std::size_t ignored_ = 0;  // open objects and lists in the value of an unknown field
+  std::string problem_;
+};
+
+bool RequestReader::refuse_value() {
+  if (open_.empty()) return refuse("the request must be an object");
+  const ProtoField& field = *open_.back().field;
+  std::string wanted = field.type_name();
+  if (field.type() == ProtoField::TYPE_MESSAGE) wanted = "object";
+  if (field.type() == ProtoField::TYPE_BYTES) wanted = "string in base64";
+  return refuse("invalid value for " + field.name() + "; expected: " + wanted +
+                (field.is_repeated() ? ", in a list" : ""));
+}
+
+// Whether the present field takes one value or object here.
+bool RequestReader::may_set() {
+  if (open_.empty() || open_.back().field->is_repeated() != open_.back().is_in_list) return refuse_value();
+  const Open& at = open_.back();
+  const auto* choice = at.field->containing_oneof();
+  const ProtoField* other =
+      choice == nullptr ? nullptr : at.message->GetReflection()->GetOneofFieldDescriptor(*at.message, choice);
+  return other == nullptr || refuse(other->name() + " and " + at.field->name() + " exclude each other");
+}
+
+bool RequestReader::take(Kind kind, std::string text) {
+  return is_ignored() || (may_set() && (set(kind, std::move(text)) || refuse_value()));
+}
+
+// Knows the types that the requests of etcd have.
+bool RequestReader::set(Kind kind, std::string text) {
+  using Reflection = google::protobuf::Reflection;
+  ProtoMessage* const message = open_.back().message;
+  const ProtoField* const field = open_.back().field;
+  const auto put = [message, field](auto value, auto set_one, auto add_one) {
+    if (value)
+      (message->GetReflection()->*(field->is_repeated() ? add_one : set_one))(message, field, std::move(*value));
+    return value.has_value();
+  };
+  switch (field->type()) {
+    case ProtoField::TYPE_INT64:
+      return put(whole_number<std::int64_t>(text), &Reflection::SetInt64, &Reflection::AddInt64);
+    case ProtoField::TYPE_UINT64:
+      return put(whole_number<std::uint64_t>(text), &Reflection::SetUInt64, &Reflection::AddUInt64);
+    case ProtoField::TYPE_BOOL:
+      return (kind == Kind::yes || kind == Kind::no) &&
+             put(std::optional(kind == Kind::yes), &Reflection::SetBool, &Reflection::AddBool);
+    case ProtoField::TYPE_STRING:
+      return kind == Kind::string &&
+             put(std::optional(std::move(text)), &Reflection::SetString, &Reflection::AddString);
+    case ProtoField::TYPE_BYTES:
+      return kind == Kind::string &&
+             put(decode_base64(std::move(text)), &Reflection::SetString, &Reflection::AddString);
+    case ProtoField::TYPE_ENUM:
+      if (kind != Kind::string)
+        return put(whole_number<int>(text), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
+      if (const auto* named = field->enum_type()->FindValueByName(text)) {
+        put(std::optional(named->number()), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
+      }
+      return true;
+    default: return false;
+  }
+}
+
+bool RequestReader::start_object(std::size_t /*size*/) {
+  if (is_ignored()) {
+    ++ignored_;
+    return true;
+  }
+  ProtoMessage* inner = &request_;
+  if (!open_.empty()) {
+    const Open& at = open_.back();
+    if (at.field->type() != ProtoField::TYPE_MESSAGE) return refuse_value();
+    if (!may_set()) return false;
+    if (open_.size() == message_depth_max) return refuse("the objects are nested too deeply");
+    const auto& fields = *at.message->GetReflection();
+    inner = at.is_in_list ? fields.AddMessage(at.message, at.field) : fields.MutableMessage(at.message, at.field);
+  }
+  open_.push_back({.message = inner});
+  return true;
+}
+
+bool RequestReader::key(std::string& name) {
+  if (ignored_ > 0) return true;
+  Open& at = open_.back();
+  at.field = find_field(*at.message->GetDescriptor(), name);
+  if (at.field == nullptr) return true;
+  if (std::ranges::find(at.seen, at.field) != at.seen.end()) return refuse(name + " is given more than once");
+  at.seen.push_back(at.field);
+  return true;
+}
+
+bool RequestReader::end_object() {
+  if (ignored_ > 0) {
+    --ignored_;
+  } else {
+    open_.pop_back();
+  }
+  return true;
+}
+
+bool RequestReader::start_array(std::size_t /*size*/) {
+  if (is_ignored()) {
+    ++ignored_;
+    return true;
+  }
+  if (open_.empty() || !open_.back().field->is_repeated() || open_.back().is_in_list) return refuse_value();
+  open_.back().is_in_list = true;
+  return true;
+}
+
+bool RequestReader::end_array() {
+  if (ignored_ > 0) {
+    --ignored_;
+  } else {
+    open_.back().is_in_list = false;
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<> parse_json(std::string_view text, google::protobuf::Message& message) {
+  message.Clear();
+  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return {};
+  // The parser would take it for the end.
+  if (text.contains('\0')) return fail(Code::bad_request, "invalid JSON: it contains a zero byte");
+  RequestReader reader(message);
+  if (nlohmann::json::sax_parse(text, &reader)) return {};
+  return fail(Code::bad_request, "invalid JSON: " + reader.problem().substr(0, json_error_max));
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The border between the protocols (gRPC and JSON) and the calls that they carry. A method has a name such as
+// "/etcdserverpb.KV/Range", and messages of protobuf. The protocols read requests, find the method, and write its
+// answers; a method knows nothing of HTTP. Everything runs on one event loop.
+#pragma once
+
+#include <google/protobuf/message.h>
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "zraft/etcd/group/answers.h"
+
+namespace zraft::etcd {
+
+// A call in progress. It is destroyed when it was finished, or when the client has gone. It may finish in any of its
+// functions.
+class Call {
+ public:
+  virtual ~Call() = default;
+  virtual void on_message(const google::protobuf::Message& request) = 0;
+  virtual void on_last_message() {}  // the client sends nothing more
+  virtual void on_drained() {}       // queued_bytes() has become 0
+};
+
+struct Method {
+  std::unique_ptr<google::protobuf::Message> request;  // an empty one, which knows the type
+  std::unique_ptr<google::protobuf::Message> answer;
+  bool is_stream = false;  // false: one request, one answer
+  std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
+};
+// By name. A method that is not here is answered by `unimplemented`, with a text that says what to use instead.
+using Methods = std::map<std::string, Method, std::less<>>;
+
+}  // namespace zraft::etcd

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The JSON API: one GatewayCall answers one HTTP request, of HTTP/1.1 or HTTP/2. It turns the body into messages for a
+// method, and its answers into JSON. For a stream, each answer is one line {"result":{...}}.
+//
+// Requests of a stream are read when the body is complete.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "zraft/etcd/transport/call.h"
+#include "zraft/etcd/transport/service.h"
+#include "zraft/http/application.h"
+#include "zraft/http/request.h"
+
+namespace zraft::etcd {
+
+class GatewayCall final : public http::Exchange, public Answers, public std::enable_shared_from_this<GatewayCall> {
+ public:
+  // `answer` must live until the call has ended, or until detach().
+  GatewayCall(Service& service, http::HttpAnswer& answer) : service_(service), answer_(&answer) {}
+
+  void start(http::HttpRequest raw) override;
+  void detach() override;  // also destroys the call
+  void on_sent() override;
+  void check(Instant now) override;  // ends a stream that requires a leader, if there is none
+  void stop() override { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
+
+  void send(const google::protobuf::Message& answer) override;
+  void finish(Status status) override;
+  [[nodiscard]] std::size_t queued_bytes() const override { return answer_ == nullptr ? 0 : answer_->unsent_bytes(); }
+  [[nodiscard]] const node::Principal* client() const override {
+    return answer_ == nullptr ? nullptr : answer_->principal();
+  }
+  [[nodiscard]] std::string remote() const override { return answer_ == nullptr ? "" : answer_->client_address(); }
+  [[nodiscard]] Instant deadline() const override { return deadline_; }
+
+ private:
+  void show_page(const http::Request& request);
+  void respond(http::Response response);
+  void begin(Method& method, const http::HttpRequest& request);
+
+  Service& service_;
+  http::HttpAnswer* answer_;  // null: the call has ended, or the client has gone
+  std::unique_ptr<Call> call_;
+  Service::Presence presence_;
+  Instant deadline_ = Instant::never();
+  node::TimerId timer_;  // for the deadline
+  bool requires_leader_ = false;
+  bool is_stream_ = false;
+  bool has_answered_ = false;
+  Bytes unary_answer_;
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See grpc_call.h.
+#include "zraft/etcd/transport/grpc_call.h"
+
+#include <array>
+#include <span>
+#include <utility>
+
+#include "zraft/etcd/transport/http2_session.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr HttpField status_ok{":status", "200"};
+constexpr HttpField grpc_content_type{"content-type", "application/grpc"};
+
+Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
+
+// "application/grpc", also with "+proto" or parameters. Other forms have other messages.
+bool has_protobuf(std::string_view type) {
+  const std::string_view rest = type.substr(std::string_view("application/grpc").size());
+  return rest.empty() || rest == "+proto" || rest.starts_with("+proto;") || rest[0] == ';' || rest[0] == ' ';
+}
+
+}  // namespace
+
+GrpcCall::GrpcCall(Http2Session& session, std::int32_t id)
+    : Http2Stream(session, id), reader_(session.service().limits().message_bytes) {}
+
+void GrpcCall::begin(const Http2Head& head) {
+  Service& service = session()->service();
+  if (!has_protobuf(head.content_type)) {
+    constexpr std::array<HttpField, 1> unsupported = {{{":status", "415"}}};
+    return answer_without_body(unsupported);
+  }
+  method_ = service.find(head.path);
+  if (method_ == nullptr) return finish(service.unimplemented(head.path));
+  if (!head.timeout.empty()) {
+    const auto timeout = parse_timeout(head.timeout);
+    if (!timeout) return finish({.code = Status::Code::internal, .text = "malformed grpc-timeout"});
+    deadline_ = service.now() + *timeout;
+  }
+  if (head.requires_leader && service.has_lost_leader()) return finish(no_leader());
+  requires_leader_ = head.requires_leader;
+  reader_.set_encoding(head.encoding);
+  if (method_->is_stream) return begin_call();
+  presence_ = service.presence();
+}
+
+void GrpcCall::begin_call() {
+  call_ = method_->begin(std::static_pointer_cast<GrpcCall>(shared_from_this()));
+  // begin() may have ended the call before it was known here.
+  if (is_finished() && call_ != nullptr) session()->service().destroy_later(std::exchange(call_, nullptr));
+}
+
+void GrpcCall::on_data(BytesView data) {
+  while (!is_finished()) {
+    auto message = reader_.take(data);
+    count(reader_.memory());
+    if (!message) return finish(std::move(message.error()));
+    if (!*message) return;
+    take(**message);
+  }
+}
+
+void GrpcCall::take(BytesView message) {
+  waited_ = {};
+  Service& service = session()->service();
+  if (!method_->is_stream) {
+    if (call_ != nullptr) {
+      return finish({.code = Status::Code::unimplemented, .text = "this method takes one request, not several"});
+    }
+    if (message.size() > service.limits().request_bytes) {
+      return finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
+    }
+  }
+  const google::protobuf::Message* const request = parse_request(*method_, message);
+  if (request == nullptr) {
+    return finish({.code = Status::Code::internal,
+                   .text = "grpc: the request is not a valid " + method_->request->GetTypeName()});
+  }
+  if (call_ == nullptr) begin_call();
+  if (call_ != nullptr) call_->on_message(*request);
+}
+
+void GrpcCall::on_end() {
+  is_complete_ = true;
+  if (is_finished()) return;
+  if (reader_.memory() > 0) return finish({.code = Status::Code::internal, .text = "grpc: the request is cut off"});
+  if (call_ == nullptr) {
+    return finish({.code = Status::Code::unimplemented, .text = "this method takes one request, and there was none"});
+  }
+  call_->on_last_message();
+}
+
+void GrpcCall::on_gone() {
+  count(0);
+  detach();
+  const std::unique_ptr<Call> destroyed = std::exchange(call_, nullptr);
+}
+
+void GrpcCall::on_drained() {
+  if (!is_finished() && call_ != nullptr) call_->on_drained();
+}
+
+void GrpcCall::on_check(Instant now) {
+  if (is_finished()) return;
+  const Limits& limits = session()->service().limits();
+  if (deadline_ < now) {
+    return finish({.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"});
+  }
+  // Without this, a watch at a node that is cut off would be silent, and the client would not ask another one.
+  if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
+  const bool is_waiting = reader_.memory() > 0 || (call_ == nullptr && !is_complete_);
+  waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
+  if (waited_ > limits.request_time) {
+    finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
+  }
+}
+
+void GrpcCall::stop() { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
+
+void GrpcCall::count(std::size_t memory) {
+  if (memory != counted_) session()->count_received(std::exchange(counted_, memory), memory);
+}
+
+void GrpcCall::send(const google::protobuf::Message& answer) {
+  if (is_finished()) return;
+  const std::size_t before = body().size();
+  if (!append_message(body(), answer)) {
+    return finish({.code = Status::Code::resource_exhausted, .text = "grpc: the answer is larger than 2 GiB"});
+  }
+  if (!has_begun()) {
+    constexpr std::array<HttpField, 2> fields = {{status_ok, grpc_content_type}};
+    begin_answer(fields);
+  }
+  on_appended(body().size() - before);
+}
+
+void GrpcCall::finish(Status status) {
+  if (is_finished()) return;
+  session()->service().destroy_later(std::exchange(call_, nullptr));
+  text_ = percent_encode(status.text);
+  const HttpField number{"grpc-status", number_of(status.code)};
+  const HttpField text{"grpc-message", text_};
+  if (has_begun()) {
+    const std::array<HttpField, 2> trailers = {{number, text}};
+    return end_answer(std::span(trailers).first(text_.empty() ? 1 : 2));
+  }
+  // The last one says which compression is supported, after a request with another one.
+  const std::array<HttpField, 5> fields = {
+      {status_ok, grpc_content_type, number, text, {"grpc-accept-encoding", known_encodings}}};
+  const bool is_unimplemented = status.code == Status::Code::unimplemented;
+  answer_without_body(std::span(fields).first(is_unimplemented ? 5 : text_.empty() ? 3 : 4));
+}
+
+const node::Principal* GrpcCall::client() const { return session() == nullptr ? nullptr : session()->client(); }
+
+std::string GrpcCall::remote() const { return session() == nullptr ? "" : session()->client_address(); }
+
+}  // namespace zraft::etcd

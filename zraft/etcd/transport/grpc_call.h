@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One call of gRPC: the messages of its body, and its answers. A call with one request begins when the request is
+// complete, and a stream at once.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "zraft/etcd/transport/call.h"
+#include "zraft/etcd/transport/grpc_format.h"
+#include "zraft/etcd/transport/http2_stream.h"
+#include "zraft/etcd/transport/service.h"
+
+namespace zraft::etcd {
+
+class GrpcCall final : public Http2Stream, public Answers {
+ public:
+  GrpcCall(Http2Session& session, std::int32_t id);
+
+  void begin(const Http2Head& head) override;
+  void refuse(Status status) override { finish(std::move(status)); }
+  void on_data(BytesView data) override;
+  void on_end() override;
+  void on_gone() override;
+  void on_drained() override;
+  void on_check(Instant now) override;
+  void stop() override;
+
+  void send(const google::protobuf::Message& answer) override;
+  void finish(Status status) override;
+  [[nodiscard]] std::size_t queued_bytes() const override { return unsent().size(); }
+  [[nodiscard]] const node::Principal* client() const override;
+  [[nodiscard]] std::string remote() const override;
+  [[nodiscard]] Instant deadline() const override { return deadline_; }
+
+ private:
+  [[nodiscard]] bool is_finished() const { return session() == nullptr || is_answered(); }
+  void begin_call();
+  void take(BytesView message);
+  void count(std::size_t memory);
+
+  Method* method_ = nullptr;
+  Service::Presence presence_;
+  std::unique_ptr<Call> call_;
+  MessageReader reader_;
+  std::size_t counted_ = 0;  // memory of the reader, as the session knows it
+  Instant deadline_ = Instant::never();
+  Duration waited_;  // for the request
+  bool is_complete_ = false;
+  bool requires_leader_ = false;
+  std::string text_;  // of the status, encoded
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The format of gRPC above HTTP/2. A message in the body:
+//
+//   offset  0           1                   5
+//           compressed  length, big-endian  the message
+//
+// Messages and frames of HTTP/2 are independent: a message can be split, and a frame can have several.
+#pragma once
+
+#include <cstddef>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/time.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+class MessageReader {
+ public:
+  explicit MessageReader(std::size_t size_max) : size_max_(size_max) {}
+
+  // The header grpc-encoding of the request. Without a known one, messages must not be compressed.
+  void set_encoding(std::string_view name);
+
+  // Takes bytes from the front of `input`. Returns a message, or nothing if more input is needed. The view is valid
+  // until the next call, and as long as the input. A message that arrives at once is not copied. Errors: unimplemented
+  // (compressed in an unknown way), resource_exhausted (too large, also after it was decompressed), internal (cannot be
+  // decompressed); the reader cannot be used afterwards.
+  [[nodiscard]] std::expected<std::optional<BytesView>, Status> take(BytesView& input);
+
+  // Memory of an incomplete message.
+  [[nodiscard]] std::size_t memory() const { return buffer_.size(); }
+
+ private:
+  [[nodiscard]] std::expected<std::optional<BytesView>, Status> take_as_sent(BytesView& input);
+  [[nodiscard]] std::expected<std::size_t, Status> length_of(BytesView prefix);
+  [[nodiscard]] std::expected<std::optional<BytesView>, Status> decompress(BytesView message);
+
+  const std::size_t size_max_;
+  Bytes buffer_;        // an incomplete message with its prefix
+  Bytes decompressed_;  // the last message
+  bool is_complete_ = false;
+  bool can_decompress_ = false;
+  bool is_compressed_ = false;  // the present message
+};
+
+// The value of the header grpc-accept-encoding.
+constexpr std::string_view known_encodings = "identity,deflate,gzip";
+
+// Appends a message with its prefix. Returns false if it is too large for gRPC.
+[[nodiscard]] bool append_message(Bytes& out, const google::protobuf::Message& message);
+
+// The header grpc-timeout: at most 8 digits and a unit, such as "500m" for half a second.
+[[nodiscard]] std::optional<Duration> parse_timeout(std::string_view text);
+// The trailer grpc-message has only printable ASCII.
+[[nodiscard]] std::string percent_encode(std::string_view text);
+// The value of the trailer grpc-status.
+[[nodiscard]] std::string_view number_of(Status::Code code);
+
+}  // namespace zraft::etcd

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See http2_gateway_call.h.
+#include "zraft/etcd/transport/http2_gateway_call.h"
+
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "zraft/etcd/messages/json_format.h"
+#include "zraft/etcd/transport/gateway_routes.h"
+#include "zraft/etcd/transport/http2_session.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr HttpField json_content_type{"content-type", "application/json"};
+
+}  // namespace
+
+void Http2GatewayCall::begin(const Http2Head& head) {
+  request_ = {.method = head.method,
+              .path = head.path,
+              .host = head.authority,
+              .origin = head.origin,
+              .timeout = head.timeout,
+              .requires_leader = head.requires_leader};
+}
+
+void Http2GatewayCall::refuse(Status status) {
+  if (session() == nullptr || is_answered()) return;
+  if (call_ != nullptr) return call_->finish(std::move(status));
+  respond(http_status_of(status.code), {.body = error_json(status)});
+}
+
+void Http2GatewayCall::on_data(BytesView data) {
+  if (is_answered()) return;
+  const Service& service = session()->service();
+  if (request_.body.size() + data.size() > service.limits().body_bytes) {
+    return respond(413, service.explain({.status = 413}));
+  }
+  request_.body += data;
+  session()->count_received(0, data.size());
+}
+
+void Http2GatewayCall::on_end() {
+  if (is_answered()) return;
+  session()->count_received(request_.body.size(), 0);
+  call_ = std::make_shared<GatewayCall>(session()->service(), *this);
+  http::HttpRequest request = std::exchange(request_, {});
+  request_.method = request.method;  // for respond()
+  call_->start(std::move(request));
+}
+
+void Http2GatewayCall::on_gone() {
+  session()->count_received(request_.body.size(), 0);
+  detach();
+  if (call_ != nullptr) call_->detach();
+}
+
+void Http2GatewayCall::on_drained() {
+  if (call_ != nullptr) call_->on_sent();
+}
+
+void Http2GatewayCall::on_check(Instant now) {
+  if (call_ != nullptr) return call_->check(now);
+  const Limits& limits = session()->service().limits();
+  waited_ = waited_ + limits.check_interval;
+  if (waited_ > limits.request_time) {
+    refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
+  }
+}
+
+void Http2GatewayCall::respond(int status, http::HttpContent content) {
+  const std::string status_text = std::to_string(status);
+  const std::string size = std::to_string(content.body.size());
+  const std::string date = session()->date();
+  std::vector<HttpField> fields = {{":status", status_text}, {"content-type", content.type}, {"content-length", size}};
+  if (!date.empty()) fields.push_back({"date", date});
+  for (const auto& [name, value] : content.fields) fields.push_back({name, value});  // nghttp2 makes names lower case
+  if (request_.method == "HEAD") return answer_without_body(fields);
+  begin_answer(fields);
+  append(content.body);
+  end_answer({});
+}
+
+void Http2GatewayCall::write_part(Bytes part) {
+  if (!has_begun()) {
+    constexpr std::array<HttpField, 2> fields = {{{":status", "200"}, json_content_type}};
+    begin_answer(fields);
+  }
+  append(part);
+}
+
+void Http2GatewayCall::end_parts() {
+  if (!has_begun()) write_part({});
+  end_answer({});
+}
+
+void Http2GatewayCall::append(BytesView part) {
+  body() += part;
+  on_appended(part.size());
+}
+
+const node::Principal* Http2GatewayCall::principal() const { return session()->client(); }
+
+std::string Http2GatewayCall::client_address() const { return session()->client_address(); }
+
+}  // namespace zraft::etcd

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One request of the JSON API over HTTP/2. See gateway.h.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "zraft/etcd/transport/gateway.h"
+#include "zraft/etcd/transport/http2_stream.h"
+
+namespace zraft::etcd {
+
+class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
+ public:
+  Http2GatewayCall(Http2Session& session, std::int32_t id) : Http2Stream(session, id) {}
+
+  void begin(const Http2Head& head) override;
+  void refuse(Status status) override;
+  void on_data(BytesView data) override;
+  void on_end() override;
+  void on_gone() override;
+  void on_drained() override;
+  void on_check(Instant now) override;
+  void stop() override { refuse({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
+
+ private:
+  void respond(int status, http::HttpContent content) override;
+  void write_part(Bytes part) override;
+  void end_parts() override;
+  [[nodiscard]] std::size_t unsent_bytes() const override { return unsent().size(); }
+  [[nodiscard]] const node::Principal* principal() const override;
+  [[nodiscard]] std::string client_address() const override;
+
+  void append(BytesView part);
+
+  http::HttpRequest request_;
+  std::shared_ptr<GatewayCall> call_;  // null until the request is complete
+  Duration waited_;                    // for the request
+};
+
+}  // namespace zraft::etcd

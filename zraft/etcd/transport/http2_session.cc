@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See http2_session.h. nghttp2 allows a callback to submit frames, but not to send or receive. So answers leave in a
+// task of their own.
+#include "zraft/etcd/transport/http2_session.h"
+
+#include <nghttp2/nghttp2.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "zraft/base/check.h"
+#include "zraft/etcd/transport/grpc_call.h"
+#include "zraft/etcd/transport/http2_gateway_call.h"
+
+namespace zraft::etcd {
+namespace {
+
+// Bytes that a client may send before it has to wait for an acknowledgement. Requests are read at once, so this limits
+// only the speed over long distances.
+constexpr std::uint32_t stream_window = 1 << 20;
+constexpr std::int32_t connection_window = 16 << 20;
+constexpr std::uint64_t cancelled_burst = 20'000;
+constexpr std::uint64_t cancelled_per_second = 2'000;
+// Go's gRPC measures the connection with a ping of this content, to enlarge its window. As soon as one is acknowledged,
+// the next answer causes another: up to two more packets for each request. So the acknowledgement waits for the next
+// check, unless the answers fill a quarter of the first window. Smaller ones would not enlarge it.
+constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
+constexpr std::size_t probe_bytes = std::size_t{16} << 10;
+
+BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
+
+nghttp2_nv to_nv(const HttpField& field) {
+  const auto bytes = [](std::string_view text) {
+    return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 copies, and changes nothing
+  };
+  return {.name = bytes(field.name),
+          .value = bytes(field.value),
+          .namelen = field.name.size(),
+          .valuelen = field.value.size(),
+          .flags = NGHTTP2_NV_FLAG_NONE};
+}
+
+struct Fields {
+  explicit Fields(std::span<const HttpField> fields) : size(fields.size()) {
+    CHECK(size <= all.size(), "an answer has few headers");
+    std::ranges::transform(fields, all.begin(), to_nv);
+  }
+  std::array<nghttp2_nv, 8> all{};
+  std::size_t size;
+};
+
+bool ends_request(const nghttp2_frame& frame) { return (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0; }
+
+}  // namespace
+
+struct Http2Session::Callbacks {
+  static Http2Session& self(void* data) { return *static_cast<Http2Session*>(data); }
+  static bool is_request(const nghttp2_frame* frame) {
+    return frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST;
+  }
+
+  static int on_begin_headers(nghttp2_session* /*session*/, const nghttp2_frame* frame, void* data) {
+    if (is_request(frame)) self(data).head_.clear();
+    return 0;
+  }
+
+  static int on_header(nghttp2_session* /*session*/, const nghttp2_frame* frame, const std::uint8_t* name,
+                       std::size_t name_size, const std::uint8_t* value, std::size_t value_size, std::uint8_t /*flags*/,
+                       void* data) {
+    if (is_request(frame)) self(data).head_.add(view(name, name_size), view(value, value_size));
+    return 0;
+  }
+
+  static int on_frame(nghttp2_session* /*session*/, const nghttp2_frame* frame, void* data) {
+    Http2Session& session = self(data);
+    if (is_request(frame)) {
+      session.open_stream(frame->hd.stream_id, ends_request(*frame));
+    } else if (frame->hd.type == NGHTTP2_SETTINGS) {
+      session.has_settings_ = true;
+    } else if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
+      if (!session.take_ping(frame->ping.opaque_data)) return NGHTTP2_ERR_CALLBACK_FAILURE;
+    } else if ((frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS) && ends_request(*frame)) {
+      if (Http2Stream* const stream = session.find(frame->hd.stream_id)) stream->on_end();
+    }
+    return 0;
+  }
+
+  static int on_data(nghttp2_session* /*session*/, std::uint8_t /*flags*/, std::int32_t id, const std::uint8_t* bytes,
+                     std::size_t size, void* data) {
+    if (Http2Stream* const stream = self(data).find(id)) stream->on_data(view(bytes, size));
+    return 0;
+  }
+
+  static int on_close(nghttp2_session* /*session*/, std::int32_t id, std::uint32_t /*error*/, void* data) {
+    if (Http2Stream* const stream = self(data).find(id)) self(data).close_stream(*stream);
+    return 0;
+  }
+
+  // An answer can be complete before the request is. Then the client need not send the rest.
+  static int on_sent(nghttp2_session* session, const nghttp2_frame* frame, void* /*data*/) {
+    const bool is_answer = frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS;
+    if (is_answer && ends_request(*frame) &&
+        nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) == 0) {
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+    }
+    return 0;
+  }
+
+  // Says how much of the body goes into the next frame, and what follows it.
+  static ssize_t read_body(nghttp2_session* session, std::int32_t id, std::uint8_t* /*buffer*/, std::size_t size_max,
+                           std::uint32_t* flags, nghttp2_data_source* source, void* /*data*/) {
+    const Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
+    const std::size_t left = stream.unsent().size();
+    if (left == 0 && !stream.is_answered()) return NGHTTP2_ERR_DEFERRED;
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (left <= size_max && stream.is_answered()) {
+      *flags |= NGHTTP2_DATA_FLAG_EOF;
+      if (!stream.trailers().empty()) {
+        *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        const Fields fields(stream.trailers());
+        nghttp2_submit_trailer(session, id, fields.all.data(), fields.size);
+      }
+    }
+    return static_cast<ssize_t>(std::min(left, size_max));
+  }
+
+  static int send_body(nghttp2_session* /*session*/, nghttp2_frame* /*frame*/, const std::uint8_t* head,
+                       std::size_t size, nghttp2_data_source* source, void* data) {
+    constexpr std::size_t head_size = 9;
+    Http2Session& session = self(data);
+    if (session.output_->size() >= session.output_max_) return NGHTTP2_ERR_WOULDBLOCK;
+    Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
+    *session.output_ += view(head, head_size);
+    *session.output_ += stream.unsent().substr(0, size);
+    stream.remove_sent(size);
+    session.unsent_bytes_ -= size;
+    session.sent_since_probe_ += size;
+    if (session.sent_since_probe_ >= probe_bytes) session.answer_probe();
+    if (stream.unsent().empty() && !stream.is_answered()) session.drained_.push_back(stream.weak_from_this());
+    return 0;
+  }
+
+  static const nghttp2_session_callbacks* all() {
+    static const nghttp2_session_callbacks* const made = [] {
+      nghttp2_session_callbacks* callbacks = nullptr;
+      CHECK(nghttp2_session_callbacks_new(&callbacks) == 0, "nghttp2 has no memory");
+      nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+      nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+      nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+      nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+      nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+      nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
+      nghttp2_session_callbacks_set_send_data_callback(callbacks, send_body);
+      return callbacks;
+    }();
+    return made;
+  }
+
+  static const nghttp2_option* options() {
+    static const nghttp2_option* const made = [] {
+      nghttp2_option* option = nullptr;
+      CHECK(nghttp2_option_new(&option) == 0, "nghttp2 has no memory");
+      nghttp2_option_set_no_closed_streams(option, 1);  // no memory for ended requests
+      nghttp2_option_set_no_auto_ping_ack(option, 1);
+      // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
+      nghttp2_option_set_no_http_messaging(option, 1);
+      // The default ends connections on which many calls reach their deadline.
+      nghttp2_option_set_stream_reset_rate_limit(option, cancelled_burst, cancelled_per_second);
+      return option;
+    }();
+    return made;
+  }
+};
+
+Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(service), outlet_(outlet) {
+  CHECK(nghttp2_session_server_new2(&session_, Callbacks::all(), this, Callbacks::options()) == 0,
+        "nghttp2 has no memory");
+  const Limits& limits = service_.limits();
+  // A client waits when it has reached the announced number. So it is larger than the limit, which has a clear answer.
+  const std::array<nghttp2_settings_entry, 3> settings = {{
+      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(2 * limits.calls_per_connection)},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_window},
+      {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(limits.header_bytes)},
+  }};
+  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
+  nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, connection_window);
+  outlet_.want_flush();
+}
+
+Http2Session::~Http2Session() {
+  while (!streams_.empty()) close_stream(*streams_.back());
+  nghttp2_session_del(session_);
+}
+
+bool Http2Session::receive(BytesView input) {
+  const ssize_t taken =
+      nghttp2_session_mem_recv(session_, reinterpret_cast<const std::uint8_t*>(input.data()), input.size());
+  if (taken < 0) return false;
+  if (nghttp2_session_want_write(session_) != 0 || is_over()) outlet_.want_flush();
+  return true;
+}
+
+void Http2Session::produce(Bytes& out, std::size_t size_max) {
+  output_ = &out;
+  output_max_ = size_max;
+  while (out.size() < size_max) {
+    const std::uint8_t* data = nullptr;
+    const ssize_t size = nghttp2_session_mem_send(session_, &data);
+    if (size <= 0) break;
+    out += view(data, static_cast<std::size_t>(size));
+  }
+  output_ = nullptr;
+  // The calls may answer at once, which asks for another flush.
+  for (const auto& drained : std::exchange(drained_, {})) {
+    if (const auto stream = drained.lock(); stream && stream->unsent().empty()) stream->on_drained();
+  }
+}
+
+bool Http2Session::is_over() const {
+  return nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
+}
+
+bool Http2Session::check(Instant now) {
+  if (!has_settings_) {
+    waited_ = waited_ + service_.limits().check_interval;
+    if (waited_ > service_.limits().request_time) return false;
+  }
+  for (const auto& stream : streams_) stream->on_check(now);
+  if (has_probe_) outlet_.want_flush();
+  answer_probe();
+  return true;
+}
+
+// Returns false if the client sends pings and does not read their acknowledgements.
+bool Http2Session::take_ping(std::span<const std::uint8_t, 8> content) {
+  if (has_probe_ || !std::ranges::equal(content, probe_content)) {
+    return nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, content.data()) == 0;
+  }
+  has_probe_ = true;
+  if (sent_since_probe_ >= probe_bytes) answer_probe();
+  return true;
+}
+
+void Http2Session::answer_probe() {
+  if (!has_probe_ || nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, probe_content.data()) != 0) return;
+  has_probe_ = false;
+  sent_since_probe_ = 0;
+}
+
+// Requests that are on their way are still served. If this named the last one that was served, a client would send a
+// later one again, and a write could be done twice.
+void Http2Session::send_away() {
+  nghttp2_submit_shutdown_notice(session_);
+  outlet_.want_flush();
+}
+
+void Http2Session::stop() {
+  for (const auto& stream : streams_) stream->stop();
+  nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
+                        NGHTTP2_NO_ERROR, nullptr, 0);
+  outlet_.want_flush();
+}
+
+void Http2Session::submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body) {
+  const Fields headers(fields);
+  const nghttp2_data_provider body{.source = {.ptr = &stream}, .read_callback = Callbacks::read_body};
+  nghttp2_submit_response(session_, stream.id(), headers.all.data(), headers.size, has_body ? &body : nullptr);
+  outlet_.want_flush();
+}
+
+void Http2Session::on_appended(Http2Stream& stream, std::size_t size) {
+  unsent_bytes_ += size;
+  nghttp2_session_resume_data(session_, stream.id());  // no effect if it does not wait for data
+  outlet_.want_flush();
+}
+
+void Http2Session::open_stream(std::int32_t id, bool is_complete) {
+  std::shared_ptr<Http2Stream> stream;
+  if (head_.is_grpc()) {
+    stream = std::make_shared<GrpcCall>(*this, id);
+  } else {
+    stream = std::make_shared<Http2GatewayCall>(*this, id);
+  }
+  Http2Stream& opened = *stream;
+  opened.position = streams_.size();
+  streams_.push_back(std::move(stream));
+  nghttp2_session_set_stream_user_data(session_, id, &opened);
+  const Limits& limits = service_.limits();
+  if (head_.size > limits.header_bytes) {
+    opened.refuse({.code = Status::Code::resource_exhausted, .text = "the headers of the request are too large"});
+  } else if (streams_.size() > limits.calls_per_connection) {
+    opened.refuse({.code = Status::Code::resource_exhausted, .text = "etcdserver: too many requests"});
+  } else {
+    opened.begin(head_);
+  }
+  if (is_complete) opened.on_end();
+}
+
+void Http2Session::close_stream(Http2Stream& stream) {
+  const std::size_t position = stream.position;
+  std::swap(streams_[position], streams_.back());
+  streams_[position]->position = position;
+  const std::shared_ptr<Http2Stream> closed = std::move(streams_.back());
+  streams_.pop_back();
+  unsent_bytes_ -= closed->unsent().size();
+  nghttp2_session_set_stream_user_data(session_, closed->id(), nullptr);
+  closed->on_gone();
+}
+
+Http2Stream* Http2Session::find(std::int32_t id) const {
+  return static_cast<Http2Stream*>(nghttp2_session_get_stream_user_data(session_, id));
+}
+
+}  // namespace zraft::etcd

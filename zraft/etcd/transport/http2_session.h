@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One connection of HTTP/2. nghttp2 keeps the state of the protocol; this file connects its callbacks to the streams.
+//
+// nghttp2 has its own buffer for frames, but the bodies of answers go from the stream to the output directly.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "zraft/etcd/transport/http2_stream.h"
+#include "zraft/etcd/transport/service.h"
+#include "zraft/http/protocol.h"
+
+struct nghttp2_session;
+
+namespace zraft::etcd {
+
+class Http2Session final : public http::Protocol {
+ public:
+  Http2Session(Service& service, http::Outlet& outlet);
+  ~Http2Session() override;
+  Http2Session(const Http2Session&) = delete;
+  Http2Session& operator=(const Http2Session&) = delete;
+
+  [[nodiscard]] bool receive(BytesView input) override;
+  void produce(Bytes& out, std::size_t size_max) override;
+  [[nodiscard]] bool is_over() const override;
+  [[nodiscard]] std::size_t memory() const override { return received_bytes_ + unsent_bytes_; }
+  [[nodiscard]] bool check(Instant now) override;
+  void send_away() override;
+  void stop() override;
+
+  // For the streams.
+  [[nodiscard]] Service& service() const { return service_; }
+  [[nodiscard]] const node::Principal* client() const { return outlet_.client(); }
+  [[nodiscard]] std::string client_address() const { return outlet_.client_address(); }
+  [[nodiscard]] std::string date() const { return outlet_.date(); }
+  void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
+  void on_appended(Http2Stream& stream, std::size_t size);
+  // Memory of an incomplete request.
+  void count_received(std::size_t before, std::size_t now) { received_bytes_ += now - before; }
+
+ private:
+  struct Callbacks;
+
+  [[nodiscard]] bool take_ping(std::span<const std::uint8_t, 8> content);
+  void answer_probe();
+  void open_stream(std::int32_t id, bool is_complete);
+  void close_stream(Http2Stream& stream);
+  [[nodiscard]] Http2Stream* find(std::int32_t id) const;
+
+  Service& service_;
+  http::Outlet& outlet_;
+  nghttp2_session* session_ = nullptr;
+  Http2Head head_;  // of the request whose headers arrive
+  std::vector<std::shared_ptr<Http2Stream>> streams_;
+  std::vector<std::weak_ptr<Http2Stream>> drained_;
+  Bytes* output_ = nullptr;  // during produce()
+  std::size_t output_max_ = 0;
+  std::size_t received_bytes_ = 0;
+  std::size_t unsent_bytes_ = 0;
+  std::size_t sent_since_probe_ = 0;  // bytes of bodies, since a ping that measures was acknowledged
+  bool has_probe_ = false;            // such a ping waits
+  bool has_settings_ = false;         // of the client
+  Duration waited_;                   // for them
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One request of an HTTP/2 connection, and the body of its answer. GrpcCall and Http2GatewayCall say what it means.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/time.h"
+#include "zraft/etcd/transport/call.h"
+#include "zraft/node/network.h"
+
+namespace zraft::etcd {
+
+class Http2Session;
+
+struct HttpField {
+  std::string_view name;
+  std::string_view value;
+};
+
+// The headers of a request that mean something here.
+struct Http2Head {
+  std::string method = {};
+  std::string path = {};
+  std::string authority = {};
+  std::string content_type = {};
+  std::string origin = {};
+  std::string timeout = {};
+  std::string encoding = {};  // of gRPC messages
+  bool requires_leader = false;
+  std::size_t size = 0;  // of all headers
+
+  // Keeps the memory of the strings.
+  void clear();
+  void add(std::string_view name, std::string_view value);
+  [[nodiscard]] bool is_grpc() const;
+};
+
+class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
+ public:
+  Http2Stream(Http2Session& session, std::int32_t id) : session_(&session), id_(id) {}
+  virtual ~Http2Stream() = default;
+  Http2Stream(const Http2Stream&) = delete;
+  Http2Stream& operator=(const Http2Stream&) = delete;
+
+  // The session calls these. First one of the next two.
+  virtual void begin(const Http2Head& head) = 0;
+  virtual void refuse(Status status) = 0;
+  virtual void on_data(BytesView data) = 0;
+  virtual void on_end() = 0;  // of the request
+  // The client has cancelled the request, or the answer was sent, or the connection has ended. Nothing follows.
+  virtual void on_gone() = 0;
+  virtual void on_drained() = 0;  // no part of the answer is left to send
+  virtual void on_check(Instant now) = 0;
+  virtual void stop() = 0;  // the server stops
+
+  [[nodiscard]] std::int32_t id() const { return id_; }
+  [[nodiscard]] BytesView unsent() const { return BytesView(body_).substr(sent_); }
+  void remove_sent(std::size_t size);
+  [[nodiscard]] bool is_answered() const { return is_answered_; }
+  [[nodiscard]] std::span<const HttpField> trailers() const { return {trailers_, trailers_size_}; }
+
+  std::size_t position = 0;  // among the streams of the session
+
+ protected:
+  [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()
+  void detach() { session_ = nullptr; }
+  // Sends the headers of an answer with a body, before its first part.
+  void begin_answer(std::span<const HttpField> fields);
+  [[nodiscard]] bool has_begun() const { return has_begun_; }
+  // Append to body() only between these two calls.
+  [[nodiscard]] Bytes& body() { return body_; }
+  void on_appended(std::size_t size);
+  // No part of the body follows. The texts of the trailers must live as long as the stream.
+  void end_answer(std::span<const HttpField> trailers);
+  // Sends an answer without a body.
+  void answer_without_body(std::span<const HttpField> fields);
+
+ private:
+  Http2Session* session_;
+  const std::int32_t id_;
+  bool has_begun_ = false;
+  bool is_answered_ = false;
+  std::uint8_t trailers_size_ = 0;
+  HttpField trailers_[2] = {};
+  Bytes body_;
+  std::size_t sent_ = 0;  // from the front of the body
+};
+
+}  // namespace zraft::etcd

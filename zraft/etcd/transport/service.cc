@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See service.h.
+#include "zraft/etcd/transport/service.h"
+
+#include <utility>
+
+#include "zraft/etcd/messages/json_format.h"
+#include "zraft/etcd/transport/gateway.h"
+#include "zraft/etcd/transport/http2_session.h"
+
+namespace zraft::etcd {
+namespace {
+
+// A message keeps the memory of its strings. After a larger request than this, the memory is released.
+constexpr std::size_t kept_max = std::size_t{64} << 10;
+
+// JSON has bytes in base64, which needs a third more.
+ServiceOptions with_body_limit(ServiceOptions options) {
+  options.limits.body_bytes = options.limits.message_bytes / 3 * 4 + 4096;
+  return options;
+}
+
+}  // namespace
+
+Service::Service(node::Loop& loop, ServiceOptions options, Methods methods)
+    : loop_(loop), options_(with_body_limit(std::move(options))), methods_(std::move(methods)) {
+  if (!options_.problem) return;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) look_for_leader();
+  });
+}
+
+Service::~Service() { on_stopped(); }
+
+std::shared_ptr<http::Exchange> Service::begin(http::HttpAnswer& answer) {
+  return std::make_shared<GatewayCall>(*this, answer);
+}
+
+std::unique_ptr<http::Protocol> Service::begin_http2(http::Outlet& outlet) {
+  return std::make_unique<Http2Session>(*this, outlet);
+}
+
+http::HttpContent Service::explain(const http::HttpProblem& problem) const {
+  if (problem.status == 413) {
+    return {.body = error_json({.code = Status::Code::resource_exhausted, .text = "etcdserver: request is too large"})};
+  }
+  const bool is_large = problem.status == 414 || problem.status == 431;
+  return {.body = error_json({.code = is_large ? Status::Code::resource_exhausted : Status::Code::invalid_argument,
+                              .text = problem.text})};
+}
+
+Method* Service::find(std::string_view name) {
+  const auto found = methods_.find(name);
+  return found == methods_.end() ? nullptr : &found->second;
+}
+
+Status Service::unimplemented(std::string_view name) const {
+  std::string text = "unknown method " + std::string(name);
+  if (const std::string instead = options_.instead ? options_.instead(name) : ""; !instead.empty()) {
+    text += "; " + instead;
+  }
+  return {.code = Status::Code::unimplemented, .text = std::move(text)};
+}
+
+Health Service::health() const {
+  if (options_.health) return options_.health();
+  return {.leader = options_.problem ? options_.problem() : ""};
+}
+
+// Also without connections: the first request of a new one may need the answer.
+void Service::look_for_leader() {
+  loop_.wake_at(loop_.now() + limits().check_interval, [this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    without_leader_ = options_.problem().empty() ? Duration{} : without_leader_ + limits().check_interval;
+    look_for_leader();
+  });
+}
+
+bool Service::has_lost_leader() const {
+  // It may have come back since the last look.
+  return without_leader_ >= limits().time_without_leader && !options_.problem().empty();
+}
+
+void Service::destroy_later(std::unique_ptr<Call> call) {
+  if (call == nullptr) return;
+  ended_->push_back(std::move(call));
+  if (ended_->size() == 1) {
+    loop_.post([ended = ended_] { const Calls destroyed = std::exchange(*ended, {}); });
+  }
+}
+
+void Service::on_stopped() {
+  while (!ended_->empty()) const Calls destroyed = std::exchange(*ended_, {});
+}
+
+const google::protobuf::Message* parse_request(Method& method, std::string_view bytes) {
+  if (bytes.size() > kept_max) method.request.reset(method.request->New());
+  const bool is_valid = method.request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  return is_valid ? method.request.get() : nullptr;
+}
+
+}  // namespace zraft::etcd
