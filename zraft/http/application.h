@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +26,9 @@ struct Limits {
   // All connections together: requests that are not answered, and answers that the clients have not read. Above it, the
   // connection that uses the most is closed.
   std::size_t memory_bytes = std::size_t{256} << 20;
+  // With a value, unread answers have `memory_bytes` for themselves, and the application makes them as the clients read
+  // (Outlet::has_room). While they use more than half, a client that reads nothing for this time is disconnected.
+  std::optional<Duration> stall_time = std::nullopt;
   // Times to wait, exact to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
   Duration idle_time = Duration::seconds(300);    // of HTTP/1.1. An HTTP/2 connection may be idle for ever
@@ -69,6 +73,8 @@ class HttpAnswer {
   virtual void write_part(Bytes part) = 0;
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
+  [[nodiscard]] virtual bool has_room() const { return true; }  // see Outlet
+  [[nodiscard]] virtual bool can_hold(std::size_t /*size*/) const { return true; }
   [[nodiscard]] virtual const node::Principal* principal() const = 0;
   [[nodiscard]] virtual std::string client_address() const = 0;
 };

@@ -14,7 +14,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t write_size = std::size_t{256} << 10;
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // each connection may always have so much
+constexpr std::size_t control_bytes_max = 64;  // a client that takes no more at once only exchanges pings
 
 }  // namespace
 
@@ -42,8 +43,31 @@ bool Connection::choose_protocol(BytesView& input) {
 }
 
 void Connection::want_flush() {
+  count_unread();
   count_memory();
   flush_soon();
+}
+
+void Connection::count_unread() {
+  if (!all_.application().limits().stall_time) return;
+  const std::size_t bytes = protocol_ == nullptr ? 0 : protocol_->unread_bytes();
+  all_.count_unread(std::exchange(unread_bytes_, bytes), bytes);
+}
+
+std::size_t Connection::memory() const {
+  if (protocol_ == nullptr) return 0;
+  return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
+}
+
+// The second half is for clients that keep up, so that a slow one does not delay them.
+bool Connection::has_room() const {
+  const std::size_t bytes_max = all_.application().limits().memory_bytes;
+  return all_.unread_bytes() < (unread_bytes_ < small_backlog_bytes ? bytes_max : bytes_max / 2);
+}
+
+bool Connection::can_hold(std::size_t size) const {
+  return all_.unread_bytes() < 2 * all_.application().limits().memory_bytes ||
+         unread_bytes_ + size <= small_backlog_bytes;
 }
 
 // RFC 9110, 5.6.7. The names are English, because the process never sets a locale.
@@ -58,8 +82,10 @@ std::string Connection::date() const {
 bool Connection::fill() {
   if (protocol_ == nullptr || is_finished_) return false;
   Bytes out;
-  protocol_->produce(out, write_size);
+  protocol_->produce(out, all_.write_size());
+  count_unread();
   if (out.empty()) return false;
+  if (out.size() > control_bytes_max) stalled_ = {};
   queue().push(std::move(out));
   return true;
 }
@@ -82,8 +108,20 @@ std::optional<Duration> Connection::silence() const {
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }
 
+bool Connection::is_stalled() {
+  const Limits& limits = all_.application().limits();
+  count_unread();
+  stalled_ = unread_bytes_ > small_backlog_bytes ? stalled_ + limits.check_interval : Duration{};
+  return limits.stall_time && stalled_ > *limits.stall_time && all_.unread_bytes() > limits.memory_bytes / 2;
+}
+
 void Connection::check(Instant now) {
   const Limits& limits = all_.application().limits();
+  if (is_stalled()) {
+    return close({Code::busy, "closed the connection to " + remote() + ": it has read nothing for " +
+                                  std::to_string(stalled_.ns / 1'000'000) + " ms, and other clients need the " +
+                                  std::to_string(unread_bytes_) + " bytes of its answers"});
+  }
   if (protocol_ != nullptr && !is_finished_) {
     if (!protocol_->check(now)) close({Code::timeout, remote() + " was silent for too long"});
     return;
@@ -103,6 +141,7 @@ void Connection::stop() {
 
 void Connection::on_closed(const Error& why) {
   const std::unique_ptr<Protocol> destroyed = std::exchange(protocol_, nullptr);
+  count_unread();
   if (why.code == Code::busy || why.code == Code::wrong_owner) all_.log(why.text);
   all_.remove(*this);
 }

@@ -29,6 +29,8 @@ class Connection final : public net::TcpConnection, public Outlet {
   [[nodiscard]] const node::Principal* client() const override { return principal(); }
   [[nodiscard]] std::string client_address() const override { return remote(); }
   [[nodiscard]] std::string date() const override;
+  [[nodiscard]] bool has_room() const override;
+  [[nodiscard]] bool can_hold(std::size_t size) const override;
   [[nodiscard]] std::optional<Duration> silence() const;  // see Protocol
 
   std::size_t position = 0;  // among all connections
@@ -38,15 +40,19 @@ class Connection final : public net::TcpConnection, public Outlet {
   [[nodiscard]] bool fill() override;
   void on_all_sent() override;
   [[nodiscard]] bool end_input() override;
-  [[nodiscard]] std::size_t memory() const override { return protocol_ == nullptr ? 0 : protocol_->memory(); }
+  [[nodiscard]] std::size_t memory() const override;
   void on_closed(const Error& why) override;  // also destroys the calls, so never inside a function of a call
   [[nodiscard]] bool choose_protocol(BytesView& input);
+  void count_unread();
+  [[nodiscard]] bool is_stalled();
 
   Connections& all_;
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // until they are enough to choose
   bool is_finished_ = false;            // the client has everything, and must close the connection now
   Duration waited_;                     // for the first bytes, or for the client to close
+  std::size_t unread_bytes_ = 0;        // as counted in Connections; 0 without Limits::stall_time
+  Duration stalled_;                    // since the client has taken some of them
 };
 
 }  // namespace zraft::http

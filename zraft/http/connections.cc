@@ -15,6 +15,13 @@ namespace {
 
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // until requests that are on their way have arrived
 constexpr Duration look_pause = Duration::milliseconds(5);
+constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
+constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
+
+std::string advice_for(const std::string& port, const Limits& limits) {
+  return "; a client of the " + port +
+         (limits.stall_time ? " must send fewer large requests at once" : " must read its answers faster");
+}
 
 }  // namespace
 
@@ -25,7 +32,7 @@ Connections::Connections(net::EventLoop& loop, const PortOptions& options, std::
       application_(std::move(application)),
       shared_(std::make_shared<net::TcpConnections>(
           loop, net::TcpConnections::Settings{.inbound_bytes_max = application_->limits().memory_bytes,
-                                              .advice = "; a client of the " + name_ + " must read its answers faster",
+                                              .advice = advice_for(name_, application_->limits()),
                                               .tls = options.tls,
                                               .is_http = options.has_http2})) {}
 
@@ -61,6 +68,11 @@ void Connections::remove(const Connection& connection) {
   std::swap(connections_[position], connections_.back());
   connections_[position]->position = position;
   connections_.pop_back();
+}
+
+// What a full socket does not take stays in the queue. With small writes, the queues of all connections fit the limit.
+std::size_t Connections::write_size() const {
+  return shared_->inbound_bytes < application_->limits().memory_bytes / 4 ? large_write_bytes : small_write_bytes;
 }
 
 void Connections::send_away(std::move_only_function<void()> done) {

@@ -30,6 +30,9 @@ class Connections : public std::enable_shared_from_this<Connections> {
   // For the connections.
   [[nodiscard]] Application& application() { return *application_; }
   void remove(const Connection& connection);
+  [[nodiscard]] std::size_t write_size() const;  // bytes that a connection may put into its queue at once
+  [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
+  void count_unread(std::size_t before, std::size_t now) { unread_bytes_ += now - before; }
   void log(const std::string& text);  // not more than once in each check interval
 
  private:
@@ -44,6 +47,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   const std::unique_ptr<Application> application_;
   const std::shared_ptr<net::TcpConnections> shared_;
   std::vector<std::shared_ptr<Connection>> connections_;
+  std::size_t unread_bytes_ = 0;
   Instant quiet_until_;
   node::TimerId timer_;
 };

@@ -3,6 +3,7 @@
 // See http1_session.h.
 #include "zraft/http/http1_session.h"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <string>
@@ -67,7 +68,7 @@ void Http1Session::take(BytesView& input) {
       return respond(taken.error().status, application_.explain(taken.error()));
     }
     if (reader_.take_expectation()) {
-      output_ += "HTTP/1.1 100 Continue\r\n\r\n";
+      output_.tail() += "HTTP/1.1 100 Continue\r\n\r\n";
       outlet_.want_flush();
     }
     if (!*taken) return;
@@ -105,7 +106,7 @@ void Http1Session::end_request() {
 // Programs such as nc close their side after the request.
 bool Http1Session::end_input() {
   is_input_over_ = true;
-  if (exchange_ == nullptr) return !output_.empty();
+  if (exchange_ == nullptr) return !output_.is_empty();
   return exchange_->end_input();
 }
 
@@ -114,11 +115,13 @@ std::optional<Duration> Http1Session::silence() const {
 }
 
 // Runs in a task of its own, so no function of the exchange is running.
-void Http1Session::produce(Bytes& out, std::size_t /*size_max*/) {
+void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (exchange_ != nullptr && is_answered_) end_request();
   if (exchange_ == nullptr && !waiting_.empty()) take_waiting();
-  if (output_.empty()) return;
-  out += std::exchange(output_, {});
+  if (output_.is_empty()) return;
+  output_.move_to(out, std::min(output_.size(), size_max));
+  if (reader_.is_between_requests()) waited_ = {};  // a client that reads is not idle
+  if (!output_.is_empty()) return;
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();
   if (exchange_ == nullptr && !waiting_.empty()) outlet_.want_flush();
 }
@@ -139,24 +142,24 @@ void Http1Session::stop() {
 }
 
 void Http1Session::begin_answer(int status, const std::string& type) {
-  output_ += (reader_.is_http_1_0() ? "HTTP/1.0 " : "HTTP/1.1 ") + std::to_string(status) + ' ';
-  output_ += reason_of(status);
-  output_ += "\r\nContent-Type: " + type + "\r\n";
-  if (const std::string date = outlet_.date(); !date.empty()) output_ += "Date: " + date + "\r\n";
+  output_.tail() += (reader_.is_http_1_0() ? "HTTP/1.0 " : "HTTP/1.1 ") + std::to_string(status) + ' ';
+  output_.tail() += reason_of(status);
+  output_.tail() += "\r\nContent-Type: " + type + "\r\n";
+  if (const std::string date = outlet_.date(); !date.empty()) output_.tail() += "Date: " + date + "\r\n";
 }
 
 void Http1Session::respond(int status, HttpContent content) {
   begin_answer(status, content.type);
-  for (const auto& [name, value] : content.fields) output_ += name + ": " + value + "\r\n";
-  if (!content.coding.empty()) output_ += "Content-Encoding: " + content.coding + "\r\n";
-  if (status == 501) output_ += "Allow: POST\r\n";
+  for (const auto& [name, value] : content.fields) output_.tail() += name + ": " + value + "\r\n";
+  if (!content.coding.empty()) output_.tail() += "Content-Encoding: " + content.coding + "\r\n";
+  if (status == 501) output_.tail() += "Allow: POST\r\n";
   if (is_last_) {
-    output_ += "Connection: close\r\n";
+    output_.tail() += "Connection: close\r\n";
   } else if (reader_.is_http_1_0()) {
-    output_ += "Connection: keep-alive\r\n";
+    output_.tail() += "Connection: keep-alive\r\n";
   }
-  output_ += "Content-Length: " + std::to_string(content.body.size()) + "\r\n\r\n";
-  if (!is_head_) output_ += content.body;
+  output_.tail() += "Content-Length: " + std::to_string(content.body.size()) + "\r\n\r\n";
+  if (!is_head_) output_.tail() += content.body;
   is_answered_ = true;
   outlet_.want_flush();
 }
@@ -166,28 +169,28 @@ void Http1Session::begin_parts() {
   // A body without a length ends with the connection.
   if (reader_.is_http_1_0()) is_last_ = true;
   begin_answer(200, exchange_->type_of_parts());
-  if (!reader_.is_http_1_0()) output_ += "Transfer-Encoding: chunked\r\n";
-  output_ += is_last_ ? "Connection: close\r\n\r\n" : "\r\n";
+  if (!reader_.is_http_1_0()) output_.tail() += "Transfer-Encoding: chunked\r\n";
+  output_.tail() += is_last_ ? "Connection: close\r\n\r\n" : "\r\n";
 }
 
 void Http1Session::write_part(Bytes part) {
   if (is_head_) return end_parts();
   begin_parts();
   if (reader_.is_http_1_0()) {
-    output_ += part;
+    output_.tail() += part;
   } else {
     std::array<char, 24> size{};
     std::snprintf(size.data(), size.size(), "%zx\r\n", part.size());
-    output_ += size.data();
-    output_ += part;
-    output_ += "\r\n";
+    output_.tail() += size.data();
+    output_.tail() += part;
+    output_.tail() += "\r\n";
   }
   outlet_.want_flush();
 }
 
 void Http1Session::end_parts() {
   begin_parts();
-  if (!reader_.is_http_1_0() && !is_head_) output_ += "0\r\n\r\n";
+  if (!reader_.is_http_1_0() && !is_head_) output_.tail() += "0\r\n\r\n";
   is_answered_ = true;
   outlet_.want_flush();
 }

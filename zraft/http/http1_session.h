@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "zraft/http/application.h"
+#include "zraft/http/backlog.h"
 #include "zraft/http/http1_reader.h"
 #include "zraft/http/protocol.h"
 
@@ -34,6 +35,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   [[nodiscard]] std::size_t memory() const override {
     return output_.size() + waiting_.size() + reader_.memory() + body_size_;
   }
+  [[nodiscard]] std::size_t unread_bytes() const override { return output_.size(); }
   [[nodiscard]] std::optional<Duration> silence() const override;
   [[nodiscard]] bool check(Instant now) override;
   void send_away() override { is_leaving_ = true; }
@@ -44,6 +46,8 @@ class Http1Session final : public Protocol, public HttpAnswer {
   void write_part(Bytes part) override;
   void end_parts() override;
   [[nodiscard]] std::size_t unsent_bytes() const override { return output_.size(); }
+  [[nodiscard]] bool has_room() const override { return outlet_.has_room(); }
+  [[nodiscard]] bool can_hold(std::size_t size) const override { return outlet_.can_hold(size); }
   [[nodiscard]] const node::Principal* principal() const override { return outlet_.client(); }
   [[nodiscard]] std::string client_address() const override { return outlet_.client_address(); }
 
@@ -64,7 +68,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   bool is_last_ = false;     // the connection ends after this answer
   bool is_leaving_ = false;  // the next answer is the last one
   bool is_input_over_ = false;
-  Bytes output_;
+  Backlog output_;
   Bytes waiting_;          // received while a request is being answered
   std::size_t taken_ = 0;  // from its front
   Duration waited_;

@@ -24,6 +24,10 @@ class Outlet {
   [[nodiscard]] virtual std::string client_address() const = 0;
   // The value of the header Date. Empty: there is no clock.
   [[nodiscard]] virtual std::string date() const { return {}; }
+  // Backpressure: false while the clients of the port have left so much unread that answers which can wait should.
+  [[nodiscard]] virtual bool has_room() const { return true; }
+  // False if even an answer of this size that cannot wait must be dropped.
+  [[nodiscard]] virtual bool can_hold(std::size_t /*size*/) const { return true; }
 };
 
 class Protocol {
@@ -37,8 +41,10 @@ class Protocol {
   [[nodiscard]] virtual bool end_input() { return false; }
   // After the output that is left, the connection ends.
   [[nodiscard]] virtual bool is_over() const = 0;
-  // Incomplete requests, and answers that were not produced yet.
+  // Incomplete requests, and unread_bytes().
   [[nodiscard]] virtual std::size_t memory() const = 0;
+  // Answers that were not produced yet, without the pieces that they share with others.
+  [[nodiscard]] virtual std::size_t unread_bytes() const = 0;
   // How long nobody has waited for anything. No value: somebody does, or the protocol allows it.
   [[nodiscard]] virtual std::optional<Duration> silence() const { return std::nullopt; }
   // Called once in each check interval. Ends what takes too long. Returns false if that is the whole connection.

@@ -6,6 +6,7 @@
 
 #include "test/etcd/transport/http2_client.h"
 #include "test/etcd/transport/protocol_world.h"
+#include "zraft/etcd/messages/json_format.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/etcd/transport/http2_session.h"
 
@@ -206,6 +207,26 @@ TEST_F(GrpcTest, KeepsWhatAClientDoesNotTake) {
   ASSERT_TRUE(world_->receive(client_->take_output()));
   EXPECT_EQ(world_->session->memory(), 0U);
   EXPECT_EQ(world_->fake.calls, 0);
+}
+
+TEST_F(GrpcTest, SharesAnEncodedAnswerUntilItIsSent) {
+  etcdserverpb::RangeResponse response;
+  response.add_kvs()->set_value(std::string(100'000, 'v'));
+  const Piece shared = piece_of(response.SerializeAsString());
+  const std::int32_t binary = client_->call(range, range_of("wait"));
+  const std::int32_t json = client_->call("/v3/kv/range", R"({"key":"d2FpdA=="})", true, {{"content-type", "text"}});
+  run();
+  for (const auto& answers : world_->fake.waiting) {
+    answers->send_encoded({{shared.owner, shared.bytes.substr(0, 3)}, {}, {shared.owner, shared.bytes.substr(3)}});
+    EXPECT_LT(world_->session->memory(), 100U);
+  }
+  EXPECT_GT(world_->fake.waiting.at(0)->queued_bytes(), 100'000U);
+  for (const auto& answers : world_->fake.waiting) answers->finish({});
+  run();
+  EXPECT_EQ(client_->answer(binary).messages(), std::vector{Bytes(shared.bytes)});
+  EXPECT_EQ(client_->answer(json).body, to_json(response));
+  EXPECT_EQ(shared.owner.use_count(), 1);
+  EXPECT_EQ(world_->session->memory(), 0U);
 }
 
 TEST_F(GrpcTest, DestroysACancelledCall) {

@@ -21,7 +21,7 @@ std::string text(const std::uint8_t* data, std::size_t size) { return {reinterpr
 
 Bytes framed(const google::protobuf::Message& message) {
   Bytes bytes;
-  EXPECT_TRUE(append_message(bytes, message));
+  append_message(bytes, message, message.ByteSizeLong());
   return bytes;
 }
 

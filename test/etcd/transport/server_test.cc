@@ -227,18 +227,31 @@ TEST_F(ServerTest, ClosesOnlyTheConnectionThatDoesNotRead) {
   fake_.flood = 1000;
   Limits limits;
   limits.memory_bytes = std::size_t{8} << 20;
+  limits.stall_time = Duration::milliseconds(40);
   start(limits);
   test::Http2Client greedy;
   RawSocket silent(address_);
   greedy.call("/etcdserverpb.Watch/Watch", watch_of("push"), false);
   silent.send(greedy.take_output());
   const std::string text = log_.wait([](const std::string& all) { return !all.empty(); });
-  EXPECT_TRUE(text.contains("must read its answers faster")) << text;
+  EXPECT_TRUE(text.contains("it has read nothing for")) << text;
   while (calls() > 0) std::this_thread::yield();
   test::Http2Client client;
   RawSocket socket(address_);
   const std::int32_t stream = client.call("/etcdserverpb.KV/Put", test::framed(etcdserverpb::PutRequest()));
   EXPECT_EQ(finish(client, socket, stream).field("grpc-status"), "0");
+}
+
+TEST_F(ServerTest, AClientThatReadsGetsAnswersAboveTheLimitOfMemory) {
+  fake_.flood = 40;
+  Limits limits;
+  limits.memory_bytes = std::size_t{2} << 20;
+  start(limits);
+  const std::string request = " -sS http://" + address_ +
+                              R"(/v3/watch -d '{"create_request":{"key":"cHVzaA=="}}{"create_request":{"key":"ZW5k"}}')"
+                              R"( | grep -c '^{"result":{"events":')";
+  EXPECT_EQ(run("curl --http1.1" + request), "40\n");
+  EXPECT_EQ(run("curl --http2-prior-knowledge" + request), "40\n");
 }
 
 TEST_F(ServerTest, SendsMuchToASlowReader) {

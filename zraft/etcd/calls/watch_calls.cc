@@ -22,7 +22,6 @@ namespace {
 constexpr std::int64_t no_watch = -1;
 constexpr std::size_t unread_bytes_max = std::size_t{4} << 20;    // of a stream; then its watches pause
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // of a response, if the client wants fragments
-constexpr Duration progress_interval = Duration::seconds(600);
 constexpr Duration check_interval = Duration::seconds(5);
 constexpr Duration progress_pause = Duration::milliseconds(5);  // until this node has applied what the leader has
 constexpr std::size_t watch_overhead = 800;                     // bytes, besides the keys
@@ -32,6 +31,7 @@ constexpr std::size_t request_overhead = 200;
 struct Allowances {
   Allowance watches;
   Allowance requests;
+  Duration progress_interval;
 };
 
 // An empty key stands for the smallest one.
@@ -311,7 +311,7 @@ void WatchCall::tell_progress(kv::Revision revision) {
 }
 
 void WatchCall::arm_progress() {
-  progress_timer_ = group_.loop().wake_at(group_.loop().now() + progress_interval, [this] {
+  progress_timer_ = group_.loop().wake_at(group_.loop().now() + allowances_.progress_interval, [this] {
     for (const auto& [id, watch] : watches_) {
       const kv::Revision reached = hub_.reached(watch->number);
       if (!watch->wants_progress || std::exchange(watch->was_told, false)) continue;
@@ -389,7 +389,9 @@ void OneWatch::on_failed(const Status& why) {
 }  // namespace
 
 void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits) {
-  const Allowances allowances{.watches = Allowance(limits.watches_bytes), .requests = Allowance(limits.requests_bytes)};
+  const Allowances allowances{.watches = Allowance(limits.watches_bytes),
+                              .requests = Allowance(limits.requests_bytes),
+                              .progress_interval = limits.progress_interval};
   add_stream<pb::WatchRequest, pb::WatchResponse>(
       methods, "/etcdserverpb.Watch/Watch", [&group, &hub, allowances](auto answers) {
         return std::make_unique<WatchCall>(group, hub, allowances, std::move(answers));

@@ -10,10 +10,11 @@
 
 namespace zraft::etcd {
 
-// Memory for all clients of a node together.
+// The memory is for all clients of a node together.
 struct WatchLimits {
   std::size_t watches_bytes = std::size_t{1} << 30;     // about a million watches
   std::size_t requests_bytes = std::size_t{256} << 20;  // that are not answered yet
+  Duration progress_interval = Duration::seconds(600);  // between the notices to a quiet watch that wants them
 };
 
 // Requires: the group and the hub outlive the methods and their calls.

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "zraft/base/piece.h"
 #include "zraft/base/time.h"
 #include "zraft/node/network.h"
 
@@ -48,6 +49,9 @@ class Answers {
  public:
   virtual ~Answers() = default;
   virtual void send(const google::protobuf::Message& answer) = 0;
+  // Sends one answer that is encoded already, without the prefix of gRPC. The pieces are copied only as the client
+  // takes them, and then released. They count in queued_bytes(), but the caller limits their memory.
+  virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
   // Ends the call. Nothing may follow.
   virtual void finish(Status status) = 0;
   // Bytes that the client has not taken yet. A call that sends many answers pauses while there are too many.

@@ -17,6 +17,15 @@
 
 namespace zraft::etcd {
 
+constexpr std::size_t answer_bytes_max = (std::size_t{1} << 31) - 1;  // of one message: the limit of gRPC and protobuf
+
+// In the words of gRPC.
+[[nodiscard]] inline Status answer_too_large(std::size_t size) {
+  return {.code = Status::Code::resource_exhausted,
+          .text = "grpc: trying to send message larger than max (" + std::to_string(size) + " vs. " +
+                  std::to_string(answer_bytes_max) + ")"};
+}
+
 // A call in progress. It is destroyed when it was finished, or when the client has gone. It may finish in any of its
 // functions.
 class Call {

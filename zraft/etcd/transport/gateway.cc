@@ -80,6 +80,7 @@ void GatewayCall::respond(http::Response response) {
 }
 
 void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
+  method_ = &method;
   is_stream_ = method.is_stream;
   if (!is_stream_) presence_ = service_.presence();
   const auto give = [&](std::string_view text) {
@@ -124,12 +125,23 @@ void GatewayCall::check(Instant /*now*/) {
 
 void GatewayCall::send(const google::protobuf::Message& answer) {
   if (answer_ == nullptr) return;
+  std::string json = to_json(answer);
+  if (!answer_->can_hold(json.size())) return finish(too_much_unread());
   if (is_stream_) {
-    answer_->write_part(R"({"result":)" + to_json(answer) + "}\n");
+    answer_->write_part(R"({"result":)" + json + "}\n");
   } else {
-    unary_answer_ = to_json(answer);
+    unary_answer_ = std::move(json);
   }
   has_answered_ = true;
+}
+
+void GatewayCall::send_encoded(Pieces answer) {
+  if (answer_ == nullptr) return;
+  Bytes encoded;
+  for (const Piece& piece : answer) encoded += piece.bytes;
+  const std::unique_ptr<google::protobuf::Message> message(method_->answer->New());
+  if (message->ParseFromString(encoded)) return send(*message);
+  finish({.code = Status::Code::internal, .text = "the answer is not a valid " + message->GetTypeName()});
 }
 
 void GatewayCall::finish(Status status) {

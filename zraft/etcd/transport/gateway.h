@@ -30,6 +30,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void stop() override { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
 
   void send(const google::protobuf::Message& answer) override;
+  void send_encoded(Pieces answer) override;
   void finish(Status status) override;
   [[nodiscard]] std::size_t queued_bytes() const override { return answer_ == nullptr ? 0 : answer_->unsent_bytes(); }
   [[nodiscard]] const node::Principal* client() const override {
@@ -45,6 +46,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
 
   Service& service_;
   http::HttpAnswer* answer_;  // null: the call has ended, or the client has gone
+  const Method* method_ = nullptr;
   std::unique_ptr<Call> call_;
   Service::Presence presence_;
   Instant deadline_ = Instant::never();

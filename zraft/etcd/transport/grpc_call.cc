@@ -125,17 +125,35 @@ void GrpcCall::count(std::size_t memory) {
   if (memory != counted_) session()->count_received(std::exchange(counted_, memory), memory);
 }
 
-void GrpcCall::send(const google::protobuf::Message& answer) {
-  if (is_finished()) return;
-  const std::size_t before = body().size();
-  if (!append_message(body(), answer)) {
-    return finish({.code = Status::Code::resource_exhausted, .text = "grpc: the answer is larger than 2 GiB"});
-  }
-  if (!has_begun()) {
+// Returns false if the call has ended instead. `copied`: the part of `size` that needs memory now.
+bool GrpcCall::begin_message(std::size_t size, std::size_t copied) {
+  if (is_finished()) return false;
+  if (size > answer_bytes_max) {
+    finish(answer_too_large(size));
+  } else if (!session()->outlet().can_hold(copied)) {
+    finish(too_much_unread());
+  } else if (!has_begun()) {
     constexpr std::array<HttpField, 2> fields = {{status_ok, grpc_content_type}};
     begin_answer(fields);
   }
-  on_appended(body().size() - before);
+  return !is_finished();
+}
+
+void GrpcCall::send(const google::protobuf::Message& answer) {
+  const std::size_t size = answer.ByteSizeLong();
+  if (!begin_message(size, size)) return;
+  const std::size_t before = body().copied_bytes();
+  append_message(body().tail(), answer, size);
+  on_appended(body().copied_bytes() - before);
+}
+
+void GrpcCall::send_encoded(Pieces answer) {
+  const std::size_t size = size_of(answer);
+  if (!begin_message(size, 0)) return;
+  const std::size_t before = body().copied_bytes();
+  append_prefix(body().tail(), size);
+  for (Piece& piece : answer) body().add(std::move(piece));
+  on_appended(body().copied_bytes() - before);
 }
 
 void GrpcCall::finish(Status status) {

@@ -30,6 +30,7 @@ class GrpcCall final : public Http2Stream, public Answers {
   void stop() override;
 
   void send(const google::protobuf::Message& answer) override;
+  void send_encoded(Pieces answer) override;
   void finish(Status status) override;
   [[nodiscard]] std::size_t queued_bytes() const override { return unsent().size(); }
   [[nodiscard]] const node::Principal* client() const override;
@@ -39,6 +40,7 @@ class GrpcCall final : public Http2Stream, public Answers {
  private:
   [[nodiscard]] bool is_finished() const { return session() == nullptr || is_answered(); }
   void begin_call();
+  [[nodiscard]] bool begin_message(std::size_t size, std::size_t copied);
   void take(BytesView message);
   void count(std::size_t memory);
 

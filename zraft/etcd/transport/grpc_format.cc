@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <climits>
 #include <cstdint>
 
 namespace zraft::etcd {
@@ -20,6 +19,13 @@ std::size_t read_length(BytesView prefix) {
   std::size_t length = 0;
   for (const char byte : prefix.substr(1, prefix_size - 1)) length = length << 8 | static_cast<std::uint8_t>(byte);
   return length;
+}
+
+void write_prefix(char* prefix, std::size_t length) {
+  prefix[0] = 0;
+  for (std::size_t at = 1; at < prefix_size; ++at) {
+    prefix[at] = static_cast<char>(length >> (8 * (prefix_size - 1 - at)));
+  }
 }
 
 }  // namespace
@@ -102,20 +108,20 @@ std::expected<std::optional<BytesView>, Status> MessageReader::take_as_sent(Byte
   return BytesView(buffer_).substr(prefix_size);
 }
 
-bool append_message(Bytes& out, const google::protobuf::Message& message) {
-  const std::size_t length = message.ByteSizeLong();
-  if (length > INT_MAX) return false;
+void append_prefix(Bytes& out, std::size_t length) {
+  out.append(prefix_size, '\0');
+  write_prefix(&out[out.size() - prefix_size], length);
+}
+
+void append_message(Bytes& out, const google::protobuf::Message& message, std::size_t length) {
   const std::size_t before = out.size();
   // Unlike resize(), this does not fill the memory first.
   out.resize_and_overwrite(before + prefix_size + length, [&](char* data, std::size_t /*capacity*/) {
     char* const prefix = data + before;
-    prefix[0] = 0;
-    for (std::size_t at = 1; at < prefix_size; ++at)
-      prefix[at] = static_cast<char>(length >> (8 * (prefix_size - 1 - at)));
+    write_prefix(prefix, length);
     message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(prefix + prefix_size));
     return before + prefix_size + length;
   });
-  return true;
 }
 
 std::optional<Duration> parse_timeout(std::string_view text) {

@@ -52,8 +52,9 @@ class MessageReader {
 // The value of the header grpc-accept-encoding.
 constexpr std::string_view known_encodings = "identity,deflate,gzip";
 
-// Appends a message with its prefix. Returns false if it is too large for gRPC.
-[[nodiscard]] bool append_message(Bytes& out, const google::protobuf::Message& message);
+// Both append the prefix of a message of this length. Requires: length <= answer_bytes_max.
+void append_prefix(Bytes& out, std::size_t length);
+void append_message(Bytes& out, const google::protobuf::Message& message, std::size_t length);  // its ByteSizeLong()
 
 // The header grpc-timeout: at most 8 digits and a unit, such as "500m" for half a second.
 [[nodiscard]] std::optional<Duration> parse_timeout(std::string_view text);

@@ -98,9 +98,13 @@ void Http2GatewayCall::end_parts() {
 }
 
 void Http2GatewayCall::append(BytesView part) {
-  body() += part;
+  body().tail() += part;
   on_appended(part.size());
 }
+
+bool Http2GatewayCall::has_room() const { return session()->outlet().has_room(); }
+
+bool Http2GatewayCall::can_hold(std::size_t size) const { return session()->outlet().can_hold(size); }
 
 const node::Principal* Http2GatewayCall::principal() const { return session()->client(); }
 

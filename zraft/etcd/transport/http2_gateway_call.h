@@ -31,6 +31,8 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   void write_part(Bytes part) override;
   void end_parts() override;
   [[nodiscard]] std::size_t unsent_bytes() const override { return unsent().size(); }
+  [[nodiscard]] bool has_room() const override;
+  [[nodiscard]] bool can_hold(std::size_t size) const override;
   [[nodiscard]] const node::Principal* principal() const override;
   [[nodiscard]] std::string client_address() const override;
 

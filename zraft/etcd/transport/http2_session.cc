@@ -110,8 +110,9 @@ struct Http2Session::Callbacks {
 
   // Says how much of the body goes into the next frame, and what follows it.
   static ssize_t read_body(nghttp2_session* session, std::int32_t id, std::uint8_t* /*buffer*/, std::size_t size_max,
-                           std::uint32_t* flags, nghttp2_data_source* source, void* /*data*/) {
+                           std::uint32_t* flags, nghttp2_data_source* source, void* data) {
     const Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
+    size_max = std::min(size_max, self(data).output_max_);
     const std::size_t left = stream.unsent().size();
     if (left == 0 && !stream.is_answered()) return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
@@ -133,12 +134,12 @@ struct Http2Session::Callbacks {
     if (session.output_->size() >= session.output_max_) return NGHTTP2_ERR_WOULDBLOCK;
     Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
     *session.output_ += view(head, head_size);
-    *session.output_ += stream.unsent().substr(0, size);
-    stream.remove_sent(size);
-    session.unsent_bytes_ -= size;
+    const std::size_t copied = stream.unsent().copied_bytes();
+    stream.move_unsent_to(*session.output_, size);
+    session.unsent_bytes_ -= copied - stream.unsent().copied_bytes();
     session.sent_since_probe_ += size;
     if (session.sent_since_probe_ >= probe_bytes) session.answer_probe();
-    if (stream.unsent().empty() && !stream.is_answered()) session.drained_.push_back(stream.weak_from_this());
+    if (stream.unsent().is_empty() && !stream.is_answered()) session.drained_.push_back(stream.weak_from_this());
     return 0;
   }
 
@@ -214,7 +215,7 @@ void Http2Session::produce(Bytes& out, std::size_t size_max) {
   output_ = nullptr;
   // The calls may answer at once, which asks for another flush.
   for (const auto& drained : std::exchange(drained_, {})) {
-    if (const auto stream = drained.lock(); stream && stream->unsent().empty()) stream->on_drained();
+    if (const auto stream = drained.lock(); stream && stream->unsent().is_empty()) stream->on_drained();
   }
 }
 
@@ -304,7 +305,7 @@ void Http2Session::close_stream(Http2Stream& stream) {
   streams_[position]->position = position;
   const std::shared_ptr<Http2Stream> closed = std::move(streams_.back());
   streams_.pop_back();
-  unsent_bytes_ -= closed->unsent().size();
+  unsent_bytes_ -= closed->unsent().copied_bytes();
   nghttp2_session_set_stream_user_data(session_, closed->id(), nullptr);
   closed->on_gone();
 }

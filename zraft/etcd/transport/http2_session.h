@@ -30,6 +30,7 @@ class Http2Session final : public http::Protocol {
   void produce(Bytes& out, std::size_t size_max) override;
   [[nodiscard]] bool is_over() const override;
   [[nodiscard]] std::size_t memory() const override { return received_bytes_ + unsent_bytes_; }
+  [[nodiscard]] std::size_t unread_bytes() const override { return unsent_bytes_; }
   [[nodiscard]] bool check(Instant now) override;
   void send_away() override;
   void stop() override;
@@ -39,6 +40,7 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] const node::Principal* client() const { return outlet_.client(); }
   [[nodiscard]] std::string client_address() const { return outlet_.client_address(); }
   [[nodiscard]] std::string date() const { return outlet_.date(); }
+  [[nodiscard]] const http::Outlet& outlet() const { return outlet_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
   // Memory of an incomplete request.
@@ -62,7 +64,7 @@ class Http2Session final : public http::Protocol {
   Bytes* output_ = nullptr;  // during produce()
   std::size_t output_max_ = 0;
   std::size_t received_bytes_ = 0;
-  std::size_t unsent_bytes_ = 0;
+  std::size_t unsent_bytes_ = 0;      // copied ones
   std::size_t sent_since_probe_ = 0;  // bytes of bodies, since a ping that measures was acknowledged
   bool has_probe_ = false;            // such a ping waits
   bool has_settings_ = false;         // of the client

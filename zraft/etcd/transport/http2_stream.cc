@@ -11,8 +11,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t field_overhead = 32;               // RFC 9113, section 6.5.2
-constexpr std::size_t sent_max = std::size_t{64} << 10;  // sent bytes that may stay in memory
+constexpr std::size_t field_overhead = 32;  // RFC 9113, section 6.5.2
 
 }  // namespace
 
@@ -48,18 +47,6 @@ bool Http2Head::is_grpc() const {
   const auto lower = [](char each) { return each >= 'A' && each <= 'Z' ? static_cast<char>(each | 0x20) : each; };
   return content_type.size() >= grpc.size() &&
          std::ranges::equal(std::string_view(content_type).substr(0, grpc.size()), grpc, {}, lower);
-}
-
-void Http2Stream::remove_sent(std::size_t size) {
-  sent_ += size;
-  if (sent_ == body_.size()) {
-    body_.clear();
-    if (body_.capacity() > sent_max) Bytes().swap(body_);  // an assignment would keep the memory
-    sent_ = 0;
-  } else if (sent_ > sent_max && sent_ > body_.size() / 2) {
-    body_.erase(0, sent_);
-    sent_ = 0;
-  }
 }
 
 void Http2Stream::begin_answer(std::span<const HttpField> fields) {

@@ -13,6 +13,7 @@
 #include "zraft/base/bytes.h"
 #include "zraft/base/time.h"
 #include "zraft/etcd/transport/call.h"
+#include "zraft/http/backlog.h"
 #include "zraft/node/network.h"
 
 namespace zraft::etcd {
@@ -61,8 +62,8 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   virtual void stop() = 0;  // the server stops
 
   [[nodiscard]] std::int32_t id() const { return id_; }
-  [[nodiscard]] BytesView unsent() const { return BytesView(body_).substr(sent_); }
-  void remove_sent(std::size_t size);
+  [[nodiscard]] const http::Backlog& unsent() const { return body_; }
+  void move_unsent_to(Bytes& out, std::size_t size) { body_.move_to(out, size); }
   [[nodiscard]] bool is_answered() const { return is_answered_; }
   [[nodiscard]] std::span<const HttpField> trailers() const { return {trailers_, trailers_size_}; }
 
@@ -74,8 +75,8 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   // Sends the headers of an answer with a body, before its first part.
   void begin_answer(std::span<const HttpField> fields);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
-  // Append to body() only between these two calls.
-  [[nodiscard]] Bytes& body() { return body_; }
+  // After appending to body(), call on_appended() with the number of bytes that were copied.
+  [[nodiscard]] http::Backlog& body() { return body_; }
   void on_appended(std::size_t size);
   // No part of the body follows. The texts of the trailers must live as long as the stream.
   void end_answer(std::span<const HttpField> trailers);
@@ -89,8 +90,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   bool is_answered_ = false;
   std::uint8_t trailers_size_ = 0;
   HttpField trailers_[2] = {};
-  Bytes body_;
-  std::size_t sent_ = 0;  // from the front of the body
+  http::Backlog body_;
 };
 
 }  // namespace zraft::etcd

@@ -94,6 +94,11 @@ void Service::on_stopped() {
   while (!ended_->empty()) const Calls destroyed = std::exchange(*ended_, {});
 }
 
+Status too_much_unread() {
+  return {.code = Status::Code::unavailable,
+          .text = "the answer was dropped, because the clients of this node have left too many answers unread"};
+}
+
 const google::protobuf::Message* parse_request(Method& method, std::string_view bytes) {
   if (bytes.size() > kept_max) method.request.reset(method.request->New());
   const bool is_valid = method.request->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));

@@ -20,6 +20,8 @@
 namespace zraft::etcd {
 
 struct Limits : http::Limits {
+  Limits() { stall_time = Duration::seconds(10); }
+
   std::size_t calls_per_connection = 10'000;
   std::size_t request_bytes = std::size_t{1536} << 10;  // of a call with one request, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // of any message
@@ -81,6 +83,9 @@ class Service final : public http::Application {
   const Presence presence_ = std::make_shared<const char>();
   node::Lifetime lifetime_;
 };
+
+// Ends a call whose answer cannot be held: see http::Outlet::can_hold().
+[[nodiscard]] Status too_much_unread();
 
 // Reads a request into the message of its method, which the next request replaces. So a request needs few allocations.
 // Returns null if the bytes are not valid.
