@@ -110,7 +110,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
 
   Methods methods;
   add_key_value_calls(methods, *world->group, *world->reads);
-  add_range_stream(methods, *world->group);
+  add_range_stream(methods, *world->group, *world->reads);
   add_watch_calls(methods, *world->group, *world->watches);
   add_lease_calls(methods, *world->group, *world->leases);
   add_lock_calls(methods, *world->group, *world->watches);

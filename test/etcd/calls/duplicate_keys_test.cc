@@ -26,7 +26,7 @@ TEST(DuplicateKeys, AreThoseInAnyDeletedRange) {
       if (random.below(3) != 0) range.set_range_end(any_key());
       is_deleted |= range.range_end().empty() ? key == range.key() : range.key() <= key && key < range.range_end();
     }
-    ASSERT_EQ(check(request).code != Status::Code::ok, is_deleted) << request.ShortDebugString();
+    ASSERT_EQ(check(request, 128).code != Status::Code::ok, is_deleted) << request.ShortDebugString();
   }
 }
 

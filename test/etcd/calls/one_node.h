@@ -23,6 +23,12 @@ namespace zraft::etcd::test {
 struct Told final : Answers {
   explicit Told(const node::Principal* who) : principal(who) {}
   void send(const google::protobuf::Message& answer) override { answers.push_back(answer.SerializeAsString()); }
+  void begin_parts(std::size_t size) override {
+    answers.emplace_back();
+    announced = size;
+  }
+  void send_part(BytesView part) override { answers.back() += part; }
+  [[nodiscard]] bool has_room() const override { return is_room_left; }
   void finish(Status status) override { end = std::move(status); }
   [[nodiscard]] std::size_t queued_bytes() const override { return unread; }
   [[nodiscard]] const node::Principal* client() const override { return principal; }
@@ -40,6 +46,8 @@ struct Told final : Answers {
   std::vector<std::string> answers;
   std::optional<Status> end;
   std::size_t unread = 0;
+  std::size_t announced = 0;  // of the answer in parts
+  bool is_room_left = true;
 };
 
 class OneNode : public client::test::LongBench {

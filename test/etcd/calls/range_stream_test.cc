@@ -15,7 +15,7 @@ class RangeStream : public test::OneNode {
  protected:
   void SetUp() override {
     group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
-    add_range_stream(methods_, *group_);
+    add_range_stream(methods_, *group_, reads_.emplace(*group_));
     apply(kv::KeepHistory{});
     for (int number = 0; number < 100; ++number) put("key" + std::to_string(100 + number), Bytes(100'000, 'x'));
     request_.set_key("key");
@@ -49,6 +49,7 @@ class RangeStream : public test::OneNode {
     return all;
   }
 
+  std::optional<PagedReads> reads_;
   pb::RangeRequest request_;
   std::shared_ptr<test::Told> heard_ = std::make_shared<test::Told>(nullptr);
   std::unique_ptr<Call> call_;

@@ -29,7 +29,7 @@ class RightsTest : public test::OneNode {
     add_watch_calls(methods_, *group_, *watches_);
     add_lease_calls(methods_, *group_, *leases_);
     add_snapshot_calls(methods_, *group_);
-    add_range_stream(methods_, *group_);
+    add_range_stream(methods_, *group_, reads_.emplace(*group_));
     set_roles("alice write:kv/app/\n");
   }
   void set_roles(const std::string& text) {
@@ -64,6 +64,7 @@ class RightsTest : public test::OneNode {
   const node::Principal alice_{.names = {"alice"}};
   roles::KnownRoles roles_;
   std::optional<LeaseClock> leases_;
+  std::optional<PagedReads> reads_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 

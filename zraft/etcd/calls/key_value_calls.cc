@@ -4,9 +4,13 @@
 #include "zraft/etcd/calls/key_value_calls.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <utility>
+#include <variant>
 
+#include "zraft/etcd/calls/bulk.h"
+#include "zraft/etcd/calls/large_answer.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
@@ -15,54 +19,107 @@
 namespace zraft::etcd {
 namespace {
 
-// Writes the operations, and converts their result. `fill` gets a kv::OperationsResult.
-template <class Answer, class Fill>
-void write(Group& group, const kv::RevisionCommand& command, const Reply<Answer>& reply, Fill fill_answer) {
-  const Answers* caller = reply.caller();
-  group.write(caller, command, [&group, reply, fill_answer](auto outcome) {
-    if (!outcome) return reply.refuse(outcome.error());
-    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
-    Answer answer;
-    fill_answer(answer, std::move(*outcome));
-    group.complete(*answer.mutable_header());
-    reply(answer);
-  });
+using Shape = LargeAnswers::Shape;
+
+constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
+
+// How a request reaches the store.
+enum class Way : std::uint8_t { write, read, read_here, read_newest };
+
+template <class Then>
+void run(Group& group, Way way, const Answers* caller, kv::Operations operations, Then then) {
+  switch (way) {
+    case Way::write: return group.write(caller, std::move(operations), std::move(then));
+    case Way::read: return group.read(caller, std::move(operations), std::move(then));
+    case Way::read_here: return group.read_here(caller, std::move(operations), std::move(then));
+    case Way::read_newest: return group.read_newest(caller, std::move(operations), std::move(then));
+  }
 }
 
+// Ends the call and returns null if the request has failed, or if the store has refused it.
 template <class Result, class Outcome>
-Result& only_result(Outcome& outcome) {
-  return std::get<Result>(std::get<kv::OperationsResult>(outcome).results.at(0).what);
+Result* result_or_end(Answers& answers, std::expected<Outcome, Status>& outcome) {
+  if (outcome && !std::holds_alternative<kv::Refusal>(*outcome)) return &std::get<Result>(*outcome);
+  answers.finish(outcome ? status_of(std::get<kv::Refusal>(*outcome)) : std::move(outcome.error()));
+  return nullptr;
 }
 
-void range(Group& group, PagedReads& reads, const pb::RangeRequest& request, const Reply<pb::RangeResponse>& reply) {
-  if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
-  const auto answer = std::make_shared<pb::RangeResponse>();
-  const auto take = [answer](kv::RangeResult page) {
-    const bool is_first = answer->kvs().empty();
-    const std::int64_t count = is_first ? page.count : answer->count();
-    fill(*answer, std::move(page));
-    answer->set_count(count);
-  };
-  reads.read(reply.answers(), operation_of(request), request.serializable(), take,
-             [&group, answer, reply](auto revision) {
-               if (!revision) return reply.refuse(revision.error());
-               answer->mutable_header()->set_revision(revision->value);
-               group.complete(*answer->mutable_header());
-               reply(*answer);
-             });
+template <class Outcome>
+bool is_too_large(const std::expected<Outcome, Status>& outcome) {
+  const auto* refusal = outcome ? std::get_if<kv::Refusal>(&*outcome) : nullptr;
+  return refusal != nullptr && refusal->why == kv::Refusal::Why::result_too_large;
 }
 
-void put(Group& group, const pb::PutRequest& request, const Reply<pb::PutResponse>& reply) {
-  if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
-  write(group, only(operation_of(request)), reply,
-        [](pb::PutResponse& answer, auto outcome) { fill(answer, std::move(only_result<kv::PutResult>(outcome))); });
+// For a request whose result was too large, so it has changed nothing. It has passed the check of the roles.
+void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
+                      kv::Operations request, Shape shape) {
+  kv::Operations light = without_bulk(request);
+  run(large.group, way, answers.get(), std::move(light),
+      [&large, answers, request = std::move(request), shape](auto outcome) {
+        auto* const result = result_or_end<kv::OperationsResult>(*answers, outcome);
+        if (result != nullptr) large.send(answers, request, std::move(*result), shape);
+      });
 }
 
-void delete_range(Group& group, const pb::DeleteRangeRequest& request, const Reply<pb::DeleteRangeResponse>& reply) {
+template <class Answer, class Result>
+void answer_with(Group& group, const Reply<Answer>& reply, Result result) {
+  Answer answer;
+  fill(answer, std::move(result));
+  group.complete(*answer.mutable_header());
+  reply(answer);
+}
+
+// Writes a put or a deletion.
+template <class Result, class Answer, class Operation>
+void write_one(const LargeAnswers& large, Operation operation, const Reply<Answer>& reply) {
+  auto again = operation.wants_previous ? std::make_unique<Operation>(operation) : nullptr;
+  large.group.write(
+      reply.caller(), only(std::move(operation)), [&large, reply, again = std::move(again)](auto outcome) {
+        if (again != nullptr && is_too_large(outcome)) {
+          return run_without_bulk(large, Way::write, reply.answers(), only(std::move(*again)), Shape::only_operation);
+        }
+        auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+        if (result != nullptr) answer_with(large.group, reply, std::get<Result>(std::move(result->results.at(0).what)));
+      });
+}
+
+bool is_small(const kv::RangeResult& page) {
+  std::size_t bytes = 0;
+  for (const kv::Stored& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
+  return bytes <= small_answer_bytes;
+}
+
+void range(const LargeAnswers& large, const pb::RangeRequest& request, const Reply<pb::RangeResponse>& reply) {
   if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
-  write(group, only(operation_of(request)), reply, [](pb::DeleteRangeResponse& answer, auto outcome) {
-    fill(answer, std::move(only_result<kv::DeleteResult>(outcome)));
+  kv::RangeOperation range = operation_of(request);
+  range.revision = std::max<kv::Revision>(range.revision, 0);
+  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  const Way way = request.serializable() ? Way::read_here : Way::read;
+  kv::Operations first = only(range);
+  run(large.group, way, reply.caller(), std::move(first), [&large, way, reply, range = std::move(range)](auto outcome) {
+    if (is_too_large(outcome)) return run_without_bulk(large, way, reply.answers(), only(range), Shape::only_operation);
+    auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+    if (result == nullptr) return;
+    auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
+    if (!page.is_cut) {
+      const bool can_wait =
+          !reply.caller()->has_room() && !is_small(page) && range.sorted_by != kv::RangeOperation::SortedBy::value;
+      if (!can_wait) return answer_with(large.group, reply, std::move(page));
+      page.items = {};  // they are read again when there is room
+    }
+    large.send(reply.answers(), only(range), std::move(*result), Shape::only_operation);
   });
+}
+
+void put(const LargeAnswers& large, const pb::PutRequest& request, const Reply<pb::PutResponse>& reply) {
+  if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
+  write_one<kv::PutResult>(large, operation_of(request), reply);
+}
+
+void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& request,
+                  const Reply<pb::DeleteRangeResponse>& reply) {
+  if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
+  write_one<kv::DeleteResult>(large, operation_of(request), reply);
 }
 
 // As in etcd: both branches have nothing but serializable ranges.
@@ -71,45 +128,67 @@ bool is_serializable(const pb::TxnRequest& request) {
   return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
 }
 
-void txn(Group& group, const pb::TxnRequest& request, const Reply<pb::TxnResponse>& reply) {
-  if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
+// `Message`: kv::RevisionCommand or kv::RevisionQuery, which `send` takes. The callback keeps it, so it is not copied.
+template <class Message, class Send>
+void run_transaction(const LargeAnswers& large, Way way, kv::Operations operations, const Reply<pb::TxnResponse>& reply,
+                     Send send) {
+  auto kept = std::make_unique<Message>(std::move(operations));
+  const Message& message = *kept;
+  (large.group.*send)(reply.caller(), message, [&large, way, reply, kept = std::move(kept)](auto outcome) {
+    if (is_too_large(outcome)) {
+      return run_without_bulk(large, way, reply.answers(), std::get<kv::Operations>(std::move(*kept)),
+                              Shape::transaction);
+    }
+    auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+    if (result != nullptr) answer_with(large.group, reply, std::move(*result));
+  });
+}
+
+void txn(const LargeAnswers& large, int operations_max, const pb::TxnRequest& request,
+         const Reply<pb::TxnResponse>& reply) {
+  if (Status status = check(request, operations_max); status.code != Status::Code::ok) {
+    return reply.refuse(std::move(status));
+  }
   kv::Operations operations = operation_of(request);
   if (!is_read_only(operations)) {
-    return write(group, std::move(operations), reply, [](pb::TxnResponse& answer, auto outcome) {
-      fill(answer, std::move(std::get<kv::OperationsResult>(outcome)));
-    });
+    run_transaction<kv::RevisionCommand>(large, Way::write, std::move(operations), reply, &Group::write);
+  } else if (is_serializable(request)) {
+    run_transaction<kv::RevisionQuery>(large, Way::read_newest, std::move(operations), reply, &Group::read_newest);
+  } else {
+    run_transaction<kv::RevisionQuery>(large, Way::read, std::move(operations), reply, &Group::read);
   }
-  auto then = [&group, reply](auto result) {
-    if (!result) return reply.refuse(result.error());
-    if (const auto* refusal = std::get_if<kv::Refusal>(&*result)) return reply.refuse(status_of(*refusal));
-    pb::TxnResponse answer;
-    fill(answer, std::move(std::get<kv::OperationsResult>(*result)));
-    group.complete(*answer.mutable_header());
-    reply(answer);
-  };
-  if (is_serializable(request)) return group.read_newest(reply.caller(), std::move(operations), std::move(then));
-  group.read(reply.caller(), std::move(operations), std::move(then));
 }
 
 void compact(Group& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {
-  write(group, kv::Compact{request.revision()}, reply, [](pb::CompactionResponse& answer, auto outcome) {
-    answer.mutable_header()->set_revision(std::get<kv::Applied>(outcome).revision.value);
+  group.write(reply.caller(), kv::Compact{request.revision()}, [&group, reply](auto outcome) {
+    const auto* const applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
+    if (applied == nullptr) return;
+    pb::CompactionResponse answer;
+    answer.mutable_header()->set_revision(applied->revision.value);
+    group.complete(*answer.mutable_header());
+    reply(answer);
   });
 }
 
 }  // namespace
 
-void add_key_value_calls(Methods& methods, Group& group, PagedReads& reads) {
-  const auto with = [&group](auto serve) {
-    return [&group, serve](const auto& request, const auto& reply) { serve(group, request, reply); };
+void add_key_value_calls(Methods& methods, Group& group, PagedReads& reads, const KeyValueLimits& limits) {
+  const auto large = std::make_shared<const LargeAnswers>(LargeAnswers{.group = group,
+                                                                       .reads = reads,
+                                                                       .kept_bytes = Allowance(limits.kept_bytes),
+                                                                       .sorted_bytes = Allowance(limits.sorted_bytes)});
+  const auto with = [&large](auto serve) {
+    return [large, serve](const auto& request, const auto& reply) { serve(*large, request, reply); };
   };
-  add<pb::RangeRequest, pb::RangeResponse>(
-      methods, "/etcdserverpb.KV/Range",
-      [&group, &reads](const auto& request, const auto& reply) { range(group, reads, request, reply); });
+  add<pb::RangeRequest, pb::RangeResponse>(methods, "/etcdserverpb.KV/Range", with(range));
   add<pb::PutRequest, pb::PutResponse>(methods, "/etcdserverpb.KV/Put", with(put));
   add<pb::DeleteRangeRequest, pb::DeleteRangeResponse>(methods, "/etcdserverpb.KV/DeleteRange", with(delete_range));
-  add<pb::TxnRequest, pb::TxnResponse>(methods, "/etcdserverpb.KV/Txn", with(txn));
-  add<pb::CompactionRequest, pb::CompactionResponse>(methods, "/etcdserverpb.KV/Compact", with(compact));
+  add<pb::TxnRequest, pb::TxnResponse>(
+      methods, "/etcdserverpb.KV/Txn",
+      [large, most = limits.operations](const auto& request, const auto& reply) { txn(*large, most, request, reply); });
+  add<pb::CompactionRequest, pb::CompactionResponse>(
+      methods, "/etcdserverpb.KV/Compact",
+      [&group](const auto& request, const auto& reply) { compact(group, request, reply); });
 }
 
 }  // namespace zraft::etcd

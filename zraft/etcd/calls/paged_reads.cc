@@ -7,18 +7,19 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 
 namespace zraft::etcd {
 namespace {
 
-constexpr std::uint32_t range_page_bytes = 1U << 20;
-constexpr std::size_t collected_bytes_max = std::size_t{128} << 20;
+constexpr std::size_t pages_in_flight_max = 4;
+constexpr Duration room_pause = Duration::milliseconds(10);  // the port does not tell when it has room again
 
-std::size_t size_of(const kv::RangeResult& page) {
-  std::size_t bytes = 0;
-  for (const kv::Stored& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
-  return bytes;
+std::expected<kv::OperationsResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
+  if (!answer) return std::unexpected(std::move(answer.error()));
+  if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return std::unexpected(status_of(*refusal));
+  return std::get<kv::OperationsResult>(std::move(*answer));
 }
 
 }  // namespace
@@ -31,64 +32,88 @@ void continue_after(const kv::RangeResult& page, kv::RangeOperation& range) {
 }
 
 void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-                      Group::Then<kv::Revision> then) {
+                      Group::Then<kv::Revision> then, Pace pace) {
   range.revision = std::max<kv::Revision>(range.revision, 0);
-  // Other orders need all keys at once. The store limits their size.
-  if (range.sorted_by == kv::RangeOperation::SortedBy::key && !range.is_descending) range.page_bytes = range_page_bytes;
-  const std::uint64_t number = ++last_;
-  reads_.emplace(number, Read{.caller = std::move(caller),
-                              .range = std::move(range),
-                              .is_stale = is_stale,
-                              .take = std::move(take),
-                              .then = std::move(then)});
-  read_page(number);
+  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  auto read = std::make_unique<Read>(Read{.caller = std::move(caller),
+                                          .range = std::move(range),
+                                          .pace = pace,
+                                          .take = std::move(take),
+                                          .then = std::move(then)});
+  if (is_stale) return read_rest(std::move(read));
+  // The first page may wait for a leader, so it must not take the turn of others.
+  const Read& first = *read;
+  group_.read(first.caller.get(), only(first.range),
+              [this, life = lifetime_.watch(), read = std::move(read)](auto answer) mutable {
+                if (!life.is_over()) take_page(std::move(read), page_of(std::move(answer)));
+              });
 }
 
-void PagedReads::read_page(std::uint64_t number) {
-  const Read& read = reads_.at(number);
-  kv::Operations operations;
-  operations.then.emplace_back().what.emplace<kv::RangeOperation>(read.range);
-  auto then = [this, number, life = lifetime_.watch()](auto answer) {
-    if (!life.is_over()) on_page(number, std::move(answer));
-  };
-  if (read.is_stale) {
-    group_.read_here(read.caller.get(), std::move(operations), std::move(then));
-  } else {
-    group_.read(read.caller.get(), std::move(operations), std::move(then));
-  }
+void PagedReads::read_rest(std::unique_ptr<Read> read) {
+  const Read& rest = *read;
+  read_page(rest.caller, only(rest.range), rest.pace,
+            [this, read = std::move(read)](auto result) mutable { take_page(std::move(read), std::move(result)); });
 }
 
-void PagedReads::on_page(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer) {
-  if (!answer) return end(number, std::unexpected(answer.error()));
-  if (const auto* refusal = std::get_if<kv::Refusal>(&*answer))
-    return end(number, std::unexpected(status_of(*refusal)));
-  Read& read = reads_.at(number);
-  auto& page = std::get<kv::RangeResult>(std::get<kv::OperationsResult>(*answer).results.at(0).what);
-  if (read.revision == 0) read.revision = page.revision;
+void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::OperationsResult, Status> result) {
+  if (!result) return read->then(std::unexpected(std::move(result.error())));
+  auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
+  if (read->revision == 0) read->revision = page.revision;
   const bool is_cut = page.is_cut;
-  if (is_cut) {
-    const std::size_t bytes = size_of(page);
-    read.bytes += bytes;
-    bytes_ += bytes;
-    continue_after(page, read.range);
-  }
-  read.take(std::move(page));
-  if (!is_cut) return end(number, read.revision);
-  read.is_waiting = bytes_ > collected_bytes_max && number != reads_.begin()->first;
-  if (!read.is_waiting) read_page(number);
+  if (is_cut) continue_after(page, read->range);
+  read->take(std::move(page));
+  is_cut ? read_rest(std::move(read)) : read->then(read->revision);
 }
 
-void PagedReads::end(std::uint64_t number, std::expected<kv::Revision, Status> outcome) {
-  auto read = reads_.extract(number);
-  bytes_ -= read.mapped().bytes;
-  read.mapped().then(std::move(outcome));
-  if (bytes_ == 0) return;  // only reads that have collected pages wait
-  for (auto& [other, waiting] : reads_) {
-    const bool is_oldest = other == reads_.begin()->first;
-    if (!waiting.is_waiting || (bytes_ > collected_bytes_max && !is_oldest)) continue;
-    waiting.is_waiting = false;
-    read_page(other);
+void PagedReads::read_page(std::shared_ptr<const Answers> caller, kv::Operations page, Pace pace,
+                           Group::Then<kv::OperationsResult> then) {
+  waiting_.push_back({.caller = std::move(caller), .page = std::move(page), .pace = pace, .then = std::move(then)});
+  resume();
+}
+
+void PagedReads::await_client(std::shared_ptr<const Answers> caller, node::Task then) {
+  read_page(std::move(caller), {}, Pace::of_client, [then = std::move(then)](const auto& turn) mutable {
+    if (turn) then();
+  });
+}
+
+// A callback may add to `waiting_`, so the pages leave it before the first one starts.
+void PagedReads::resume() {
+  std::list<Waiting> ready;
+  for (auto next = waiting_.begin(); next != waiting_.end() && in_flight_ < pages_in_flight_max;) {
+    const auto at = next++;
+    const Answers& caller = *at->caller;
+    const bool must_wait = at->pace == Pace::of_client && !caller.has_call_ended() &&
+                           (caller.queued_bytes() >= range_page_bytes || !caller.has_room());
+    if (must_wait) continue;
+    ready.splice(ready.end(), waiting_, at);
+    ++in_flight_;
   }
+  for (Waiting& waiting : ready) start(std::move(waiting));
+  if (waiting_.empty() || std::exchange(has_timer_, true)) return;
+  group_.loop().wake_at(group_.loop().now() + room_pause, [this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    has_timer_ = false;
+    resume();
+  });
+}
+
+void PagedReads::start(Waiting waiting) {
+  auto then = [this, life = lifetime_.watch(),
+               done = std::move(waiting.then)](std::expected<kv::RevisionAnswer, Status> answer) mutable {
+    if (life.is_over()) return;
+    --in_flight_;
+    done(page_of(std::move(answer)));
+    resume();
+  };
+  const bool has_ended = waiting.caller->has_call_ended();
+  if (!has_ended && !waiting.page.then.empty()) {
+    return group_.read_here(waiting.caller.get(), std::move(waiting.page), std::move(then));
+  }
+  group_.loop().post([has_ended, then = std::move(then)]() mutable {
+    if (!has_ended) return then(kv::OperationsResult{});
+    then(std::unexpected(Status{.code = Status::Code::cancelled, .text = "the client has left"}));
+  });
 }
 
 }  // namespace zraft::etcd

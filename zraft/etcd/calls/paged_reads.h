@@ -1,52 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads ranges in pages, all of one revision, so that a long list never delays other requests of the group. A client of
-// etcd wants the whole list in one message, so the pages are collected here. Their memory has a limit for all clients
-// together: above it only the oldest read goes on, and the others wait.
+// Reads ranges in pages, all of one revision, so that a long list never delays other requests of the group. The calls
+// of a node take turns, and only a few pages are in flight at a time. A page that goes to a client waits until the
+// client has taken the earlier ones, and until the port has room (Answers::has_room).
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
+#include <list>
 #include <memory>
 
 #include "zraft/etcd/group/group.h"
 
 namespace zraft::etcd {
 
+constexpr std::uint32_t range_page_bytes = 1U << 20;
+
+// Only such a range has pages. Other orders need all keys at once, and the store limits their size.
+[[nodiscard]] inline bool is_in_key_order(const kv::RangeOperation& range) {
+  return range.sorted_by == kv::RangeOperation::SortedBy::key && !range.is_descending;
+}
+
 // Makes `range` the rest after this page, which is cut: at the same revision, and with what is left of the limit.
 void continue_after(const kv::RangeResult& page, kv::RangeOperation& range);
 
 class PagedReads {
  public:
+  enum class Pace : std::uint8_t { of_store, of_client };
+
   explicit PagedReads(Group& group) : group_(group) {}
 
-  // `take` gets each page; the callbacks keep what they need. `then` gets the revision of the store.
+  // `take` gets each page. `then` gets the revision of the store at the first one, or `cancelled` if the call has
+  // ended.
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-            Group::Then<kv::Revision> then);
+            Group::Then<kv::Revision> then, Pace pace = Pace::of_store);
+  // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status.
+  void read_page(std::shared_ptr<const Answers> caller, kv::Operations page, Pace pace,
+                 Group::Then<kv::OperationsResult> then);
+  // Calls `then` in a task of its own, when the client can take another page. Not if the call ends first.
+  void await_client(std::shared_ptr<const Answers> caller, node::Task then);
+  // Starts the pages that need not wait any more. Call it when a client has taken its answers.
+  void resume();
 
  private:
   struct Read {
     std::shared_ptr<const Answers> caller;
-    kv::RangeOperation range;
-    bool is_stale = false;
+    kv::RangeOperation range;  // the rest
+    Pace pace = Pace::of_store;
     Take take;
     Group::Then<kv::Revision> then;
     kv::Revision revision = 0;
-    std::size_t bytes = 0;  // of its pages
-    bool is_waiting = false;
+  };
+  struct Waiting {
+    std::shared_ptr<const Answers> caller;
+    kv::Operations page;  // without operations: nothing is read
+    Pace pace = Pace::of_store;
+    Group::Then<kv::OperationsResult> then;
   };
 
-  void read_page(std::uint64_t number);
-  void on_page(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer);
-  void end(std::uint64_t number, std::expected<kv::Revision, Status> outcome);
+  void read_rest(std::unique_ptr<Read> read);
+  void take_page(std::unique_ptr<Read> read, std::expected<kv::OperationsResult, Status> result);
+  void start(Waiting waiting);
 
   Group& group_;
-  std::map<std::uint64_t, Read> reads_;  // oldest first
-  std::uint64_t last_ = 0;
-  std::size_t bytes_ = 0;  // of all pages
+  std::list<Waiting> waiting_;  // oldest first
+  std::size_t in_flight_ = 0;
+  bool has_timer_ = false;
   node::Lifetime lifetime_;
 };
 

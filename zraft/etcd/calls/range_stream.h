@@ -4,12 +4,12 @@
 // taken most of those before it, so a list of any length needs little memory.
 #pragma once
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/calls/paged_reads.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
 // Requires: the group outlives the methods and their calls.
-void add_range_stream(Methods& methods, Group& group);
+void add_range_stream(Methods& methods, Group& group, PagedReads& reads);
 
 }  // namespace zraft::etcd

@@ -43,6 +43,7 @@ void add(Methods& methods, const std::string& name, Serve serve) {
     void on_message(const google::protobuf::Message& request) override {
       serve_(static_cast<const Request&>(request), Reply<Answer>(answers_));
     }
+    void on_drained() override { answers_->tell_drained(); }
 
    private:
     std::shared_ptr<Answers> answers_;

@@ -52,10 +52,16 @@ class Answers {
   // Sends one answer that is encoded already, without the prefix of gRPC. The pieces are copied only as the client
   // takes them, and then released. They count in queued_bytes(), but the caller limits their memory.
   virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
+  // Sends one encoded answer of this size in parts, which are copied. If the call ends before the last part, the client
+  // gets an incomplete answer, which it takes as an error.
+  virtual void begin_parts(std::size_t /*size*/) {}
+  virtual void send_part(BytesView /*part*/) {}
   // Ends the call. Nothing may follow.
   virtual void finish(Status status) = 0;
   // Bytes that the client has not taken yet. A call that sends many answers pauses while there are too many.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  // False while the clients of this node have left so much unread that answers which can wait should.
+  [[nodiscard]] virtual bool has_room() const { return true; }
   // The certificate of the client; null without TLS, or if it has none.
   [[nodiscard]] virtual const node::Principal* client() const = 0;
   [[nodiscard]] virtual std::string remote() const = 0;  // the address of the client
@@ -70,10 +76,16 @@ class Answers {
   [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
   // end_call() calls this function, which cancels the write in flight. It replaces an earlier one.
   void set_cancel(std::move_only_function<void()> cancel) const { cancel_ = std::move(cancel); }
+  // For a call with one answer: it calls tell_drained() when queued_bytes() has become 0, which calls this function.
+  void set_drained(std::move_only_function<void()> drained) { drained_ = std::move(drained); }
+  void tell_drained() {
+    if (drained_) drained_();
+  }
 
  private:
   bool has_call_ended_ = false;
   mutable std::move_only_function<void()> cancel_;
+  std::move_only_function<void()> drained_;
 };
 
 }  // namespace zraft::etcd

@@ -174,7 +174,7 @@ Status check(const pb::PutRequest& request) {
 
 Status check(const pb::DeleteRangeRequest& request) { return request.key().empty() ? statuses::no_key : Status{}; }
 
-Status check(const pb::TxnRequest& request) {
+Status check(const pb::TxnRequest& request, int operations_max) {
   if (Status status = check_sizes(request, operations_max); !is_ok(status)) return status;
   WrittenKeys then;
   WrittenKeys otherwise;

@@ -16,13 +16,11 @@ namespace zraft::etcd {
 
 namespace pb = ::etcdserverpb;
 
-constexpr int operations_max = 128;  // of one branch of a transaction
-
 // Each returns a status that is not ok if the request is invalid.
 [[nodiscard]] Status check(const pb::RangeRequest& request);
 [[nodiscard]] Status check(const pb::PutRequest& request);
 [[nodiscard]] Status check(const pb::DeleteRangeRequest& request);
-[[nodiscard]] Status check(const pb::TxnRequest& request);
+[[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);  // of one branch
 
 [[nodiscard]] kv::KeyRange range_of(const std::string& key, const std::string& range_end);
 [[nodiscard]] kv::RangeOperation operation_of(const pb::RangeRequest& request);

@@ -3,6 +3,7 @@
 // See gateway.h.
 #include "zraft/etcd/transport/gateway.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "zraft/etcd/messages/json_format.h"
@@ -17,6 +18,8 @@ namespace {
 
 const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
+constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // of an encoded answer, converted at once
+constexpr Duration json_room_pause = Duration::milliseconds(50);  // the port does not tell when it has room again
 
 // A browser sends the request of a web page only if this answer allows its origin.
 http::Response options_page(const http::Request& request, bool is_allowed) {
@@ -58,7 +61,7 @@ void GatewayCall::start(http::HttpRequest raw) {
     deadline_ = service_.now() + *timeout;
     // A client of gRPC has a timer of its own. This one has none.
     timer_ = service_.loop().wake_at(deadline_, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->finish(json_too_late);
+      if (const auto self = weak.lock()) self->end(json_too_late);
     });
   }
   requires_leader_ = request.requires_leader;
@@ -91,71 +94,130 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
       finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
     } else {
       if (call_ == nullptr) call_ = method.begin(shared_from_this());
-      if (answer_ != nullptr && call_ != nullptr) call_->on_message(*message);
+      if (!is_finished() && call_ != nullptr) call_->on_message(*message);
     }
   };
   std::string_view rest = request.body;
   if (is_stream_) {
-    while (answer_ != nullptr) {
+    while (!is_finished()) {
       const auto object = next_json_object(rest);
       if (!object) break;
       give(*object);
     }
   }
   // No body is an empty request.
-  if (answer_ != nullptr && (call_ == nullptr || !rest.empty())) give(rest);
-  if (answer_ != nullptr && call_ != nullptr) call_->on_last_message();
+  if (!is_finished() && (call_ == nullptr || !rest.empty())) give(rest);
+  if (!is_finished() && call_ != nullptr) call_->on_last_message();
   // begin() may have ended the call before it was known here.
-  if (answer_ == nullptr) service_.destroy_later(std::exchange(call_, nullptr));
+  if (is_finished()) service_.destroy_later(std::exchange(call_, nullptr));
 }
 
 void GatewayCall::detach() {
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   answer_ = nullptr;
+  waiting_.clear();
   const std::unique_ptr<Call> destroyed = std::exchange(call_, nullptr);
 }
 
 void GatewayCall::on_sent() {
-  if (answer_ != nullptr && call_ != nullptr) call_->on_drained();
+  write_waiting();
+  if (!is_finished() && call_ != nullptr && queued_bytes() == 0) call_->on_drained();
 }
 
 void GatewayCall::check(Instant /*now*/) {
-  if (answer_ != nullptr && requires_leader_ && is_stream_ && service_.has_lost_leader()) finish(json_no_leader);
+  if (answer_ != nullptr && requires_leader_ && is_stream_ && service_.has_lost_leader()) end(json_no_leader);
 }
 
 void GatewayCall::send(const google::protobuf::Message& answer) {
-  if (answer_ == nullptr) return;
+  if (is_finished()) return;
+  if (!waiting_.empty()) return send_encoded({piece_of(answer.SerializeAsString())});
   std::string json = to_json(answer);
   if (!answer_->can_hold(json.size())) return finish(too_much_unread());
   if (is_stream_) {
+    has_parts_ = true;
     answer_->write_part(R"({"result":)" + json + "}\n");
   } else {
     unary_answer_ = std::move(json);
   }
-  has_answered_ = true;
 }
 
 void GatewayCall::send_encoded(Pieces answer) {
-  if (answer_ == nullptr) return;
-  Bytes encoded;
-  for (const Piece& piece : answer) encoded += piece.bytes;
-  const std::unique_ptr<google::protobuf::Message> message(method_->answer->New());
-  if (message->ParseFromString(encoded)) return send(*message);
-  finish({.code = Status::Code::internal, .text = "the answer is not a valid " + message->GetTypeName()});
+  if (is_finished()) return;
+  waiting_bytes_ += size_of(answer);
+  waiting_.emplace_back();
+  for (Piece& piece : answer) waiting_.back().add(std::move(piece));
+  write_waiting();
+}
+
+// Writes one step. The next one follows when the client has taken it.
+void GatewayCall::write_waiting() {
+  if (answer_ == nullptr || waiting_.empty() || answer_->unsent_bytes() > 0 || is_waiting_for_room_) return;
+  if (!answer_->has_room()) {
+    is_waiting_for_room_ = true;
+    service_.loop().wake_at(service_.now() + json_room_pause, [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->is_waiting_for_room_ = false;
+      self->write_waiting();
+    });
+    return;
+  }
+  for (bool has_written = false; !has_written && answer_ != nullptr;) {
+    http::Backlog& first = waiting_.front();
+    if (!writer_) writer_.emplace(*method_->answer, first.size());
+    Bytes encoded;
+    first.move_to(encoded, std::min(first.size(), json_step_bytes));
+    waiting_bytes_ -= encoded.size();
+    if (first.is_empty()) waiting_.pop_front();
+    has_written = write_json(encoded);
+  }
+  if (waiting_.empty() && last_status_) end(*last_status_);
+}
+
+void GatewayCall::begin_parts(std::size_t size) {
+  if (!is_finished()) writer_.emplace(*method_->answer, size);
+}
+
+void GatewayCall::send_part(BytesView part) {
+  if (!is_finished() && writer_) write_json(part);
+}
+
+// Returns false if the bytes complete no field.
+bool GatewayCall::write_json(BytesView encoded) {
+  Bytes json = is_stream_ && !is_answer_open_ ? R"({"result":)" : "";
+  if (!writer_ || !writer_->take(encoded, json)) {
+    end({.code = Status::Code::internal, .text = "the answer is not a valid " + method_->answer->GetTypeName()});
+    return false;
+  }
+  is_answer_open_ = !writer_->is_complete();
+  if (!is_answer_open_) writer_.reset();
+  if (!is_answer_open_ && is_stream_) json += "}\n";
+  if (json.empty()) return false;
+  has_parts_ = true;
+  answer_->write_part(std::move(json));
+  return true;
 }
 
 void GatewayCall::finish(Status status) {
+  if (is_finished()) return;
+  if (waiting_.empty()) return end(std::move(status));
+  last_status_ = std::move(status);
+  service_.destroy_later(std::exchange(call_, nullptr));
+}
+
+void GatewayCall::end(Status status) {
   http::HttpAnswer* const answer = std::exchange(answer_, nullptr);
   if (answer == nullptr) return;
+  waiting_.clear();
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   if (status.code == Status::Code::unavailable && deadline_ <= service_.now()) status = json_too_late;
   service_.destroy_later(std::exchange(call_, nullptr));
   const bool is_good = status.code == Status::Code::ok;
-  if (is_stream_ && (has_answered_ || is_good)) {
-    if (!is_good) answer->write_part(stream_error_json(status) + "\n");
+  if (has_parts_ || (is_stream_ && is_good)) {
+    if (!is_good) answer->write_part((is_answer_open_ ? "\n" : "") + stream_error_json(status) + "\n");
     return answer->end_parts();
   }
-  if (is_good) return answer->respond(200, {.body = has_answered_ ? std::move(unary_answer_) : "{}"});
+  if (is_good) return answer->respond(200, {.body = unary_answer_.empty() ? "{}" : std::move(unary_answer_)});
   answer->respond(http_status_of(status.code), {.body = error_json(status)});
 }
 

@@ -3,17 +3,22 @@
 // The JSON API: one GatewayCall answers one HTTP request, of HTTP/1.1 or HTTP/2. It turns the body into messages for a
 // method, and its answers into JSON. For a stream, each answer is one line {"result":{...}}.
 //
-// Requests of a stream are read when the body is complete.
+// Requests of a stream are read when the body is complete. Encoded answers wait as they are, and become JSON as the
+// client reads.
 #pragma once
 
 #include <cstddef>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "zraft/etcd/messages/json_writer.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/transport/service.h"
 #include "zraft/http/application.h"
+#include "zraft/http/backlog.h"
 #include "zraft/http/request.h"
 
 namespace zraft::etcd {
@@ -27,12 +32,17 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void detach() override;  // also destroys the call
   void on_sent() override;
   void check(Instant now) override;  // ends a stream that requires a leader, if there is none
-  void stop() override { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
+  void stop() override { end({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
 
   void send(const google::protobuf::Message& answer) override;
   void send_encoded(Pieces answer) override;
-  void finish(Status status) override;
-  [[nodiscard]] std::size_t queued_bytes() const override { return answer_ == nullptr ? 0 : answer_->unsent_bytes(); }
+  void begin_parts(std::size_t size) override;
+  void send_part(BytesView part) override;
+  void finish(Status status) override;  // after the answers that wait
+  [[nodiscard]] std::size_t queued_bytes() const override {
+    return answer_ == nullptr ? 0 : waiting_bytes_ + answer_->unsent_bytes();
+  }
+  [[nodiscard]] bool has_room() const override { return answer_ == nullptr || answer_->has_room(); }
   [[nodiscard]] const node::Principal* client() const override {
     return answer_ == nullptr ? nullptr : answer_->principal();
   }
@@ -43,6 +53,10 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void show_page(const http::Request& request);
   void respond(http::Response response);
   void begin(Method& method, const http::HttpRequest& request);
+  [[nodiscard]] bool is_finished() const { return answer_ == nullptr || last_status_.has_value(); }
+  void write_waiting();
+  bool write_json(BytesView encoded);
+  void end(Status status);
 
   Service& service_;
   http::HttpAnswer* answer_;  // null: the call has ended, or the client has gone
@@ -53,8 +67,14 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   node::TimerId timer_;  // for the deadline
   bool requires_leader_ = false;
   bool is_stream_ = false;
-  bool has_answered_ = false;
+  bool has_parts_ = false;  // the HTTP answer has begun
   Bytes unary_answer_;
+  std::list<http::Backlog> waiting_;  // encoded answers
+  std::size_t waiting_bytes_ = 0;
+  bool is_waiting_for_room_ = false;
+  std::optional<JsonWriter> writer_;   // of the answer that is partly written
+  bool is_answer_open_ = false;        // some of its JSON is written
+  std::optional<Status> last_status_;  // follows the answers that wait
 };
 
 }  // namespace zraft::etcd

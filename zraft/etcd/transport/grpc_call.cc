@@ -148,13 +148,25 @@ void GrpcCall::send(const google::protobuf::Message& answer) {
 }
 
 void GrpcCall::send_encoded(Pieces answer) {
-  const std::size_t size = size_of(answer);
+  begin_parts(size_of(answer));
+  if (is_finished()) return;
+  for (Piece& piece : answer) body().add(std::move(piece));
+}
+
+void GrpcCall::begin_parts(std::size_t size) {
   if (!begin_message(size, 0)) return;
   const std::size_t before = body().copied_bytes();
   append_prefix(body().tail(), size);
-  for (Piece& piece : answer) body().add(std::move(piece));
   on_appended(body().copied_bytes() - before);
 }
+
+void GrpcCall::send_part(BytesView part) {
+  if (is_finished()) return;
+  body().tail() += part;
+  on_appended(part.size());
+}
+
+bool GrpcCall::has_room() const { return session() == nullptr || session()->outlet().has_room(); }
 
 void GrpcCall::finish(Status status) {
   if (is_finished()) return;

@@ -31,8 +31,11 @@ class GrpcCall final : public Http2Stream, public Answers {
 
   void send(const google::protobuf::Message& answer) override;
   void send_encoded(Pieces answer) override;
+  void begin_parts(std::size_t size) override;
+  void send_part(BytesView part) override;
   void finish(Status status) override;
   [[nodiscard]] std::size_t queued_bytes() const override { return unsent().size(); }
+  [[nodiscard]] bool has_room() const override;
   [[nodiscard]] const node::Principal* client() const override;
   [[nodiscard]] std::string remote() const override;
   [[nodiscard]] Instant deadline() const override { return deadline_; }

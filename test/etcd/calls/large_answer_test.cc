@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Answers that are made as the client reads them, and requests that run again without their bulk.
+#include "zraft/etcd/calls/large_answer.h"
+
+#include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/calls/bulk.h"
+#include "zraft/etcd/calls/key_value_calls.h"
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/messages/messages.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::size_t mebibyte = std::size_t{1} << 20;
+
+class LargeAnswerTest : public test::OneNode {
+ protected:
+  void SetUp() override {
+    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    reads_.emplace(*group_);
+    apply(kv::KeepHistory{});
+    list_.set_key("key");
+    list_.set_range_end("kez");
+  }
+  void fill_store(int keys, std::size_t value_bytes, const KeyValueLimits& limits = {}) {
+    add_key_value_calls(methods_, *group_, *reads_, limits);
+    for (int number = 0; number < keys; ++number) {
+      apply(
+          etcd::only(kv::PutOperation{.key = "key" + std::to_string(100 + number), .value = Bytes(value_bytes, 'x')}));
+    }
+  }
+  void settle(const test::Told& told) {
+    for (int steps = 0; steps < 500 && !told.end; ++steps) {
+      serve();
+      wait_ms(1);
+    }
+  }
+  template <class Answer>
+  Answer answer_of(const test::Told& told) {
+    settle(told);
+    EXPECT_EQ(told.end.value_or(Status{.text = "no end"}).text, "");
+    EXPECT_EQ(told.answers.empty() ? 0 : told.answers.back().size(), told.announced);
+    return told.last<Answer>();
+  }
+
+  std::optional<PagedReads> reads_;
+  pb::RangeRequest list_;
+};
+
+TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
+  fill_store(30, 100'000, {.kept_bytes = 2 * mebibyte});
+  const Running list = begin_call("/etcdserverpb.KV/Range", list_);
+  list.heard->unread = 100 * mebibyte;
+  settle(*list.heard);
+  EXPECT_GT(list.heard->announced, 3'000'000U);
+  EXPECT_LT(list.heard->answers.at(0).size(), 100U);
+  apply(etcd::only(kv::PutOperation{.key = "key120", .value = "new"}));
+  list.heard->unread = 0;
+  const auto answer = answer_of<pb::RangeResponse>(*list.heard);
+  ASSERT_EQ(answer.kvs_size(), 30);
+  EXPECT_EQ(answer.count(), 30);
+  EXPECT_EQ(answer.kvs(20).value().size(), 100'000U);
+}
+
+TEST_F(LargeAnswerTest, AListThatFitsIntoMemoryIsReadOnce) {
+  fill_store(30, 100'000);
+  int ranges = 0;
+  before_each_read_ = [&] { ranges += std::holds_alternative<kv::Operations>(*kv::decode_revision_query(query_)); };
+  list_.set_limit(25);
+  const Running list = begin_call("/etcdserverpb.KV/Range", list_);
+  const auto answer = answer_of<pb::RangeResponse>(*list.heard);
+  EXPECT_EQ(answer.kvs_size(), 25);
+  EXPECT_TRUE(answer.more());
+  EXPECT_EQ(ranges, 3);
+}
+
+TEST_F(LargeAnswerTest, OnlySmallAnswersAreSentWhileThePortHasNoRoom) {
+  fill_store(1, 100'000);
+  const Running large = begin_call("/etcdserverpb.KV/Range", list_);
+  list_.set_keys_only(true);
+  const Running small = begin_call("/etcdserverpb.KV/Range", list_);
+  large.heard->is_room_left = small.heard->is_room_left = false;
+  settle(*large.heard);
+  EXPECT_TRUE(small.heard->end.has_value());
+  EXPECT_LT(large.heard->answers.at(0).size(), 100U);
+  large.heard->is_room_left = true;
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*large.heard).kvs_size(), 1);
+}
+
+TEST_F(LargeAnswerTest, NoPageIsReadForAClientThatHasLeft) {
+  fill_store(30, 100'000, {.kept_bytes = 0});
+  Running list = begin_call("/etcdserverpb.KV/Range", list_);
+  list.heard->unread = 100 * mebibyte;
+  settle(*list.heard);
+  list.call.reset();
+  query_.clear();
+  serve_for(100);
+  EXPECT_EQ(query_, "");
+  EXPECT_EQ(list.heard.use_count(), 1);
+}
+
+TEST_F(LargeAnswerTest, RequestsAboveTheLimitOfTheStoreRunWithoutTheirBulk) {
+  fill_store(33, mebibyte);
+  list_.set_sort_order(pb::RangeRequest::DESCEND);
+  const Running sorted = begin_call("/etcdserverpb.KV/Range", list_);
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*sorted.heard).kvs(32).key(), "key100");
+
+  pb::TxnRequest transaction;
+  *transaction.add_success()->mutable_request_range() = list_;
+  const Running read = begin_call("/etcdserverpb.KV/Txn", transaction);
+  EXPECT_EQ(answer_of<pb::TxnResponse>(*read.heard).responses(0).response_range().kvs_size(), 33);
+
+  list_.set_sort_target(pb::RangeRequest::VALUE);
+  const Running by_value = begin_call("/etcdserverpb.KV/Range", list_);
+  settle(*by_value.heard);
+  EXPECT_EQ(by_value.heard->end.value_or(Status{}).code, Status::Code::resource_exhausted);
+
+  pb::DeleteRangeRequest erase;
+  erase.set_key("key");
+  erase.set_range_end("kez");
+  erase.set_prev_kv(true);
+  const Running erased = begin_call("/etcdserverpb.KV/DeleteRange", erase);
+  const auto answer = answer_of<pb::DeleteRangeResponse>(*erased.heard);
+  EXPECT_EQ(answer.deleted(), 33);
+  EXPECT_EQ(answer.prev_kvs_size(), 33);
+}
+
+TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {
+  fill_store(1, 1);
+  const kv::Operations request = etcd::only(kv::DeleteOperation{.keys = {.key = "key100"}, .wants_previous = true});
+  const auto result = std::get<kv::OperationsResult>(apply(without_bulk(request)));
+  apply(kv::Compact{result.revision});
+  const auto told = std::make_shared<test::Told>(nullptr);
+  LargeAnswers{*group_, *reads_, Allowance(0), Allowance(0)}.send(told, request, result,
+                                                                  LargeAnswers::Shape::only_operation);
+  settle(*told);
+  EXPECT_TRUE(told->end.value_or(Status{}).text.starts_with("the request was applied at revision"));
+}
+
+TEST_F(LargeAnswerTest, TheLimitOfOperationsCanBeRaised) {
+  fill_store(0, 0, {.operations = 200});
+  pb::TxnRequest transaction;
+  for (int count = 0; count < 200; ++count) *transaction.add_success()->mutable_request_range() = list_;
+  const Running allowed = begin_call("/etcdserverpb.KV/Txn", transaction);
+  settle(*allowed.heard);
+  EXPECT_EQ(allowed.heard->last<pb::TxnResponse>().responses_size(), 200);
+  *transaction.add_success()->mutable_request_range() = list_;
+  EXPECT_EQ(begin_call("/etcdserverpb.KV/Txn", transaction).heard->end.value_or(Status{}).text,
+            "etcdserver: too many operations in txn request");
+}
+
+kv::Operations random_transaction(Random& random, int depth, kv::Revision earlier) {
+  const auto coin = [&random] { return random.between(0, 1) == 1; };
+  const auto key = [&random] { return Bytes(1, static_cast<char>('a' + random.between(0, 11))); };
+  const auto keys = [&] { return kv::KeyRange{.key = key(), .end = coin() ? key() : coin() ? Bytes(kv::no_end) : ""}; };
+  kv::Operations all;
+  if (coin()) all.comparisons.push_back({.keys = {.key = key()}});
+  for (auto* branch : {&all.then, &all.otherwise}) {
+    for (auto left = random.between(0, 4); left > 0; --left) {
+      auto& what = branch->emplace_back().what;
+      const auto kind = random.between(depth == 0 ? 1 : 0, 8);
+      if (kind == 0) {
+        what = random_transaction(random, depth - 1, earlier);
+      } else if (kind == 1) {
+        what = kv::DeleteOperation{.keys = keys(), .wants_previous = coin()};
+      } else if (kind <= 4) {
+        what = kv::PutOperation{.key = key(), .value = key(), .wants_previous = coin()};
+      } else {
+        what = kv::RangeOperation{.keys = keys(),
+                                  .revision = coin() && coin() ? earlier : 0,
+                                  .limit = random.between(0, 3),
+                                  .sorted_by = static_cast<kv::RangeOperation::SortedBy>(random.between(0, 4)),
+                                  .is_descending = coin(),
+                                  .has_limit_first = coin(),
+                                  .without_values = coin(),
+                                  .changed_min = coin() && coin() ? earlier : 0};
+      }
+    }
+  }
+  return all;
+}
+
+// A second store runs each transaction with its bulk.
+TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
+  machines::MemoryKv model;
+  static_cast<void>(model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(kv::KeepHistory{}))}));
+  Random random(7);
+  kv::Revision earlier = 0;
+  for (int round = 0; round < 400; ++round) {
+    const kv::Operations request = random_transaction(random, 2, earlier);
+    const auto light = std::get<kv::OperationsResult>(apply(without_bulk(request)));
+    const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
+    const auto told = std::make_shared<test::Told>(nullptr);
+    LargeAnswers{*group_, *reads_, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
+        told, request, light, LargeAnswers::Shape::transaction);
+    const auto rebuilt = answer_of<pb::TxnResponse>(*told);
+    pb::TxnResponse expected;
+    fill(expected, std::get<kv::OperationsResult>(*kv::decode_revision_outcome(whole)));
+    group_->complete(*expected.mutable_header());
+    ASSERT_EQ(rebuilt.SerializeAsString(), expected.SerializeAsString()) << "round " << round;
+    if (round % 5 == 0) earlier = light.revision;
+  }
+}
+
+}  // namespace
+}  // namespace zraft::etcd

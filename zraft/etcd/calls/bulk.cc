@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See bulk.h. The source of each bulk is chosen before the comparisons have run, so both branches of an inner
+// transaction count as if they ran.
+#include "zraft/etcd/calls/bulk.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <utility>
+#include <variant>
+
+namespace zraft::etcd {
+namespace {
+
+enum class Source : std::uint8_t { own_revision, before, after };  // the transaction
+using Sources = std::map<const kv::Operation*, Source>;
+
+// The range that reads the bulk of an operation. Requires: it is no inner transaction.
+std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
+  if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) {
+    if (put->wants_previous) return kv::RangeOperation{.keys = {.key = put->key}};
+  } else if (const auto* erase = std::get_if<kv::DeleteOperation>(&operation.what)) {
+    if (erase->wants_previous) return kv::RangeOperation{.keys = erase->keys};
+  } else if (const auto& range = std::get<kv::RangeOperation>(operation.what);
+             !range.only_count && range.sorted_by != kv::RangeOperation::SortedBy::value) {
+    return range;
+  }
+  return std::nullopt;
+}
+
+bool writes_into(const kv::Operation& operation, const kv::KeyRange& keys) {
+  if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) return keys.contains(put->key);
+  const auto* erase = std::get_if<kv::DeleteOperation>(&operation.what);
+  return erase != nullptr && (keys.contains(erase->keys.key) || erase->keys.contains(keys.key));
+}
+
+void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Operation*>& all) {
+  for (const kv::Operation& operation : branch) {
+    if (const auto* inner = std::get_if<kv::Operations>(&operation.what)) {
+      flatten(inner->then, all);
+      flatten(inner->otherwise, all);
+    } else {
+      all.push_back(&operation);
+    }
+  }
+}
+
+// Has only the operations whose bulk the history has.
+Sources sources_of(const kv::Operations& request) {
+  Sources sources;
+  for (const auto* branch : {&request.then, &request.otherwise}) {
+    std::vector<const kv::Operation*> all;
+    flatten(*branch, all);
+    for (std::size_t at = 0; at < all.size(); ++at) {
+      const auto range = bulk_of(*all[at]);
+      if (!range) continue;
+      const auto changes_it = [&range](const kv::Operation* other) { return writes_into(*other, range->keys); };
+      if (range->revision > 0) {
+        sources.emplace(all[at], Source::own_revision);
+      } else if (std::ranges::none_of(std::span(all).first(at), changes_it)) {
+        sources.emplace(all[at], Source::before);
+      } else if (std::ranges::none_of(std::span(all).subspan(at), changes_it)) {
+        sources.emplace(all[at], Source::after);
+      }
+    }
+  }
+  return sources;
+}
+
+// `copy` has the same operations as `branch`.
+void remove_bulk(const std::vector<kv::Operation>& branch, const Sources& sources, std::vector<kv::Operation>& copy) {
+  for (std::size_t at = 0; at < branch.size(); ++at) {
+    auto& what = copy[at].what;
+    if (const auto* inner = std::get_if<kv::Operations>(&branch[at].what)) {
+      remove_bulk(inner->then, sources, std::get<kv::Operations>(what).then);
+      remove_bulk(inner->otherwise, sources, std::get<kv::Operations>(what).otherwise);
+    }
+    if (!sources.contains(&branch[at])) continue;
+    if (auto* range = std::get_if<kv::RangeOperation>(&what)) range->only_count = true;
+    if (auto* put = std::get_if<kv::PutOperation>(&what)) put->wants_previous = false;
+    if (auto* erase = std::get_if<kv::DeleteOperation>(&what)) erase->wants_previous = false;
+  }
+}
+
+struct Step {
+  const kv::Operation* operation = nullptr;
+  kv::OperationResult* result = nullptr;
+};
+
+// Lists the operations that have run.
+void list_steps(const kv::Operations& request, kv::OperationsResult& result, std::vector<Step>& steps) {
+  const std::vector<kv::Operation>& branch = result.has_held ? request.then : request.otherwise;
+  for (std::size_t at = 0; at < branch.size(); ++at) {
+    kv::OperationResult& own = result.results.at(at);
+    if (const auto* inner = std::get_if<kv::Operations>(&branch[at].what)) {
+      list_steps(*inner, std::get<kv::OperationsResult>(own.what), steps);
+    } else {
+      steps.push_back({.operation = &branch[at], .result = &own});
+    }
+  }
+}
+
+bool has_changed_keys(const Step& step) {
+  const auto* erased = std::get_if<kv::DeleteResult>(&step.result->what);
+  return erased == nullptr ? std::holds_alternative<kv::PutResult>(step.result->what) : erased->deleted > 0;
+}
+
+}  // namespace
+
+kv::Operations without_bulk(const kv::Operations& request) {
+  const Sources sources = sources_of(request);
+  kv::Operations copy = request;
+  remove_bulk(request.then, sources, copy.then);
+  remove_bulk(request.otherwise, sources, copy.otherwise);
+  return copy;
+}
+
+std::vector<Bulk> missing_bulk(const kv::Operations& request, kv::OperationsResult& result) {
+  const Sources sources = sources_of(request);
+  std::vector<Step> steps;
+  list_steps(request, result, steps);
+  const kv::Revision before = std::ranges::any_of(steps, has_changed_keys) ? result.revision - 1 : result.revision;
+  std::vector<Bulk> missing;
+  for (const Step& step : steps) {
+    const auto source = sources.find(step.operation);
+    auto range = bulk_of(*step.operation);
+    if (source == sources.end() || !range) continue;
+    if (source->second != Source::own_revision) {
+      range->revision = source->second == Source::before ? before : result.revision;
+    }
+    range->without_count = true;
+    // Revision 0 would mean now. The store had no keys then.
+    if (range->revision > 0) missing.push_back({.result = step.result, .range = std::move(*range)});
+  }
+  return missing;
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Answers that are made as their client reads them. A message of gRPC begins with its length, so the bulk (bulk.h) is
+// read twice, at a fixed revision: the first pass adds up its size, and the second one sends it. If memory allows, the
+// first pass keeps the encoded pages, and the second one reads nothing.
+//
+// The store has pages only in the order of the keys. For another order, the first pass keeps the keys without their
+// values and sorts them, and the second one reads them one by one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+
+#include "zraft/etcd/calls/allowance.h"
+#include "zraft/etcd/calls/paged_reads.h"
+
+namespace zraft::etcd {
+
+// What the large answers of a node share. The group and `reads` must outlive the calls.
+struct LargeAnswers {
+  enum class Shape : std::uint8_t { transaction, only_operation };  // whose response the client gets
+
+  // Sends the answer and ends the call. `result`: that of without_bulk(request). A range may have its first page.
+  void send(std::shared_ptr<Answers> answers, const kv::Operations& request, kv::OperationsResult result,
+            Shape shape) const;
+
+  Group& group;
+  PagedReads& reads;
+  Allowance kept_bytes;    // of pages; above it, they are read again
+  Allowance sorted_bytes;  // of keys; above it, the request is refused
+};
+
+}  // namespace zraft::etcd
