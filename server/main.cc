@@ -84,8 +84,9 @@ void start_front_ends(FrontEnds& ends, const server::Settings& given, host::Embe
     return {};
   };
   const auto open_etcd = [&, settings, scheme]() -> Result<> {
-    auto front_end =
-        etcd::FrontEnd::start({.listen = settings.etcd_listen, .directory = settings.host.data_dir, .log = log}, host);
+    auto front_end = etcd::FrontEnd::start(
+        {.listen = settings.etcd_listen, .directory = settings.host.data_dir, .limits = settings.etcd, .log = log},
+        host);
     if (!front_end) return fail(front_end);
     ends.etcd = std::move(*front_end);
     log(LogLevel::info, "API of etcd: " + scheme + ends.etcd->address());
@@ -125,6 +126,7 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
     log(result.line_level, result.line);
   });
   log(LogLevel::info, "zraftd " ZRAFT_VERSION " starts as " + settings.host.host.name);
+  settings = server::with_room_for_etcd(std::move(settings));
   fit_into_limit_of_files(settings.host.host, log);
   if (settings.host.host.sync_mode != node::SyncMode::durable) {
     log(LogLevel::warning, "log_sync_mode is not durable: a power failure can lose acknowledged writes");

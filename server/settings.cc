@@ -39,6 +39,8 @@ void check_sizes(const Settings& settings, std::vector<std::string>& problems) {
              host.max_segment_size % segment_granule == 0,
          "max_segment_size is " + std::to_string(host.max_segment_size) +
              "; set it to a multiple of 4096 from 64K to 1G");
+  expect(settings.etcd.request_bytes >= kib && settings.etcd.request_bytes <= 32 * mib,
+         "etcd_request_bytes_max is " + std::to_string(settings.etcd.request_bytes) + "; set it to 1K to 32M");
   if (const Result<> good = settings.kv.valid(); !good) {
     problems.push_back(good.error().text);
     return;  // their sum would be meaningless
@@ -181,6 +183,25 @@ Settings in_force(Settings settings) {
   if (!settings.snapshot_listener_addr.empty() || settings.snapshot_listener_port != 0) {
     host.snapshot_listen = listener_of_snapshots(settings);
   }
+  return settings;
+}
+
+Settings with_room_for_etcd(Settings settings) {
+  constexpr std::size_t operation_overhead = 256;  // in a command, for both branches and a comparison
+  const std::size_t request = settings.etcd.request_bytes;
+  const etcd::PortLimits usual;
+  if (request <= usual.request_bytes && settings.etcd.operations <= usual.operations) return settings;
+  // A limit below the default is meant for clients of etcd too.
+  if (request > usual.request_bytes && settings.kv.value_bytes_max >= machines::KvLimits().value_bytes_max) {
+    settings.kv.value_bytes_max = std::max(settings.kv.value_bytes_max, request);
+  }
+  host::Options& host = settings.host.host;
+  const std::size_t command = request + settings.etcd.operations * operation_overhead + mib;
+  host.command_bytes_max = std::max(host.command_bytes_max, command);
+  host.uncommitted_bytes_max = std::max(host.uncommitted_bytes_max, command);
+  host.log_bytes_max = std::max(host.log_bytes_max, command);
+  host.link_queue_bytes_max = std::max(host.link_queue_bytes_max, command + mib);
+  settings.host.inbound_bytes_max = std::max(settings.host.inbound_bytes_max, command + mib);
   return settings;
 }
 

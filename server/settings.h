@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
 #include "zraft/machines/memory_kv.h"
 
@@ -20,6 +21,7 @@ struct Settings {
   Settings();
   host::EmbedOptions host;
   machines::KvLimits kv;
+  etcd::PortLimits etcd;
   // Together the address for snapshots. in_force() copies it to EmbedOptions::host.snapshot_listen.
   std::string snapshot_listener_addr;        // without a port; empty: the host of `listen`
   std::uint16_t snapshot_listener_port = 0;  // 0 without an address: snapshots use `listen`
@@ -54,6 +56,10 @@ struct Setting {
 
 // Replaces empty and 0 by the values that they stand for.
 [[nodiscard]] Settings in_force(Settings settings);
+
+// Raises the limits of values and commands, so that the group takes each request that the etcd port allows. The result
+// is for running: it may have problems_of().
+[[nodiscard]] Settings with_room_for_etcd(Settings settings);
 
 // A settings file with these settings and their descriptions.
 [[nodiscard]] std::string to_toml(const Settings& settings);

@@ -51,6 +51,16 @@ std::unique_ptr<ClientUrls> load_client_urls(Group& group, const std::string& di
   });
 }
 
+Limits limits_of_transport(const PortLimits& port) {
+  constexpr std::size_t message_overhead = std::size_t{512} << 10;  // as in etcd
+  Limits limits;
+  limits.connections = port.connections;
+  limits.calls_per_connection = port.calls_per_connection;
+  limits.request_bytes = port.request_bytes;
+  limits.message_bytes = port.request_bytes + message_overhead;
+  return limits;
+}
+
 }  // namespace
 
 // The thread is the last member, so it stops first.
@@ -109,9 +119,10 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   world->health = std::make_unique<NodeHealth>(*world->group);
 
   Methods methods;
-  add_key_value_calls(methods, *world->group, *world->reads);
+  add_key_value_calls(methods, *world->group, *world->reads,
+                      {.operations = static_cast<int>(options.limits.operations)});
   add_range_stream(methods, *world->group, *world->reads);
-  add_watch_calls(methods, *world->group, *world->watches);
+  add_watch_calls(methods, *world->group, *world->watches, {.progress_interval = options.limits.progress_interval});
   add_lease_calls(methods, *world->group, *world->leases);
   add_lock_calls(methods, *world->group, *world->watches);
   add_cluster_calls(methods, *world->group, *world->reads, *world->urls);
@@ -121,7 +132,8 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
   std::array<char, 256> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
-  ServiceOptions service{.version = etcd_version,
+  ServiceOptions service{.limits = limits_of_transport(options.limits),
+                         .version = etcd_version,
                          .own_names = {listen->host, machine.data()},
                          .instead = instead_of,
                          .problem = problem,

@@ -9,6 +9,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
+#include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
 
 namespace zraft::etcd {
@@ -19,6 +20,7 @@ class FrontEnd {
     std::string listen = {};     // "HOST:PORT"; port 0: any free one
     std::string group = "kv";    // whose keys the clients see
     std::string directory = {};  // for the file with the addresses of the members; empty: there is none
+    PortLimits limits = {};
     LogSink log = {};
   };
 

@@ -20,7 +20,9 @@ namespace zraft::http {
 
 // They are above what clients bring. What exceeds one is refused at once, with a text that names the reason.
 struct Limits {
-  std::size_t connections = 10'000;  // a further one replaces the one that is silent for the longest time
+  // A further one replaces the one that is silent for the longest time. If none is, it is a spare connection, which
+  // answers only probes.
+  std::size_t connections = 10'000;
   std::size_t header_bytes = std::size_t{32} << 10;  // of one request, with its address
   std::size_t body_bytes = std::size_t{64} << 20;
   // All connections together: requests that are not answered, and answers that the clients have not read. Above it, the
@@ -32,6 +34,7 @@ struct Limits {
   // Times to wait, exact to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
   Duration idle_time = Duration::seconds(300);    // of HTTP/1.1. An HTTP/2 connection may be idle for ever
+  Duration spare_time = Duration::seconds(5);     // after which a spare connection is closed
   Duration check_interval = Duration::seconds(1);
   Duration farewell_time = Duration::seconds(2);  // for the last answers, when the server stops
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host

@@ -105,6 +105,7 @@ bool Connection::end_input() {
 }
 
 std::optional<Duration> Connection::silence() const {
+  if (is_spare_) return std::nullopt;  // it has no place that another one could take
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }
 
@@ -117,6 +118,8 @@ bool Connection::is_stalled() {
 
 void Connection::check(Instant now) {
   const Limits& limits = all_.application().limits();
+  if (is_spare_) age_ = age_ + limits.check_interval;
+  if (age_ > limits.spare_time) return close({Code::timeout, "the time of a spare connection is over"});
   if (is_stalled()) {
     return close({Code::busy, "closed the connection to " + remote() + ": it has read nothing for " +
                                   std::to_string(stalled_.ns / 1'000'000) + " ms, and other clients need the " +

@@ -18,8 +18,8 @@ class Connections;
 
 class Connection final : public net::TcpConnection, public Outlet {
  public:
-  Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote)
-      : TcpConnection(std::move(shared), std::move(remote), true), all_(all) {}
+  Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote, bool is_spare)
+      : TcpConnection(std::move(shared), std::move(remote), true), all_(all), is_spare_(is_spare) {}
 
   void check(Instant now);
   void send_away();  // see Protocol
@@ -29,6 +29,7 @@ class Connection final : public net::TcpConnection, public Outlet {
   [[nodiscard]] const node::Principal* client() const override { return principal(); }
   [[nodiscard]] std::string client_address() const override { return remote(); }
   [[nodiscard]] std::string date() const override;
+  [[nodiscard]] bool is_spare() const override { return is_spare_; }
   [[nodiscard]] bool has_room() const override;
   [[nodiscard]] bool can_hold(std::size_t size) const override;
   [[nodiscard]] std::optional<Duration> silence() const;  // see Protocol
@@ -47,6 +48,8 @@ class Connection final : public net::TcpConnection, public Outlet {
   [[nodiscard]] bool is_stalled();
 
   Connections& all_;
+  const bool is_spare_;
+  Duration age_;                        // of a spare connection
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // until they are enough to choose
   bool is_finished_ = false;            // the client has everything, and must close the connection now

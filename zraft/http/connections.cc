@@ -3,8 +3,6 @@
 // See connections.h.
 #include "zraft/http/connections.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -15,6 +13,8 @@ namespace {
 
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // until requests that are on their way have arrived
 constexpr Duration look_pause = Duration::milliseconds(5);
+constexpr std::size_t spares_max = 256;
+constexpr std::size_t last_spares_max = 4;  // they take descriptors that are kept for the log and for other nodes
 constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
 constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
@@ -40,13 +40,19 @@ Connections::~Connections() { stop(); }
 
 void Connections::accept(int socket, std::string remote) {
   const std::size_t connections_max = application_->limits().connections;
-  if ((connections_.size() >= connections_max || net::is_one_too_many(socket)) && !make_room()) {
-    log("refused a connection of " + remote + " to the " + name_ + ": " + std::to_string(connections_.size()) +
+  const std::size_t regular = connections_.size() - spares_.size();
+  const bool lacks_descriptors = net::is_one_too_many(socket);
+  const bool is_spare = (regular >= connections_max || lacks_descriptors) && !make_room();
+  if (is_spare) {
+    log("the " + name_ + " answers only health checks on the connection of " + remote + ": " + std::to_string(regular) +
         " connections are open; the limit is " + std::to_string(connections_max) + ", or that of open files");
-    ::close(socket);
-    return;
+    while (spares_.size() >= (lacks_descriptors ? last_spares_max : spares_max)) {
+      const std::shared_ptr<Connection> oldest = connections_[spares_.front()->position];
+      oldest->close({Code::timeout, "a newer spare connection needs the place"});
+    }
   }
-  const auto connection = std::make_shared<Connection>(*this, shared_, std::move(remote));
+  const auto connection = std::make_shared<Connection>(*this, shared_, std::move(remote), is_spare);
+  if (is_spare) spares_.push_back(connection.get());
   connection->position = connections_.size();
   connections_.push_back(connection);
   check_later();
@@ -64,6 +70,7 @@ bool Connections::make_room() {
 }
 
 void Connections::remove(const Connection& connection) {
+  if (connection.is_spare()) std::erase(spares_, &connection);
   const std::size_t position = connection.position;
   std::swap(connections_[position], connections_.back());
   connections_[position]->position = position;

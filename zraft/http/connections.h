@@ -47,6 +47,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   const std::unique_ptr<Application> application_;
   const std::shared_ptr<net::TcpConnections> shared_;
   std::vector<std::shared_ptr<Connection>> connections_;
+  std::vector<Connection*> spares_;  // those of `connections_` that are above the limit, oldest first
   std::size_t unread_bytes_ = 0;
   Instant quiet_until_;
   node::TimerId timer_;

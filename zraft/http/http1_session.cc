@@ -72,7 +72,10 @@ void Http1Session::take(BytesView& input) {
       outlet_.want_flush();
     }
     if (!*taken) return;
-    is_last_ = is_leaving_ || !reader_.keeps_alive();
+    is_last_ = is_leaving_ || !reader_.keeps_alive() || outlet_.is_spare();
+    if (outlet_.is_spare() && !is_probe(reader_.request().path)) {
+      return respond(503, application_.explain({.status = 503, .text = too_many_connections}));
+    }
     is_answered_ = false;
     HttpRequest request = reader_.take_request();
     body_size_ = request.body.size();

@@ -82,6 +82,7 @@ HttpContent HttpServer::Pages::explain(const HttpProblem& problem) const {
   switch (problem.status) {
     case 413: return refusal_of({Code::too_large, "the body of the request is larger than 64 MiB"}).content;
     case 414: return refusal_of({Code::too_large, "the address is longer than 1 MiB"}).content;
+    case 503: return refusal_of({Code::busy, problem.text}).content;
     case 505: return refusal_of({Code::bad_request, "use HTTP/1.1"}).content;
     default: return refusal_of({Code::bad_request, problem.text}).content;
   }

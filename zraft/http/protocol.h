@@ -7,12 +7,22 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/time.h"
 #include "zraft/node/network.h"
 
 namespace zraft::http {
+
+// Whether a request is a health check. `path`: with its query.
+[[nodiscard]] inline bool is_probe(std::string_view path) {
+  return path.starts_with("/health") || path.starts_with("/livez") || path.starts_with("/readyz") ||
+         path.starts_with("/grpc.health.v1.Health/");
+}
+
+// Why a spare connection refuses a request.
+constexpr const char* too_many_connections = "this node has too many connections: ask another node, or try again later";
 
 // What a protocol needs of its connection.
 class Outlet {
@@ -24,6 +34,8 @@ class Outlet {
   [[nodiscard]] virtual std::string client_address() const = 0;
   // The value of the header Date. Empty: there is no clock.
   [[nodiscard]] virtual std::string date() const { return {}; }
+  // The connection is above the limit of the port, so only probes are answered on it.
+  [[nodiscard]] virtual bool is_spare() const { return false; }
   // Backpressure: false while the clients of the port have left so much unread that answers which can wait should.
   [[nodiscard]] virtual bool has_room() const { return true; }
   // False if even an answer of this size that cannot wait must be dropped.

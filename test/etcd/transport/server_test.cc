@@ -290,16 +290,35 @@ TEST_F(ServerTest, ReplacesASilentConnectionIfThereAreTooMany) {
   log_.wait([](const std::string& text) { return text.contains("closed the silent connection"); });
 }
 
-TEST_F(ServerTest, RefusesTooManyConnectionsIfAllAreInUse) {
+TEST_F(ServerTest, AnswersOnlyProbesIfAllConnectionsAreInUse) {
   Limits limits;
   limits.connections = 1;
   start(limits);
   test::Http2Client client;
   RawSocket first(address_);
   finish(client, first, client.call("/etcdserverpb.Watch/Watch", watch_of("a"), false), 1);
+  for (const std::string curl : {"curl --http1.1", "curl --http2-prior-knowledge"}) {
+    const std::string request = curl + " -sS -w '%{http_code}' http://" + address_;
+    EXPECT_EQ(run(request + "/livez"), "ok\n200");
+    const std::string refused = run(request + "/v3/kv/put -d {}");
+    EXPECT_TRUE(refused.contains("too many connections") && refused.ends_with("503")) << refused;
+  }
+  test::Http2Client late;
   RawSocket second(address_);
-  second.wait_for_end();
+  EXPECT_EQ(finish(late, second, late.call("/etcdserverpb.Watch/Watch", watch_of("a"))).field("grpc-status"), "14");
+  EXPECT_EQ(finish(late, second, late.call("/grpc.health.v1.Health/Check", "")).field("grpc-status"), "12")
+      << "it reaches the methods, which lack this one";
   log_.wait([](const std::string& text) { return text.contains("the limit is 1"); });
+}
+
+TEST_F(ServerTest, ClosesAConnectionAboveTheLimitAfterAWhile) {
+  Limits limits;
+  limits.connections = 0;
+  limits.spare_time = Duration::milliseconds(20);
+  start(limits);
+  RawSocket socket(address_);
+  socket.send(test::Http2Client().take_output());
+  socket.wait_for_end();
 }
 
 TEST_F(ServerTest, TellsClientsThatItStops) {

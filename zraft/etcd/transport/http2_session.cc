@@ -291,7 +291,9 @@ void Http2Session::open_stream(std::int32_t id, bool is_complete) {
   const Limits& limits = service_.limits();
   if (head_.size > limits.header_bytes) {
     opened.refuse({.code = Status::Code::resource_exhausted, .text = "the headers of the request are too large"});
-  } else if (streams_.size() > limits.calls_per_connection) {
+  } else if (outlet_.is_spare() && !http::is_probe(head_.path)) {
+    opened.refuse({.code = Status::Code::unavailable, .text = http::too_many_connections});
+  } else if (streams_.size() > limits.calls_per_connection && !http::is_probe(head_.path)) {
     opened.refuse({.code = Status::Code::resource_exhausted, .text = "etcdserver: too many requests"});
   } else {
     opened.begin(head_);

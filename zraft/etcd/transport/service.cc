@@ -45,6 +45,7 @@ http::HttpContent Service::explain(const http::HttpProblem& problem) const {
   if (problem.status == 413) {
     return {.body = error_json({.code = Status::Code::resource_exhausted, .text = "etcdserver: request is too large"})};
   }
+  if (problem.status == 503) return {.body = error_json({.code = Status::Code::unavailable, .text = problem.text})};
   const bool is_large = problem.status == 414 || problem.status == 431;
   return {.body = error_json({.code = is_large ? Status::Code::resource_exhausted : Status::Code::invalid_argument,
                               .text = problem.text})};
