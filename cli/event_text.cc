@@ -51,6 +51,7 @@ std::string change_json(raft::Index index, const node::Change& change) {
     client::add_owner(json, put->owner);
   } else {
     json["event"] = "deleted";
+    json["version"] = std::get<kv::DeletedEvent>(*event).version;
     json["expired"] = std::get<kv::DeletedEvent>(*event).expired;
   }
   return bare(json);
@@ -74,10 +75,10 @@ std::string lock_json(const std::string& event, const std::string& name, std::ui
   return bare({{"event", event}, {"name", name}, {"token", token}});
 }
 
-std::string waits_json(const std::string& name, const kv::KeyValue& ahead) {
+std::string waits_json(const std::string& name, const Bytes& ahead, std::uint64_t token) {
   Json json{{"event", "waits"}, {"name", name}};
-  set(json, "for", ahead.value);
-  json["token_ahead"] = ahead.version;
+  set(json, "for", ahead);
+  json["token_ahead"] = token;
   return bare(json);
 }
 

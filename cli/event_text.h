@@ -19,6 +19,6 @@ namespace zraft::cli {
 [[nodiscard]] std::string session_json(client::SessionState state, node::SessionId id, const Error& why);
 // For a lock or an election. `event` is "held", "lost", "released" or "elected".
 [[nodiscard]] std::string lock_json(const std::string& event, const std::string& name, std::uint64_t token);
-[[nodiscard]] std::string waits_json(const std::string& name, const kv::KeyValue& ahead);
+[[nodiscard]] std::string waits_json(const std::string& name, const Bytes& ahead, std::uint64_t token);
 
 }  // namespace zraft::cli

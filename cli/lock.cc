@@ -40,7 +40,7 @@ class Holding {
                  live.fork_random(), [this](client::SessionState state, const Error& why) { on_state(state, why); }),
         queue_(live.loop(), session_, name_, std::move(value), command.timeout,
                {.on_held = [this](std::uint64_t token) { begin_turn(token); },
-                .on_waiting = [this](const kv::KeyValue& ahead) { on_waits(ahead); },
+                .on_waiting = [this](const client::Candidate& ahead) { on_waits(ahead); },
                 .on_failed = [this](const Error& why) { release(status_of(why.code), why.text); }}) {}
   virtual ~Holding() = default;
   Holding(const Holding&) = delete;
@@ -95,9 +95,9 @@ class Holding {
     if (has_turn_) return on_lost(why);
     release(Exit::refused, why);
   }
-  void on_waits(const kv::KeyValue& ahead) {
+  void on_waits(const client::Candidate& ahead) {
     is_behind_ = true;
-    if (command_.format == Format::json) say(waits_json(name_, ahead), {});
+    if (command_.format == Format::json) say(waits_json(name_, ahead.item.value, ahead.token), {});
   }
   void begin_turn(std::uint64_t token) {
     has_turn_ = true;

@@ -23,7 +23,7 @@ TEST(Candidates, AreOnlyTheKeysThatLocksHaveMade) {
                                     {8, "jobs/19", "waits", 19}})),
             false);
   ASSERT_EQ(candidates.all().size(), 2U);
-  EXPECT_EQ(candidates.holder()->version, 8U) << "of the program examples/lock in the first release";
+  EXPECT_EQ(candidates.all()[0].token, 8U) << "of the program examples/lock in the first release";
 }
 
 // The leader of an election of etcd writes its key again with each new value.
@@ -40,8 +40,8 @@ TEST(Candidates, IncludeClientsOfEtcdByTheCreationOfTheirKeys) {
         {.key = key, .created = 6, .changed = 9, .owner = owner}};
     EXPECT_EQ(candidates.add(encode(kv::RevisionAnswer(std::move(read)))), false);
     ASSERT_EQ(candidates.all().size(), 2U);
-    EXPECT_EQ(candidates.holder()->key, key);
-    EXPECT_EQ(candidates.token_of(*candidates.holder()), 6U);
+    EXPECT_EQ(candidates.all()[0].item.key, key);
+    EXPECT_EQ(candidates.all()[0].token, 6U);
   }
 }
 

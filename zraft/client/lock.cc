@@ -35,7 +35,7 @@ struct Lock::State {
                 [this](SessionState state, const Error& why) { on_state(state, why); }),
         queue(loop, session, name, options.value, query_timeout,
               {.on_held = [this](std::uint64_t token) { on_held(token); },
-               .on_waiting = [this](const kv::KeyValue& ahead) { on_waiting(ahead); },
+               .on_waiting = [this](const Candidate& ahead) { on_waiting(ahead.item); },
                .on_failed = [this](const Error& why) { on_failed(why); }}) {
     late = loop.wake_at(deadline_of(loop, wait_max), [this] {
       late = {};
@@ -149,17 +149,16 @@ Result<std::unique_ptr<Election>> Election::campaign(Client& client, const std::
 
 Result<std::optional<Election::Leader>> Election::leader(Client& client, const std::string& election,
                                                          Duration timeout) {
-  Candidates candidates(election);
-  for (bool more = true; more;) {
-    const auto answer = client.query(candidates.next(), timeout);
-    if (!answer) return fail(answer);
-    const Result<bool> has_more = candidates.add(*answer);
-    if (!has_more) return fail(has_more);
-    more = *has_more;
-  }
-  const kv::KeyValue* leader = candidates.holder();
-  if (leader == nullptr) return std::nullopt;
-  return Leader{.name = leader->value, .token = candidates.token_of(*leader)};
+  const auto ask = [&](Bytes query, Done done) {
+    Result<Bytes> answer = client.query(std::move(query), timeout);
+    done(answer ? Outcome{.error = {}, .data = std::move(*answer)} : Outcome{.error = answer.error(), .data = {}});
+  };
+  Result<std::optional<Leader>> leader;
+  Candidates::read(Candidates(election), ask, [&leader](const Result<Candidates>& queue) {
+    if (!queue) leader = fail(queue);
+    if (queue && !queue->all().empty()) leader = Leader{queue->all()[0].item.value, queue->all()[0].token};
+  });
+  return leader;
 }
 
 }  // namespace zraft::client

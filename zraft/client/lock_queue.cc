@@ -5,11 +5,9 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <optional>
 #include <utility>
 
 #include "zraft/client/async_admin.h"
-#include "zraft/kv/revisions.h"
 
 namespace zraft::client {
 namespace {
@@ -39,24 +37,21 @@ bool Candidates::is_candidate(const kv::KeyValue& item) const {
   return !lease.empty() && lease.find_first_not_of("-0123456789abcdef") == BytesView::npos;
 }
 
-void Candidates::clear() {
-  last_read_.clear();
-  candidates_.clear();
-  created_.clear();
-}
-
 Bytes Candidates::next() const {
   if (!reads_creations_) return kv::encode(kv::Query(kv::Scan{name_ + "/", last_read_, 0}));
   kv::Operations reading;
   auto& range = reading.then.emplace_back().what.emplace<kv::RangeOperation>();
-  range.keys = {.key = last_read_.empty() ? name_ + "/" : last_read_ + '\0', .end = name_ + char{'/' + 1}};
+  range.keys = keys_of_candidates(name_);
+  if (!last_read_.empty()) range.keys.key = last_read_ + '\0';
   range.without_count = true;
   range.page_bytes = candidates_page_bytes;
   return kv::encode(kv::RevisionQuery(std::move(reading)));
 }
 
 Result<bool> Candidates::add(BytesView answer) {
-  return reads_creations_ ? add_with_creations(answer) : add_scanned(answer);
+  const Result<bool> has_more = reads_creations_ ? add_with_creations(answer) : add_scanned(answer);
+  if (has_more && !*has_more) std::ranges::stable_sort(candidates_, {}, &Candidate::token);
+  return has_more;
 }
 
 Result<bool> Candidates::add_scanned(BytesView answer) {
@@ -68,10 +63,11 @@ Result<bool> Candidates::add_scanned(BytesView answer) {
   for (kv::KeyValue& item : page->items) {
     if (!is_candidate(item)) continue;
     if (kv::is_lease(item.owner)) {
-      clear();
+      *this = Candidates(name_);
       return reads_creations_ = true;
     }
-    candidates_.push_back(std::move(item));
+    const std::uint64_t token = item.version;
+    candidates_.push_back({std::move(item), token});
   }
   return page->more;
 }
@@ -85,22 +81,22 @@ Result<bool> Candidates::add_with_creations(BytesView answer) {
   for (kv::Stored& stored : page->items) {
     last_read_ = stored.key;
     kv::KeyValue item{kv::version_of(stored.changed), stored.key, std::move(stored.value), stored.owner};
-    if (!is_candidate(item)) continue;
-    created_[item.key] = kv::version_of(stored.created);
-    candidates_.push_back(std::move(item));
+    if (is_candidate(item)) candidates_.push_back({std::move(item), kv::version_of(stored.created)});
   }
   return page->is_cut;
 }
 
-std::uint64_t Candidates::token_of(const kv::KeyValue& candidate) const {
-  const auto found = created_.find(candidate.key);
-  return found == created_.end() ? candidate.version : found->second;
+void Candidates::read(Candidates queue, Ask ask, std::move_only_function<void(Result<Candidates>)> then) {
+  Bytes query = queue.next();
+  ask(std::move(query), [queue = std::move(queue), ask, then = std::move(then)](Outcome page) mutable {
+    const Result<bool> has_more = page.error.code == Code::ok ? queue.add(page.data) : std::unexpected(page.error);
+    if (!has_more) return then(fail(has_more));
+    *has_more ? read(std::move(queue), std::move(ask), std::move(then)) : then(std::move(queue));
+  });
 }
 
-const kv::KeyValue* Candidates::holder() const {
-  const auto first =
-      std::ranges::min_element(candidates_, {}, [this](const kv::KeyValue& one) { return token_of(one); });
-  return first == candidates_.end() ? nullptr : &*first;
+std::vector<Candidate>::const_iterator Candidates::find(const Bytes& key) const {
+  return std::ranges::find_if(candidates_, [&key](const Candidate& one) { return one.item.key == key; });
 }
 
 LockQueue::LockQueue(node::Loop& loop, Session& session, std::string name, Bytes value, Duration timeout,
@@ -110,17 +106,17 @@ LockQueue::LockQueue(node::Loop& loop, Session& session, std::string name, Bytes
       name_(std::move(name)),
       value_(std::move(value)),
       timeout_(timeout),
-      callbacks_(std::move(callbacks)),
-      queue_(name_) {}
+      callbacks_(std::move(callbacks)) {}
 
 // Reads first, because another state machine than a key-value store could misinterpret the write. Like all reads, this
 // one is repeated until the session ends.
 void LockQueue::enter() {
-  session_.query(queue_.next(), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
+  const Bytes query = Candidates(name_).next();
+  session_.query(query, {}, deadline(), [this, life = lifetime_.watch()](const Outcome& outcome) {
     if (life.is_over()) return;
     if (may_pass(outcome.error)) return enter();
-    if (outcome.error.code != Code::ok) return fail(std::move(outcome.error));
-    if (!kv::decode_answer(outcome.data)) return fail(kv::not_a_store());
+    if (outcome.error.code != Code::ok) return callbacks_.on_failed(outcome.error);
+    if (!kv::decode_answer(outcome.data)) return callbacks_.on_failed(kv::not_a_store());
     write_key();
   });
 }
@@ -130,49 +126,38 @@ void LockQueue::enter() {
 void LockQueue::write_key() {
   key_ = Candidates::key_of(name_, session_.id());
   session_.write(kv::encode(kv::Command(kv::Put{key_, value_})), true, loop_.now() + write_timeout,
-                 [this, life = lifetime_.watch()](Outcome outcome) {
+                 [this, life = lifetime_.watch()](const Outcome& outcome) {
                    if (life.is_over()) return;
-                   if (outcome.error.code != Code::ok) return fail(std::move(outcome.error));
+                   if (outcome.error.code != Code::ok) return callbacks_.on_failed(outcome.error);
                    const auto answer = kv::decode_outcome(outcome.data);
                    const auto* done = answer ? std::get_if<kv::Done>(&*answer) : nullptr;
-                   if (done == nullptr) return fail(kv::not_a_store());
+                   if (done == nullptr) return callbacks_.on_failed(kv::not_a_store());
                    token_ = done->version;
                    look();
                  });
 }
 
 void LockQueue::look() {
-  session_.query(queue_.next(), {}, deadline(), [this, life = lifetime_.watch()](Outcome outcome) {
-    if (!life.is_over()) on_page(std::move(outcome));
+  const auto ask = [this](Bytes query, Done done) {
+    session_.query(std::move(query), {}, deadline(),
+                   [life = lifetime_.watch(), done = std::move(done)](Outcome page) mutable {
+                     if (!life.is_over()) done(std::move(page));
+                   });
+  };
+  Candidates::read(Candidates(name_), ask, [this](const Result<Candidates>& queue) {
+    if (queue) return decide(*queue);
+    may_pass(queue.error()) ? look() : callbacks_.on_failed(queue.error());
   });
 }
 
-void LockQueue::on_page(Outcome outcome) {
-  if (may_pass(outcome.error)) {
-    queue_.clear();
-    return look();
+void LockQueue::decide(const Candidates& queue) {
+  const auto own = queue.find(key_);
+  if (own == queue.all().end() || own->token != token_) {
+    return callbacks_.on_failed({Code::session_expired, "the key of this candidate in the queue was deleted"});
   }
-  if (outcome.error.code != Code::ok) return fail(std::move(outcome.error));
-  const Result<bool> has_more = queue_.add(outcome.data);
-  if (!has_more) return fail(has_more.error());
-  *has_more ? look() : decide();
-}
-
-void LockQueue::decide() {
-  const kv::KeyValue* ahead = nullptr;
-  bool is_there = false;
-  for (const kv::KeyValue& other : queue_.all()) {
-    const std::uint64_t token = queue_.token_of(other);
-    is_there |= token == token_;
-    if (token >= token_) continue;
-    if (ahead == nullptr || queue_.token_of(*ahead) < token) ahead = &other;
-  }
-  if (!is_there) return fail({Code::session_expired, "the key of this candidate in the queue was deleted"});
-  if (ahead == nullptr) return callbacks_.on_held(token_);
-  const kv::KeyValue before = *ahead;
-  queue_.clear();
-  if (callbacks_.on_waiting) callbacks_.on_waiting(before);
-  wait_for(before);
+  if (own == queue.all().begin()) return callbacks_.on_held(token_);
+  if (callbacks_.on_waiting) callbacks_.on_waiting(own[-1]);
+  wait_for(own[-1].item);
 }
 
 // The watch reads the key first, so it detects a deletion between the last read of the queue and now.
@@ -188,11 +173,6 @@ void LockQueue::wait_for(const kv::KeyValue& ahead) {
     const bool is_over = session_.state() == SessionState::expired || session_.state() == SessionState::closed;
     if (!is_over) look();  // reads the queue again, whatever the event was
   });
-}
-
-void LockQueue::fail(Error why) {
-  queue_.clear();
-  callbacks_.on_failed(why);
 }
 
 }  // namespace zraft::client

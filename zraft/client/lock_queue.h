@@ -12,35 +12,48 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "zraft/client/async_session.h"
 #include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
 
 namespace zraft::client {
+
+// All keys below `NAME/`.
+[[nodiscard]] inline kv::KeyRange keys_of_candidates(const Bytes& name) {
+  return {.key = name + "/", .end = name + char{'/' + 1}};
+}
+
+struct Candidate {
+  kv::KeyValue item = {};
+  std::uint64_t token = 0;  // its place in the queue
+};
 
 // The candidates for a lock, collected from the pages of a scan. Other keys below `NAME/` do not count, not even those
 // that a session owns: they belong to programs, or to the lock `NAME/OTHER`.
 class Candidates {
  public:
+  // Sends a query, and passes its outcome to the function.
+  using Ask = std::function<void(Bytes query, Done done)>;
+
   explicit Candidates(std::string name) : name_(std::move(name)) {}
 
   // Returns the key of a candidate.
   [[nodiscard]] static Bytes key_of(const std::string& name, node::SessionId session);
 
-  void clear();
+  // Adds all further pages to `queue`. Errors: those of `ask` and of add().
+  static void read(Candidates queue, Ask ask, std::move_only_function<void(Result<Candidates>)> then);
+
   // The query for the next page.
   [[nodiscard]] Bytes next() const;
   // Takes the answer to next(). Returns whether there is a further page. Errors: unsupported (no key-value store).
   Result<bool> add(BytesView answer);
-  // Requires: all pages are added.
-  [[nodiscard]] const std::vector<kv::KeyValue>& all() const { return candidates_; }
-  [[nodiscard]] const kv::KeyValue* holder() const;  // null: nobody holds the lock
-  // The place of a candidate in the queue.
-  [[nodiscard]] std::uint64_t token_of(const kv::KeyValue& candidate) const;
+  // The holder first. Requires: all pages are added.
+  [[nodiscard]] const std::vector<Candidate>& all() const { return candidates_; }
+  [[nodiscard]] std::vector<Candidate>::const_iterator find(const Bytes& key) const;
 
  private:
   [[nodiscard]] static bool is_of_first_release(const std::string& name, const kv::KeyValue& item);
@@ -50,18 +63,17 @@ class Candidates {
 
   std::string name_;
   Bytes last_read_;
-  std::vector<kv::KeyValue> candidates_;
+  std::vector<Candidate> candidates_;
   // A client of etcd may write its key again, and keeps its place. Only the messages of kv/revisions.h tell when a key
   // was created. Not every group has them, so they are used when a scan has found such a client.
   bool reads_creations_ = false;
-  std::map<Bytes, std::uint64_t> created_;
 };
 
 class LockQueue {
  public:
   struct Callbacks {
     std::function<void(std::uint64_t token)> on_held;
-    std::function<void(const kv::KeyValue& ahead)> on_waiting;  // the next candidate in front; may be null
+    std::function<void(const Candidate& ahead)> on_waiting;     // the next candidate in front; may be null
     std::function<void(const Error&)> on_failed;  // session_expired, unsupported (no key-value store), ...
   };
 
@@ -77,10 +89,8 @@ class LockQueue {
  private:
   void write_key();
   void look();
-  void on_page(Outcome outcome);
-  void decide();
+  void decide(const Candidates& queue);
   void wait_for(const kv::KeyValue& ahead);
-  void fail(Error why);
   [[nodiscard]] Instant deadline() const { return loop_.now() + timeout_; }
 
   node::Loop& loop_;
@@ -91,7 +101,6 @@ class LockQueue {
   const Callbacks callbacks_;
   Bytes key_;
   std::uint64_t token_ = 0;
-  Candidates queue_;
   WatchNumber watch_;  // watches the key of the next candidate in front
   node::Lifetime lifetime_;
 };

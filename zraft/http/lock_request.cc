@@ -16,28 +16,24 @@ constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a thir
 
 }  // namespace
 
-void read_candidates(Group& group, client::Candidates queue, Group::Then<Result<client::Candidates>> then) {
-  Bytes next = queue.next();
-  group.client().query(std::move(next), {}, group.loop().now() + request_timeout,
-                       [&group, queue = std::move(queue), then = std::move(then)](client::Outcome page) mutable {
-                         if (page.error.code != Code::ok) return then(std::unexpected(std::move(page.error)));
-                         const Result<bool> has_more = queue.add(page.data);
-                         if (!has_more) return then(fail(has_more));
-                         *has_more ? read_candidates(group, std::move(queue), std::move(then)) : then(std::move(queue));
-                       });
+void read_candidates(Group& group, const std::string& name, Group::Then<Result<client::Candidates>> then) {
+  const auto ask = [&group](Bytes query, client::Done done) {
+    group.client().query(std::move(query), {}, group.loop().now() + request_timeout, std::move(done));
+  };
+  client::Candidates::read(client::Candidates(name), ask, std::move(then));
 }
 
 client::Json holder_json(const client::Candidates& queue) {
-  const kv::KeyValue* holder = queue.holder();
-  if (holder == nullptr) return nullptr;
+  if (queue.all().empty()) return nullptr;
+  const auto& [holder, token] = queue.all().front();
   client::Json json = client::Json::object();
-  if (kv::is_lease(holder->owner)) {
-    client::add_owner(json, holder->owner);
+  if (kv::is_lease(holder.owner)) {
+    client::add_owner(json, holder.owner);
   } else {
-    json["session"] = holder->owner;
+    json["session"] = holder.owner;
   }
-  json["token"] = queue.token_of(*holder);
-  client::set(json, "value", holder->value);
+  json["token"] = token;
+  client::set(json, "value", holder.value);
   return json;
 }
 
@@ -74,22 +70,21 @@ void LockRequest::enter() {
 
 void LockRequest::look() {
   has_changed_ = false;
-  read_candidates(session_.group(), client::Candidates(name_),
-                  [self = shared_from_this()](const Result<client::Candidates>& queue) {
-                    queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
-                  });
+  read_candidates(session_.group(), name_, [self = shared_from_this()](const Result<client::Candidates>& queue) {
+    queue ? self->decide(*queue) : self->end(refusal_of(queue.error()));
+  });
 }
 
 void LockRequest::decide(const client::Candidates& queue) {
-  const auto own = std::ranges::find(queue.all(), key_, &kv::KeyValue::key);
+  const auto own = queue.find(key_);
   if (own == queue.all().end()) {
     if (made_ == 0 && !call_->is_left()) return enter();  // the request that made the place has given up
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
-  if (queue.holder()->key == key_) return end(response_of({{"done", true}, {"token", own->version}}));
+  if (own == queue.all().begin()) return end(response_of({{"done", true}, {"token", own->item.version}}));
   if (loop_.now() < deadline_ && !call_->is_left()) return wait();
   Response refusal = response_of({{"done", false}, {"holder", holder_json(queue)}}, 409);
-  own->version == made_ ? leave(*queue.holder(), std::move(refusal)) : end(std::move(refusal));
+  own->item.version == made_ ? leave(queue.all().front().item, std::move(refusal)) : end(std::move(refusal));
 }
 
 // If the holder has gone meanwhile, another request of the session may have got the lock.

@@ -13,8 +13,7 @@
 
 namespace zraft::http {
 
-// Reads all candidates for the lock of `queue`, which is empty at first.
-void read_candidates(Group& group, client::Candidates queue, Group::Then<Result<client::Candidates>> then);
+void read_candidates(Group& group, const std::string& name, Group::Then<Result<client::Candidates>> then);
 // null: nobody holds the lock.
 [[nodiscard]] client::Json holder_json(const client::Candidates& queue);
 

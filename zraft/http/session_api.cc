@@ -129,7 +129,7 @@ void SessionApi::show(const CallPtr& call) {
   const kv::Query wanted = kv::Scan{.prefix = name + "/", .start_after = {}};
   groups_.open(call, group, net::Query{.group = group, .data = kv::encode(wanted)},
                [call, name](Group& found, net::RequestBody&) {
-                 read_candidates(found, client::Candidates(name), [call](const Result<client::Candidates>& queue) {
+                 read_candidates(found, name, [call](const Result<client::Candidates>& queue) {
                    if (!queue) return call->refuse(queue.error());
                    const std::size_t waiting = queue->all().empty() ? 0 : queue->all().size() - 1;
                    call->answer(Json{{"holder", holder_json(*queue)}, {"waiting", waiting}});

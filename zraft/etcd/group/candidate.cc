@@ -41,10 +41,6 @@ void leave(Group& group, const Candidate::Place& place) {
 
 Status refusal_of(const kv::Refusal& refusal) { return {Status::Code::unknown, status_of(refusal).text}; }
 
-kv::KeyRange keys_of_candidates(const Bytes& name) {
-  return {.key = name + "/", .end = name + static_cast<char>('/' + 1)};
-}
-
 // --- NextChange ---
 
 NextChange::NextChange(Group& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,

@@ -16,6 +16,7 @@
 #include <memory>
 #include <vector>
 
+#include "zraft/client/lock_queue.h"
 #include "zraft/etcd/group/group.h"
 #include "zraft/etcd/group/watch_hub.h"
 
@@ -93,7 +94,6 @@ class Candidate {
 // own, and loses the code.
 [[nodiscard]] Status refusal_of(const kv::Refusal& refusal);
 
-// All keys of the candidates for this name.
-[[nodiscard]] kv::KeyRange keys_of_candidates(const Bytes& name);
+using client::keys_of_candidates;
 
 }  // namespace zraft::etcd
