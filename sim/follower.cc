@@ -43,6 +43,7 @@ void Follower::end() {
 
 void Follower::watch() {
   ++counts_["revisions: watches"];
+  unfinished_.clear();
   wants_previous_ = random_.chance(500'000);
   watch_ = hub_->add({.keys = keys_, .next = next_, .wants_previous = wants_previous_}, *this);
 }
@@ -52,7 +53,16 @@ void Follower::broken(const std::string& law) {
                     ", next is revision " + std::to_string(next_.value) + ")");
 }
 
-bool Follower::on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) {
+bool Follower::on_changes(const etcd::WatchHub::Part& part) {
+  for (const auto& run : part.runs) {
+    for (std::size_t i = run.begin; i < run.end; ++i) unfinished_.push_back(part.page.changes[i]);
+  }
+  if (part.is_unfinished) {
+    ++counts_["revisions: unfinished parts"];
+    return true;
+  }
+  const std::vector<kv::ChangeOfKey> changes = std::exchange(unfinished_, {});
+  const kv::Revision next = part.next;
   const std::vector<kv::ChangeOfKey> expected = checker_.changes(keys_, next_, next);
   for (std::size_t i = 0; i < changes.size() || i < expected.size(); ++i) {
     if (i == changes.size()) {
@@ -60,10 +70,10 @@ bool Follower::on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv
       break;
     }
     if (i == expected.size()) {
-      broken("I37: an unexpected change: " + shown(*changes[i]));
+      broken("I37: an unexpected change: " + shown(changes[i]));
       break;
     }
-    compare(*changes[i], expected[i]);
+    compare(changes[i], expected[i]);
     if (!broken_.empty()) break;
   }
   counts_["revisions: changes reported"] += changes.size();
@@ -95,6 +105,10 @@ void Follower::on_compacted(kv::Revision compacted) {
     broken("I38: a watch ends, because revisions before " + std::to_string(compacted.value) + " are compacted");
   }
   next_ = std::max(next_, compacted);
+  watch_again();
+}
+
+void Follower::watch_again() {
   const auto again = [this, hub = hub_] {
     if (hub_ == hub && watch_ == 0) watch();
   };
@@ -103,7 +117,9 @@ void Follower::on_compacted(kv::Revision compacted) {
 
 void Follower::on_failed(const etcd::Status& why) {
   watch_ = 0;
-  broken("I38: a watch fails: " + why.text);
+  if (why.code != etcd::Status::Code::unavailable) return broken("I38: a watch fails: " + why.text);
+  ++counts_["revisions: watches without a member"];
+  watch_again();
 }
 
 void Follower::check_progress() {

@@ -38,7 +38,8 @@ class Follower final : private etcd::WatchHub::Watcher {
 
  private:
   void watch();
-  bool on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) override;
+  void watch_again();
+  bool on_changes(const etcd::WatchHub::Part& part) override;
   void on_compacted(kv::Revision compacted) override;
   void on_failed(const etcd::Status& why) override;
   void compare(const kv::ChangeOfKey& told, const kv::ChangeOfKey& expected);
@@ -53,7 +54,8 @@ class Follower final : private etcd::WatchHub::Watcher {
   etcd::WatchHub* hub_ = nullptr;
   std::uint64_t watch_ = 0;  // 0: none
   bool wants_previous_ = false;
-  kv::Revision next_ = 1;  // all changes before it were reported
+  std::vector<kv::ChangeOfKey> unfinished_;  // of a revision that is larger than a page
+  kv::Revision next_ = 1;                    // all changes before it were reported
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
 };

@@ -84,7 +84,10 @@ FrontEnd::~FrontEnd() { world_->thread.reset(); }
 
 void FrontEnd::send_away() {
   std::promise<void> done;
-  world_->loop->post([this, &done] { world_->port->send_away([&done] { done.set_value(); }); });
+  world_->loop->post([this, &done] {
+    world_->watches->say_farewell();
+    world_->port->send_away([&done] { done.set_value(); });
+  });
   done.get_future().wait();
 }
 
@@ -113,7 +116,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
       Group::Options{.own_address = host.address(), .name = options.group, .tls = host.tls(), .authorise = authorise},
       Random(net::seed_of_the_system()));
   world->reads = std::make_unique<PagedReads>(*world->group);
-  world->watches = std::make_unique<WatchHub>(*world->group);
+  world->watches = std::make_unique<WatchHub>(*world->group, WatchHubOptions{.log = options.log});
   world->leases = std::make_unique<LeaseClock>(*world->group);
   world->urls = load_client_urls(*world->group, options.directory);
   world->health = std::make_unique<NodeHealth>(*world->group);

@@ -4,6 +4,7 @@
 #include "zraft/etcd/calls/lock_calls.h"
 
 #include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/election.pb.h"
 #include "zraft/etcd/messages/lock.pb.h"
 
@@ -74,6 +75,22 @@ TEST_F(LockCalls, ALockPassesInTheOrderOfTheRequests) {
   EXPECT_FALSE(third.heard->end);
   unlock(second);
   EXPECT_EQ(third.heard->last<locks::LockResponse>().key(), "jobs/1");
+}
+
+TEST_F(LockCalls, WhoWaitsReadsAgainAfterACompaction) {
+  const Running first = lock("jobs", 1);
+  const Running second = lock("jobs", 2);
+  const auto compact_all = [this] {
+    for (const char* key : {"one", "other"}) apply(etcd::only(kv::PutOperation{.key = key}));
+    apply(kv::Compact{kv::revision_of_version(index_)});
+  };
+  compact_all();
+  settle();
+  EXPECT_FALSE(second.heard->end);
+  apply(kv::RevokeLease{.lease = 1});
+  compact_all();
+  settle();
+  EXPECT_EQ(second.heard->last<locks::LockResponse>().key(), "jobs/2");
 }
 
 TEST_F(LockCalls, WhoGivesUpLeavesTheQueue) {

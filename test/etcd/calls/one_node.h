@@ -29,6 +29,13 @@ struct Told final : Answers {
   }
   void send_part(BytesView part) override { answers.back() += part; }
   [[nodiscard]] bool has_room() const override { return is_room_left; }
+  void send_encoded(Pieces answer) override {
+    answers.emplace_back();
+    for (const Piece& piece : answer) answers.back() += piece.bytes;
+    if (!keeps_pieces) return;
+    unread += size_of(answer);
+    pieces.insert(pieces.end(), answer.begin(), answer.end());
+  }
   void finish(Status status) override { end = std::move(status); }
   [[nodiscard]] std::size_t queued_bytes() const override { return unread; }
   [[nodiscard]] const node::Principal* client() const override { return principal; }
@@ -48,6 +55,8 @@ struct Told final : Answers {
   std::size_t unread = 0;
   std::size_t announced = 0;  // of the answer in parts
   bool is_room_left = true;
+  bool keeps_pieces = false;  // as the transport does for a client that does not read
+  Pieces pieces;
 };
 
 class OneNode : public client::test::LongBench {
@@ -72,6 +81,13 @@ class OneNode : public client::test::LongBench {
   kv::RevisionOutcome apply(const kv::RevisionCommand& command) {
     return *kv::decode_revision_outcome(applied(encode(command)));
   }
+  void answer_read(const Ask& ask, BytesView query) {
+    const Error refusal = refuse_read_ ? refuse_read_(*kv::decode_revision_query(query)) : Error();
+    if (refusal.code != Code::ok) return reply(ask, refusal, {}, net::Data{});
+    Bytes answer = store_.query(query)->result;
+    bytes_read_ += answer.size();
+    reply(ask, net::Data{.data = std::move(answer), .index = {index_ + further_entries_}});
+  }
   // Answers the requests of the calls.
   void serve() {
     for (const Ask& ask : fresh()) {
@@ -82,15 +98,17 @@ class OneNode : public client::test::LongBench {
       } else if (ask.is<net::Query>()) {
         query_ = ask.body<net::Query>().data;
         if (before_each_read_) before_each_read_();
-        reply(ask, net::Data{store_.query(ask.body<net::Query>().data)->result});
+        answer_read(ask, ask.body<net::Query>().data);
       } else if (ask.is<net::QueryChanges>()) {
         following_.push_back(ask);
+        following_until_ = in_ms(2'000);
       }
     }
     std::erase_if(following_, [this](const Ask& ask) {
       const auto& wanted = ask.body<net::QueryChanges>();
-      if (index_ <= wanted.after.value) return false;
-      reply(ask, net::Data{store_.query(wanted.data)->result});
+      const bool has_changed = index_ + further_entries_ > wanted.after.value && !has_restarted_;
+      if (!has_changed && loop_.now() < following_until_) return false;
+      answer_read(ask, wanted.data);
       return true;
     });
   }
@@ -104,8 +122,13 @@ class OneNode : public client::test::LongBench {
   machines::MemoryKv store_;
   std::function<void()> before_each_read_;  // what other clients do meanwhile
   Bytes query_;                             // of that read
+  std::function<Error(const kv::RevisionQuery&)> refuse_read_;
+  std::size_t bytes_read_ = 0;
   std::uint64_t index_ = 1;
-  std::vector<Ask> following_;  // wait for the next change
+  std::uint64_t further_entries_ = 0;  // of the log, that have made no revision
+  bool has_restarted_ = false;         // the member knows no entry with a change
+  std::vector<Ask> following_;         // wait for the next change
+  Instant following_until_;
   std::optional<Group> group_;
   std::optional<WatchHub> watches_;
   Methods methods_;

@@ -17,7 +17,8 @@ class WatchCalls : public test::OneNode {
  protected:
   void SetUp() override {
     group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
-    watches_.emplace(*group_);
+    const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
+    watches_.emplace(*group_, WatchHubOptions{.kept_bytes = 40'000, .page_bytes = 4'000, .log = log});
     add_watch_calls(methods_, *group_, *watches_, {.watches_bytes = 100'000, .requests_bytes = 100'000});
     apply(kv::KeepHistory{});
   }
@@ -30,14 +31,49 @@ class WatchCalls : public test::OneNode {
     return request;
   }
   Running begin(const WatchRequest& request) { return begin_call("/etcdserverpb.Watch/Watch", request); }
-  Running watch(const kv::KeyRange& keys, kv::Revision first = 0) {
-    Running running = begin(creation(keys, first));
+  static WatchRequest with_previous(WatchRequest request) {
+    request.mutable_create_request()->set_prev_kv(true);
+    return request;
+  }
+  Running watch_with(const WatchRequest& request) {
+    Running running = begin(request);
     serve_for(200);
     return running;
   }
-  kv::Revision put(const Bytes& key) {
-    const auto outcome = apply(etcd::only(kv::PutOperation{.key = key, .value = "1"}));
+  Running watch(const kv::KeyRange& keys, kv::Revision first = 0) { return watch_with(creation(keys, first)); }
+  kv::Revision put(const Bytes& key, std::size_t size = 1) {
+    const auto outcome = apply(etcd::only(kv::PutOperation{.key = key, .value = Bytes(size, '1')}));
     return std::get<kv::OperationsResult>(outcome).revision;
+  }
+  // Writes the keys of `many_`.
+  void put_many(int count = 100, std::size_t size = 1'000) {
+    for (int number = 0; number < count; ++number) put("many/" + std::to_string(100 + number), size);
+  }
+  kv::Revision delete_many() {
+    return std::get<kv::OperationsResult>(apply(etcd::only(kv::DeleteOperation{.keys = many_}))).revision;
+  }
+  static void read_all(const Running& stream) {
+    stream.heard->keeps_pieces = false;
+    stream.heard->pieces.clear();
+    stream.heard->unread = 0;
+    stream.call->on_drained();
+  }
+  // The number of events in each response that has some.
+  static std::vector<int> events(const Running& stream) {
+    std::vector<int> counts;
+    for (const std::string& each : stream.heard->answers) {
+      WatchResponse response;
+      EXPECT_TRUE(response.ParseFromString(each));
+      if (response.events_size() != 0) counts.push_back(response.events_size());
+    }
+    return counts;
+  }
+  // Lets the store refuse some reads of changes.
+  void refuse_changes(Code code, const std::function<bool(const kv::ReadChanges&)>& belongs) {
+    refuse_read_ = [code, belongs](const kv::RevisionQuery& query) {
+      const auto* changes = std::get_if<kv::ReadChanges>(&query);
+      return changes != nullptr && belongs(*changes) ? Error{code, "as the test wants"} : Error();
+    };
   }
   static void ask_progress(const Running& stream) {
     WatchRequest request;
@@ -53,6 +89,9 @@ class WatchCalls : public test::OneNode {
     }
     return keys;
   }
+
+  const kv::KeyRange many_{"many/", "many0"};
+  std::vector<std::string> logged_;
 };
 
 TEST_F(WatchCalls, EachWatchHearsOfItsKeysOnly) {
@@ -79,7 +118,7 @@ TEST_F(WatchCalls, AWatchWhoseHistoryArrivesLateMissesNothing) {
   Running first = watch({"a"});
   put("b");
   serve_for(50);
-  const Running second = begin(creation({"a"}));
+  const Running second = begin(creation({"a"}, 2));
   const auto answer_of = [this](const Ask& ask) {
     return net::Data{store_.query(ask.body<net::Query>().data)->result};
   };
@@ -106,7 +145,7 @@ TEST_F(WatchCalls, AWatchThatHasPausedGoesOnAndThenRequestsForProgressShareAnAns
   for (int count = 0; count < 100; ++count) ask_progress(stream);
   serve_for(200);
   EXPECT_LT(loop_.timers(), timers + 10);
-  EXPECT_EQ(stream.heard->answers.size(), 2U) << "its creation, and the first change";
+  EXPECT_EQ(stream.heard->answers.size(), 1U) << "its creation";
   stream.heard->unread = 0;
   stream.call->on_drained();
   serve_for(200);
@@ -157,6 +196,211 @@ TEST_F(WatchCalls, TheMemoryOfRequestsThatWaitIsLimited) {
   EXPECT_EQ(stream.heard->end->code, Status::Code::unavailable) << "so the client asks again";
   serve_for(200);
   EXPECT_TRUE(watch({"a"}).heard->last<WatchResponse>().created());
+}
+
+TEST_F(WatchCalls, ARevisionOfManyPagesArrivesInOneResponse) {
+  put_many();
+  const Running fed = watch_with(with_previous(creation(many_)));
+  const Running first_key = watch({"many/100"});
+  const Running other = watch({"other"});
+  refuse_changes(Code::too_large, [](const kv::ReadChanges& read) { return !read.passed; });
+  put("other");
+  const kv::Revision deleted = delete_many();
+  put("other");
+  serve_for(1'000);
+  const Running late = watch_with(with_previous(creation(many_, deleted)));
+  serve_for(1'000);
+  for (const Running* stream : {&fed, &late}) {
+    ASSERT_EQ(events(*stream), std::vector{100});
+    const auto response = stream->heard->last<WatchResponse>();
+    for (const auto& event : response.events()) EXPECT_EQ(event.prev_kv().value().size(), 1'000U);
+  }
+  ASSERT_EQ(events(first_key), std::vector{1});
+  EXPECT_FALSE(first_key.heard->last<WatchResponse>().events(0).has_prev_kv());
+  EXPECT_EQ(changed_keys(other).size(), 2U);
+}
+
+TEST_F(WatchCalls, AnUnfinishedRevisionIsNeitherToldNorPassed) {
+  put_many();
+  const Running stream = watch_with(with_previous(creation(many_)));
+  refuse_changes(Code::stopped, [](const kv::ReadChanges& read) { return read.passed > 50U; });
+  const kv::Revision deleted = delete_many();
+  serve_for(1'000);
+  ask_progress(stream);
+  const Running joining = watch(many_, deleted);
+  EXPECT_EQ(stream.heard->answers.size(), 1U);
+  refuse_read_ = nullptr;
+  serve_for(1'000);
+  EXPECT_EQ(events(stream), std::vector{100});
+  EXPECT_EQ(events(joining), std::vector{100});
+  EXPECT_EQ(stream.heard->last<WatchResponse>().watch_id(), -1);
+}
+
+TEST_F(WatchCalls, AWatchThatIsCompactedInsideARevisionGetsNoneOfIt) {
+  put_many();
+  const Running stream = watch_with(with_previous(creation(many_)));
+  refuse_changes(Code::stopped, [](const kv::ReadChanges& read) { return read.passed > 50U; });
+  delete_many();
+  serve_for(1'000);
+  const kv::Revision last = put("other");
+  apply(kv::Compact{last});
+  refuse_read_ = nullptr;
+  serve_for(1'000);
+  EXPECT_TRUE(events(stream).empty());
+  EXPECT_EQ(stream.heard->last<WatchResponse>().compact_revision(), last);
+}
+
+TEST_F(WatchCalls, AWatchThatWantsFragmentsGetsThem) {
+  put_many(5, 400'000);
+  WatchRequest request = with_previous(creation(many_));
+  request.mutable_create_request()->set_fragment(true);
+  request.mutable_create_request()->add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+  const Running stream = watch_with(request);
+  put("many/x");
+  delete_many();
+  serve_for(500);
+  ASSERT_EQ(events(stream), (std::vector{2, 2, 2}));
+  EXPECT_FALSE(stream.heard->last<WatchResponse>().fragment());
+  stream.heard->answers.pop_back();
+  EXPECT_TRUE(stream.heard->last<WatchResponse>().fragment());
+}
+
+TEST_F(WatchCalls, PreviousValuesThatNobodyWantsAreNotRead) {
+  put_many();
+  const Running quiet = watch_with(with_previous(creation({"other"})));
+  const Running plain = watch(many_);
+  bytes_read_ = 0;
+  delete_many();
+  serve_for(1'000);
+  EXPECT_EQ(events(plain), std::vector{100});
+  EXPECT_LT(bytes_read_, 20'000U) << "the values have 100,000";
+}
+
+TEST_F(WatchCalls, ANodeThatCannotCutRevisionsServesThemWhole) {
+  put_many();
+  refuse_changes(Code::bad_request, [](const kv::ReadChanges& read) { return read.passed.has_value(); });
+  const Running stream = watch(many_);
+  delete_many();
+  serve_for(200);
+  EXPECT_EQ(events(stream), std::vector{100});
+}
+
+TEST_F(WatchCalls, AFailureThatRepeatsIsLoggedAndThenTold) {
+  const Running fed = watch({"a"});
+  refuse_changes(Code::stopped, [](const kv::ReadChanges&) { return true; });
+  put("a");
+  const Running late = watch({"a"}, 1);
+  serve_for(10'000);
+  EXPECT_EQ(logged_.size(), 1U);
+  EXPECT_FALSE(fed.heard->end || late.heard->end);
+  serve_for(21'000);
+  for (const Running* stream : {&fed, &late}) {
+    ASSERT_TRUE(stream->heard->end);
+    EXPECT_EQ(stream->heard->end->code, Status::Code::unavailable) << "so the client asks another node";
+  }
+  refuse_changes(Code::too_large, [](const kv::ReadChanges&) { return true; });
+  const Running refused = watch({"a"});
+  serve_for(31'000);
+  EXPECT_TRUE(refused.heard->last<WatchResponse>().cancel_reason().contains("as the test wants"));
+}
+
+TEST_F(WatchCalls, WatchesShareTheBytesOfAnEvent) {
+  const Running one = watch({"a"});
+  const Running range = watch({"a", "b"});
+  one.heard->keeps_pieces = range.heard->keeps_pieces = true;
+  const kv::Revision written = put("a", 1'000);
+  serve_for(200);
+  EXPECT_EQ(one.heard->pieces.at(1).bytes.data(), range.heard->pieces.at(1).bytes.data());
+
+  const Running late = watch({"other"});
+  late.heard->keeps_pieces = true;
+  for (int count = 0; count < 20; ++count) late.call->on_message(creation({"a"}, written));
+  bytes_read_ = 0;
+  serve_for(200);
+  EXPECT_EQ(events(late).size(), 20U);
+  EXPECT_LT(bytes_read_, 3'000U) << "they share reads of the history too";
+}
+
+TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {
+  Running stuck = watch(many_);
+  const Running large = watch({"large"});
+  const Running small = watch({"small"});
+  stuck.heard->keeps_pieces = true;
+  put_many();
+  serve_for(1'000);
+  EXPECT_LT(stuck.heard->unread, 50'000U);
+  put("large", 1'000);
+  put("small");
+  serve_for(1'000);
+  EXPECT_TRUE(events(large).empty());
+  EXPECT_EQ(events(small), std::vector{1});
+  EXPECT_EQ(logged_.size(), 1U);
+  read_all(stuck);
+  serve_for(1'000);
+  EXPECT_EQ(events(large), std::vector{1});
+  EXPECT_EQ(changed_keys(stuck).size(), 100U);
+}
+
+TEST_F(WatchCalls, OnlyAClientThatReadsNothingIsCutOffAndOnlyForMemory) {
+  const Running stuck = watch({"a"});
+  const Running slow = watch(many_);
+  stuck.heard->keeps_pieces = slow.heard->keeps_pieces = true;
+  put("a");
+  serve_for(21'000);
+  EXPECT_FALSE(stuck.heard->end);
+  put_many();
+  for (int seconds = 0; seconds < 21; ++seconds, --slow.heard->unread) serve_for(1'000);
+  ASSERT_TRUE(stuck.heard->end);
+  EXPECT_EQ(stuck.heard->end->code, Status::Code::unavailable);
+  EXPECT_FALSE(slow.heard->end);
+}
+
+TEST_F(WatchCalls, TheSlowReaderOfALargeRevisionStopsNobody) {
+  put_many();
+  const Running slow = watch_with(with_previous(creation(many_)));
+  const Running other = watch({"other"});
+  slow.heard->keeps_pieces = true;
+  delete_many();
+  serve_for(1'000);
+  put("other", 1'000);
+  serve_for(200);
+  EXPECT_EQ(events(other), std::vector{1});
+}
+
+TEST_F(WatchCalls, TheFeedWaitsForAnEntryOfTheLogNotForARevision) {
+  further_entries_ = 1'000;
+  const Running stream = watch({"a"});
+  put("a");
+  serve_for(200);
+  EXPECT_EQ(events(stream), std::vector{1});
+  ASSERT_EQ(following_.size(), 1U);
+  EXPECT_EQ(following_[0].body<net::QueryChanges>().after.value, index_ + further_entries_);
+}
+
+TEST_F(WatchCalls, TheFeedDoesNotWaitForRevisionsThatARestartedMemberHas) {
+  const Running stream = watch(many_);
+  put_many(20);
+  serve();
+  has_restarted_ = true;
+  serve_for(200);
+  EXPECT_EQ(changed_keys(stream).size(), 20U);
+}
+
+TEST_F(WatchCalls, ANodeThatStopsTellsProgressToTheWatchesThatWouldBeCompacted) {
+  const Running quiet = watch({"quiet"});
+  const Running busy = watch({"busy"});
+  put_many(10, 1);
+  const kv::Revision last = put("busy");
+  serve_for(200);
+  watches_->say_farewell();
+  serve_for(50);
+  EXPECT_EQ(quiet.heard->answers.size(), 1U) << "nothing is compacted";
+  apply(kv::Compact{last - 5});
+  watches_->say_farewell();
+  serve_for(50);
+  ASSERT_EQ(quiet.heard->answers.size(), 2U);
+  EXPECT_EQ(quiet.heard->last<WatchResponse>().header().revision(), last);
+  EXPECT_EQ(busy.heard->answers.size(), 2U) << "its creation, and its event";
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ class GroupTest : public client::test::LongBench {
   std::string serves() {
     for (int tries = 0; tries < 20; ++tries) {
       bool is_over = false;
-      group_->read_after(1, kv::ReadOverview{}, [&is_over](const auto&) { is_over = true; });
+      group_->await_changes({.from = 8}, [&is_over](const auto&) { is_over = true; });
       while (!is_over) {
         for (const Ask& ask : fresh()) {
           if (is_probe(ask)) continue;

@@ -11,6 +11,8 @@
 #include <utility>
 
 #include "zraft/etcd/calls/allowance.h"
+#include "zraft/etcd/calls/encoded_events.h"
+#include "zraft/etcd/calls/outbox.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
@@ -21,11 +23,13 @@ namespace {
 
 constexpr std::int64_t no_watch = -1;
 constexpr std::size_t unread_bytes_max = std::size_t{4} << 20;    // of a stream; then its watches pause
+constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // the same while the hub is short of memory
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // of a response, if the client wants fragments
+constexpr Duration stall_time = Duration::seconds(10);
 constexpr Duration check_interval = Duration::seconds(5);
 constexpr Duration progress_pause = Duration::milliseconds(5);  // until this node has applied what the leader has
 constexpr std::size_t watch_overhead = 800;                     // bytes, besides the keys
-constexpr std::size_t copies_of_keys = 3;                       // of each watch, here and in the hub
+constexpr std::size_t copies_of_keys = 4;                       // of each watch, here and in the hub
 constexpr std::size_t request_overhead = 200;
 
 struct Allowances {
@@ -44,9 +48,11 @@ class WatchCall;
 class OneWatch final : public WatchHub::Watcher {
  public:
   OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::int64_t id);
-  bool on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) override;
+  bool on_changes(const WatchHub::Part& part) override;
   void on_compacted(kv::Revision compacted) override;
   void on_failed(const Status& why) override;
+  void on_farewell(kv::Revision reached, kv::Revision compacted) override;
+  void tell_progress(kv::Revision reached);
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
   // A client that connects again continues after the last progress. Before this is true, it would get older events than
@@ -55,11 +61,14 @@ class OneWatch final : public WatchHub::Watcher {
 
   std::uint64_t number = 0;  // in the hub
   kv::Revision first = 0;    // that it reports
+  kv::Revision told = 0;     // of its last event or progress
   Allowance::Share share;
   bool wants_progress = false;
   bool was_told = false;  // something since the last progress
 
  private:
+  void keep(const WatchHub::Page& page, WatchHub::Run run);
+
   WatchCall& call_;
   const std::int64_t id_;
   const kv::KeyRange keys_;
@@ -67,6 +76,9 @@ class OneWatch final : public WatchHub::Watcher {
   bool without_deletions_ = false;
   bool is_fragmented_ = false;
   bool wants_previous_ = false;
+  std::vector<Pieces> responses_;  // their events, until the last revision is complete. All but the last are fragments
+  std::size_t bytes_ = 0;          // of the last one
+  kv::Revision last_kept_ = 0;     // of its last event
 };
 
 class WatchCall final : public Call {
@@ -78,6 +90,7 @@ class WatchCall final : public Call {
   }
   ~WatchCall() override {
     group_.loop().cancel(progress_timer_);
+    group_.loop().cancel(stall_timer_);
     for (const auto& [id, watch] : watches_) hub_.remove(watch->number);
   }
 
@@ -91,18 +104,26 @@ class WatchCall final : public Call {
     if (batch_.empty()) serve_waiting();
   }
   void on_drained() override {
-    if (!std::exchange(was_full_, false)) return;
+    outbox_.pass_on();
+    if (is_full() || !std::exchange(was_full_, false)) return;
     for (const auto& [id, watch] : watches_) hub_.resume(watch->number);
   }
 
-  bool send(pb::WatchResponse& response, kv::Revision revision) {
-    response.mutable_header()->set_revision(revision.value);
-    group_.complete(*response.mutable_header());
-    answers_->send(response);
-    const bool is_full = answers_->queued_bytes() >= unread_bytes_max;
-    was_full_ = was_full_ || is_full;
-    return !is_full;
+  void send(pb::WatchResponse& response, kv::Revision revision) {
+    complete(response, revision);
+    outbox_.send(response);
   }
+  // Returns false if the watch must pause.
+  bool send(pb::WatchResponse& response, kv::Revision revision, Pieces events) {
+    complete(response, revision);
+    events.insert(events.begin(), piece_of(response.SerializeAsString()));
+    outbox_.add(std::move(events));
+    if (stall_timer_ == node::TimerId{}) arm_stall_check();
+    if (!is_full()) return true;
+    was_full_ = true;
+    return false;
+  }
+  void finish(const Status& why) { answers_->finish(why); }
   // Deletes the watch later, because one of its functions may be the caller.
   void end(std::int64_t id) {
     const auto found = watches_.find(id);
@@ -118,6 +139,14 @@ class WatchCall final : public Call {
     Result<> may = {};
   };
 
+  void complete(pb::WatchResponse& response, kv::Revision revision) const {
+    response.mutable_header()->set_revision(revision.value);
+    group_.complete(*response.mutable_header());
+  }
+  [[nodiscard]] bool is_full() const {
+    return outbox_.unread_bytes() >= (hub_.is_short_of_memory() ? unread_bytes_few : unread_bytes_max);
+  }
+  void arm_stall_check();
   void serve_waiting();
   [[nodiscard]] bool only_cancels() const;
   void serve_batch();
@@ -137,12 +166,14 @@ class WatchCall final : public Call {
   WatchHub& hub_;
   const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
+  Outbox outbox_{*answers_};
   std::vector<Waiting> waiting_;
   std::vector<Waiting> batch_;         // the requests that are served now
   std::size_t unchecked_ = 0;          // of these
   bool was_full_ = false;              // so watches may have paused
   std::optional<kv::Revision> asked_;  // by the newest request for progress, until it is answered
   node::TimerId progress_timer_;
+  node::TimerId stall_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
   std::int64_t last_id_ = 0;
   node::Lifetime lifetime_;
@@ -293,6 +324,8 @@ void WatchCall::ask_progress(kv::Revision revision) {
 // Answers when all watches of the stream have reported everything up to this revision.
 void WatchCall::tell_progress(kv::Revision revision) {
   kv::Revision reached = INT64_MAX;
+  // A watch that has read the history may be ahead of the others. Its client would go back.
+  for (const auto& [id, watch] : watches_) revision = std::max(revision, watch->told);
   for (const auto& [id, watch] : watches_) {
     reached = std::min(reached, hub_.reached(watch->number));
     if (reached >= revision) continue;
@@ -306,6 +339,7 @@ void WatchCall::tell_progress(kv::Revision revision) {
     pb::WatchResponse response;
     response.set_watch_id(no_watch);
     send(response, reached);
+    for (const auto& [id, watch] : watches_) watch->told = reached;
   }
   if (const auto newest = std::exchange(asked_, std::nullopt); newest && *newest > reached) ask_progress(*newest);
 }
@@ -315,16 +349,40 @@ void WatchCall::arm_progress() {
     for (const auto& [id, watch] : watches_) {
       const kv::Revision reached = hub_.reached(watch->number);
       if (!watch->wants_progress || std::exchange(watch->was_told, false)) continue;
-      if (reached <= 0 || !watch->has_begun(reached)) continue;
-      pb::WatchResponse response;
-      response.set_watch_id(id);
-      send(response, reached);
+      if (reached > 0 && !is_full()) watch->tell_progress(reached);
     }
     arm_progress();
   });
 }
 
+void OneWatch::tell_progress(kv::Revision reached) {
+  if (!has_begun(reached)) return;
+  told = reached;
+  pb::WatchResponse response;
+  response.set_watch_id(id_);
+  call_.send(response, reached);
+}
+
+// The client continues at another node after the last revision that it has heard of. A notice that it has not asked for
+// may surprise it, so it gets one only if that revision is compacted, or in the older half of a history that was cut.
+void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
+  const kv::Revision next = std::max(first, told + 1);
+  if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) tell_progress(reached);
+}
+
 // --- events ---
+
+// A client that reads nothing keeps the memory that the events of others need.
+void WatchCall::arm_stall_check() {
+  stall_timer_ = group_.loop().wake_at(group_.loop().now() + stall_time, [this] {
+    stall_timer_ = {};
+    if (outbox_.check_stalled() && hub_.is_short_of_memory()) {
+      return finish({Status::Code::unavailable,
+                     "this node is short of memory for events, and the client reads none; watch again and read"});
+    }
+    if (outbox_.unread_bytes() != 0) arm_stall_check();
+  });
+}
 
 OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::int64_t id)
     : wants_progress(request.progress_notify()),
@@ -339,33 +397,46 @@ OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::
   }
 }
 
-bool OneWatch::on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) {
+bool OneWatch::on_changes(const WatchHub::Part& part) {
+  for (const WatchHub::Run& run : part.runs) {
+    if (!without_puts_ && !without_deletions_ && !is_fragmented_) {
+      keep(part.page, run);
+      continue;
+    }
+    for (std::size_t at = run.begin; at < run.end; ++at) {
+      if (part.page.changes[at].is_deletion ? !without_deletions_ : !without_puts_) keep(part.page, {at, at + 1});
+    }
+  }
+  if (part.is_unfinished || responses_.empty()) return true;
+  told = last_kept_;
+  was_told = true;
   pb::WatchResponse response;
   response.set_watch_id(id_);
-  std::size_t bytes = 0;
   bool can_take_more = true;
-  for (const kv::ChangeOfKey* change : changes) {
-    if (change->is_deletion ? without_deletions_ : without_puts_) continue;
-    // The feed reads previous values for all watches, if one of them wants them.
-    const kv::Stored* previous = wants_previous_ && change->previous ? &*change->previous : nullptr;
-    const std::size_t size = change->now.key.size() + change->now.value.size() +
-                             (previous == nullptr ? 0 : previous->key.size() + previous->value.size());
-    if (is_fragmented_ && bytes != 0 && bytes + size > fragment_bytes_max) {
-      response.set_fragment(true);
-      can_take_more = call_.send(response, next - 1);
-      response.clear_events();
-      response.set_fragment(false);
-      bytes = 0;
-    }
-    bytes += size;
-    mvccpb::Event& event = *response.add_events();
-    fill(*event.mutable_kv(), kv::Stored(change->now));
-    if (change->is_deletion) event.set_type(mvccpb::Event::DELETE);
-    if (previous != nullptr) fill(*event.mutable_prev_kv(), kv::Stored(*previous));
+  std::vector<Pieces> responses = std::exchange(responses_, {});
+  for (Pieces& each : responses) {
+    response.set_fragment(&each != &responses.back());
+    can_take_more = call_.send(response, part.next - 1, std::move(each));
   }
-  if (response.events().empty()) return can_take_more;
-  was_told = true;
-  return call_.send(response, next - 1);
+  return can_take_more;
+}
+
+// Adds the events to the last response, or begins the next fragment with them.
+void OneWatch::keep(const WatchHub::Page& page, WatchHub::Run run) {
+  const auto events = EncodedEvents::of(page, wants_previous_);
+  const BytesView bytes = events->bytes(run);
+  last_kept_ = page.changes[run.end - 1].now.changed;
+  if (responses_.empty() || (is_fragmented_ && bytes_ + bytes.size() > fragment_bytes_max)) {
+    responses_.emplace_back();
+    bytes_ = 0;
+  }
+  bytes_ += bytes.size();
+  Pieces& pieces = responses_.back();
+  if (!pieces.empty() && pieces.back().owner == events && pieces.back().bytes.end() == bytes.begin()) {
+    pieces.back().bytes = {pieces.back().bytes.begin(), bytes.end()};
+  } else {
+    pieces.push_back({events, bytes});
+  }
 }
 
 void OneWatch::on_compacted(kv::Revision compacted) {
@@ -377,7 +448,9 @@ void OneWatch::on_compacted(kv::Revision compacted) {
   call_.end(id_);
 }
 
+// Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
 void OneWatch::on_failed(const Status& why) {
+  if (why.code == Status::Code::unavailable) return call_.finish(why);
   pb::WatchResponse response;
   response.set_watch_id(id_);
   response.set_canceled(true);

@@ -50,7 +50,7 @@ NextChange::NextChange(Group& group, WatchHub& hub, kv::KeyRange keys, kv::Revis
       then_(std::move(then)),
       watch_(hub.add({.keys = std::move(keys), .next = after + 1}, *this)) {}
 
-bool NextChange::on_changes(const std::vector<const kv::ChangeOfKey*>&, kv::Revision) {
+bool NextChange::on_changes(const WatchHub::Part&) {
   tell();
   return false;
 }

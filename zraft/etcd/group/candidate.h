@@ -32,7 +32,7 @@ class NextChange final : private WatchHub::Watcher {
   NextChange& operator=(const NextChange&) = delete;
 
  private:
-  bool on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) override;
+  bool on_changes(const WatchHub::Part& part) override;
   void on_compacted(kv::Revision compacted) override;
   void on_failed(const Status& why) override;
   void tell();

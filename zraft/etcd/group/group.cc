@@ -14,7 +14,6 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration patient_time = Duration::seconds(600);
-constexpr Duration wait_for_change = Duration::seconds(4);
 constexpr Duration time_to_catch_up = Duration::seconds(1);
 constexpr Duration time_of_lagging_member = Duration::milliseconds(100);
 constexpr Duration refresh_interval = Duration::seconds(1);
@@ -37,9 +36,6 @@ kv::Revision revision_of(const Message& message) {
 }
 
 Error caller_has_left() { return {Code::cancelled, "the client has left before the write was sent"}; }
-
-// Failures of a node that another one need not have.
-bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
 
 }  // namespace
 
@@ -277,9 +273,8 @@ void Group::ask_member(Bytes query, net::Consistency consistency, Instant deadli
   client_.ask(options_.own_address, std::move(request), deadline_of_member(deadline),
               [this, least = told_, then = std::move(then)](const net::Reply& reply) mutable {
                 // An error of the state machine has data too. Every member would give it.
-                const auto* data = std::get_if<net::Data>(&reply.body);
-                if (data == nullptr) return then(std::nullopt);
-                Answer answer = take_answer(reply.error, data->data);
+                if (!std::holds_alternative<net::Data>(reply.body)) return then(std::nullopt);
+                Answer answer = take_answer(reply);
                 const kv::Revision revision = answer ? revision_of(*answer) : 0;
                 applied_here_ = std::max(applied_here_, revision);
                 if (revision != 0 && revision < least) return then(std::nullopt);
@@ -302,26 +297,14 @@ Group::Answer Group::take_answer(const Error& error, BytesView data) {
   return answer;
 }
 
-// Asks this node, and then the leader.
-void Group::read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  const auto index = raft::Index{kv::version_of(std::max<kv::Revision>(after, 0))};
-  const net::QueryChanges request{.group = options_.name, .after = index, .data = encode(query)};
-  const Instant deadline = loop_.now() + wait_for_change;
-  const auto told = [this](const net::Reply& reply) {
-    const auto* data = std::get_if<net::Data>(&reply.body);
-    return take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
-  };
-  const bool cannot_follow = has_member_ && (!is_current_ || is_stalled_ || !member_.problem.empty());
-  const bool has_leader = !member_.leader.empty() && !client_.leader().empty();
-  client_.ask(cannot_follow && has_leader ? client_.leader() : options_.own_address, request, deadline,
-              [this, request, deadline, told, then = std::move(then)](const net::Reply& reply) mutable {
-                const std::string leader = client_.leader();
-                const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
-                                          leader != options_.own_address && loop_.now() < deadline;
-                if (!is_elsewhere) return then(told(reply));
-                client_.ask(leader, request, deadline,
-                            [told, then = std::move(then)](const net::Reply& other) mutable { then(told(other)); });
-              });
+Group::Answer Group::take_answer(const net::Reply& reply) {
+  const auto* data = std::get_if<net::Data>(&reply.body);
+  Answer answer = take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
+  const kv::Revision revision = answer ? revision_of(*answer) : 0;
+  if (data == nullptr || revision <= 0) return answer;
+  // The builds that do not tell the index have only groups in which it is the revision.
+  answered_ = {revision, data->index == raft::Index{} ? raft::Index{kv::version_of(revision)} : data->index};
+  return answer;
 }
 
 // --- this member ---
@@ -342,6 +325,7 @@ void Group::learn_member(std::move_only_function<void()> then) {
       ++generation_;
       committed_ = {};
       told_ = applied_here_ = 0;
+      answered_ = {};
       client_.forget_term();
       writes_.forget_session();
     }

@@ -71,9 +71,11 @@ class Group {
   // For what etcd serves locally, where its members know of a write sooner than ours: read() if a leader answers at
   // once, otherwise read_here().
   void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Waits until a change after this revision is applied here, or for some seconds. If this node's member cannot follow,
-  // it waits at the leader.
-  void read_after(kv::Revision after, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // read_here() for this node itself. A node of an older build answers with whole revisions, whatever their size.
+  void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
+  // The same, but waits until the first revision is applied here, or for some seconds. If this node's member cannot
+  // follow, it waits at the leader.
+  void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
   void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
 
@@ -114,6 +116,11 @@ class Group {
     kv::Revision revision = 0;
     std::move_only_function<void()> then;
   };
+  // A state of the store, and the last log entry that it includes.
+  struct Moment {
+    kv::Revision revision = 0;
+    raft::Index index = {};
+  };
 
   // Calls `then` once the history has begun and the member is known.
   void begin(Instant deadline, Then<void> then);
@@ -128,7 +135,9 @@ class Group {
   void ask_member(Bytes query, net::Consistency consistency, Instant deadline,
                   std::move_only_function<void(std::optional<Answer>)> then);
   void ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_after(raft::Index after, Bytes query, Then<kv::RevisionAnswer> then);
   [[nodiscard]] Answer take_answer(const Error& error, BytesView data);
+  [[nodiscard]] Answer take_answer(const net::Reply& reply);
   // Calls `then` when this node's member has applied the revision, or cannot do so soon.
   void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
   void catch_up();
@@ -149,6 +158,7 @@ class Group {
   Random random_;
   kv::Revision told_ = 0;
   kv::Revision applied_here_ = 0;
+  Moment answered_;                   // by the member that has answered last
   std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
   bool is_catching_up_ = false;       // the member is asking the leader for them
   bool is_current_ = false;           // the member answers in time, with all that was told

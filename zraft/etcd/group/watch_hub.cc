@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See watch_hub.h.
+// See watch_hub.h. A watcher may remove any watch when it is called, so loops look each watch up again.
 #include "zraft/etcd/group/watch_hub.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -12,18 +13,64 @@ namespace {
 
 constexpr Duration retry_pause = Duration::milliseconds(200);
 constexpr Duration idle_pause = Duration::milliseconds(5);
-constexpr std::uint32_t history_page_bytes = 1U << 20;
+constexpr Duration memory_pause = Duration::milliseconds(20);
+constexpr Duration silent_failures = Duration::seconds(2);  // a change of the leader is shorter
+constexpr Duration warning_interval = Duration::seconds(20);
+constexpr std::size_t reads_max = 8;              // of the history, at a time
+constexpr std::size_t small_pages_per_page = 16;  // a small one never waits for memory
+constexpr std::size_t stored_overhead = 32;       // bytes, besides the key and the value
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
+// A change with a previous value may be encoded twice: with it and without.
+std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
+  const auto size_of = [](const kv::Stored& one) { return one.key.size() + one.value.size() + stored_overhead; };
+  std::size_t bytes = 0;
+  for (const kv::ChangeOfKey& change : changes) {
+    bytes += change.previous ? 2 * size_of(change.now) + size_of(*change.previous) : size_of(change.now);
+  }
+  return bytes;
+}
+
+// The number of changes before this revision.
+std::size_t count_before(const std::vector<kv::ChangeOfKey>& changes, kv::Revision revision) {
+  const auto is_before = [revision](const kv::ChangeOfKey& change) { return change.now.changed < revision; };
+  return static_cast<std::size_t>(std::ranges::partition_point(changes, is_before) - changes.begin());
+}
+
+// Afterwards the page has complete revisions only, or a part of the revision `from` only.
+void cut_at_revision(kv::Changes& read, kv::Revision from) {
+  if (read.next == from) return;
+  read.changes.resize(count_before(read.changes, read.next));
+  read.passed = 0;
+}
+
+Status failure_of(const std::expected<kv::RevisionAnswer, Status>& answer) {
+  return answer ? Status{Status::Code::internal, "unexpected answer"} : answer.error();
+}
+
+const kv::Refusal* compaction_in(const std::expected<kv::RevisionAnswer, Status>& answer) {
+  const auto* refusal = answer ? std::get_if<kv::Refusal>(&*answer) : nullptr;
+  return refusal != nullptr && refusal->why == kv::Refusal::Why::compacted ? refusal : nullptr;
+}
+
 }  // namespace
+
+bool WatchHub::Order::operator()(const kv::KeyRange& left, const kv::KeyRange& right) const {
+  return std::tie(left.key, left.end) < std::tie(right.key, right.end);
+}
+
+bool WatchHub::Order::operator()(const Wanted& left, const Wanted& right) const {
+  return std::tie(left.next, left.wants_previous, left.keys.key, left.keys.end) <
+         std::tie(right.next, right.wants_previous, right.keys.key, right.keys.end);
+}
 
 std::uint64_t WatchHub::add(Wanted wanted, Watcher& watcher) {
   end_watches_of_former_group();
   const std::uint64_t number = ++last_;
   watches_.emplace(number, Watch{.wanted = std::move(wanted), .watcher = &watcher});
   group_.loop().post([this, number, life = lifetime_.watch()] {
-    if (!life.is_over()) read_history(number);
+    if (!life.is_over()) resume(number);
   });
   return number;
 }
@@ -32,182 +79,382 @@ void WatchHub::remove(std::uint64_t watch) {
   const auto found = watches_.find(watch);
   if (found == watches_.end()) return;
   leave_feed(watch, found->second);
+  if (found->second.reader != nullptr) found->second.reader->watches.erase(watch);
   watches_.erase(found);
 }
 
 void WatchHub::resume(std::uint64_t watch) {
   const auto found = watches_.find(watch);
-  if (found != watches_.end() && !found->second.is_fed) read_history(watch);
+  if (found == watches_.end() || found->second.is_fed || found->second.reader != nullptr) return;
+  go_on(watch, found->second);
+  start_reads();
 }
 
 kv::Revision WatchHub::reached(std::uint64_t watch) const {
   const auto found = watches_.find(watch);
-  return found == watches_.end() || !found->second.is_fed ? 0 : next_ - 1;
+  if (found == watches_.end() || !found->second.is_fed || !feed_) return 0;
+  return std::max(feed_->next - 1, found->second.read);
 }
+
+void WatchHub::say_farewell() {
+  if (watches_.empty()) return;
+  group_.read_here(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](const Answer& answer) {
+    const auto* overview = answer ? std::get_if<kv::Overview>(&*answer) : nullptr;
+    if (life.is_over() || overview == nullptr) return;
+    for (const std::uint64_t number : all_fed()) {
+      const auto found = watches_.find(number);
+      if (found != watches_.end()) found->second.watcher->on_farewell(reached(number), overview->compacted);
+    }
+  });
+}
+
+// --- the ends of watches ---
 
 // The revisions of the former group mean nothing in the new one, which may begin at 1 again.
 void WatchHub::end_watches_of_former_group() {
   if (std::exchange(generation_, group_.generation()) == group_.generation()) return;
-  while (!watches_.empty()) {
-    Watcher& watcher = *watches_.begin()->second.watcher;
-    remove(watches_.begin()->first);
-    watcher.on_compacted(std::max<kv::Revision>(group_.told(), 1));
+  Numbers all;
+  for (const auto& [number, watch] : watches_) all.insert(number);
+  end_compacted(all, std::max<kv::Revision>(group_.told(), 1));
+  feed_.reset();
+  open_.clear();
+}
+
+void WatchHub::end_compacted(const Numbers& watches, kv::Revision compacted) {
+  for (const std::uint64_t number : Numbers(watches)) {
+    const auto found = watches_.find(number);
+    if (found == watches_.end()) continue;
+    Watcher& watcher = *found->second.watcher;
+    remove(number);
+    watcher.on_compacted(compacted);
   }
+}
+
+// Called for each read that has failed. Returns true if the reads have failed for too long.
+bool WatchHub::gives_up(Cursor& cursor, const Answer& answer) {
+  const Instant now = group_.loop().now();
+  cursor.failing_since = cursor.failing_since.value_or(now);
+  if (now - *cursor.failing_since >= silent_failures) {
+    warn("watches cannot read the changes from revision " + std::to_string(cursor.next.value) +
+         " on, and end if this lasts: " + failure_of(answer).text);
+  }
+  return now - *cursor.failing_since >= patience;
+}
+
+void WatchHub::end_failed(const Numbers& watches, const Answer& answer) {
+  Status why = failure_of(answer);
+  why.text = "the changes cannot be read: " + why.text;
+  for (const std::uint64_t number : Numbers(watches)) {
+    const auto found = watches_.find(number);
+    if (found == watches_.end()) continue;
+    Watcher& watcher = *found->second.watcher;
+    remove(number);
+    watcher.on_failed(why);
+  }
+}
+
+void WatchHub::warn(const std::string& text) {
+  const Instant now = group_.loop().now();
+  if (!options_.log || now < next_warning_) return;
+  next_warning_ = now + warning_interval;
+  options_.log(LogLevel::warning, "etcd API: " + text);
+}
+
+void WatchHub::after(Duration pause, std::move_only_function<void()> then) {
+  group_.loop().wake_at(group_.loop().now() + pause, [life = lifetime_.watch(), then = std::move(then)]() mutable {
+    if (!life.is_over()) then();
+  });
+}
+
+// --- pages ---
+
+// No value: the page must wait for memory. A revision that has begun never waits, because its start stays in memory.
+std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor) {
+  std::size_t bytes = bytes_of(changes);
+  if (cursor.unfinished.empty()) {
+    if (is_short_of_memory() && bytes > options_.page_bytes / small_pages_per_page) return std::nullopt;
+    cursor.counted = 0;
+  }
+  bytes = std::min(bytes, options_.kept_bytes / 2 - cursor.counted);
+  cursor.counted += bytes;
+  *kept_ += bytes;
+  return Page{.changes = std::move(changes),
+              .share = {kept_.get(), [kept = kept_, bytes](const void*) { *kept -= bytes; }}};
+}
+
+// Leaves out the changes before the first revision of the watch. Returns false if the watch pauses, or has gone.
+bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
+  const auto found = watches_.find(number);
+  if (found == watches_.end()) return false;
+  Watch& watch = found->second;
+  const std::size_t first = count_before(part.page.changes, watch.wanted.next);
+  std::vector<Run> later;
+  Part own = part;
+  if (first != 0) {
+    for (const Run& run : part.runs) {
+      if (run.end > first) later.push_back({.begin = std::max(run.begin, first), .end = run.end});
+    }
+    own.runs = later;
+  }
+  watch.wanted.next = std::max(watch.wanted.next, part.next);
+  const bool completes = !part.is_unfinished && cursor.unfinished.erase(number) != 0;
+  if (own.runs.empty() && !completes) return true;
+  if (part.is_unfinished) cursor.unfinished.insert(number);
+  const bool goes_on = watch.watcher->on_changes(own) || part.is_unfinished;
+  return goes_on && watches_.contains(number);
 }
 
 // --- the history ---
 
-void WatchHub::read_history(std::uint64_t number) {
-  const auto found = watches_.find(number);
-  if (found == watches_.end() || found->second.is_reading) return;
-  found->second.is_reading = true;
-  const Wanted& wanted = found->second.wanted;
-  group_.read_here(nullptr,
-                   kv::ReadChanges{.from = wanted.next,
-                                   .keys = wanted.keys,
-                                   .wants_previous = wanted.wants_previous,
-                                   .page_bytes = history_page_bytes},
-                   [this, number, life = lifetime_.watch()](auto answer) {
-                     if (!life.is_over()) on_history(number, std::move(answer));
-                   });
+// Joins the feed if that has read nothing that the watch needs. Otherwise the watch waits for start_reads().
+void WatchHub::go_on(std::uint64_t number, Watch& watch) {
+  if (feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1)) return join_feed(number, watch);
+  std::shared_ptr<Reader>& reader = open_[watch.wanted];
+  if (reader == nullptr) {
+    reader = std::make_shared<Reader>(Reader{.wanted = watch.wanted, .cursor = {.next = watch.wanted.next}});
+    ready_.push_back(reader);
+  }
+  reader->watches.insert(number);
+  watch.reader = reader;
 }
 
-void WatchHub::on_history(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer) {
-  end_watches_of_former_group();
-  const auto found = watches_.find(number);
-  if (found == watches_.end()) return;
-  Watch& watch = found->second;
-  watch.is_reading = false;
-  if (ended(number, answer)) return;
-  const auto* read = answer ? std::get_if<kv::Changes>(&*answer) : nullptr;
+void WatchHub::start_reads() {
+  if (!starved_.empty() && !is_short_of_memory() && inside_.expired()) {
+    ready_.push_front(std::move(starved_.front()));
+    starved_.pop_front();
+  }
+  while (reads_ < reads_max && !ready_.empty()) {
+    const std::shared_ptr<Reader> reader = std::move(ready_.front());
+    ready_.pop_front();
+    if (reader->watches.empty()) {
+      close(*reader);
+      continue;
+    }
+    ++reads_;
+    group_.read_changes({.from = reader->cursor.next,
+                         .keys = reader->wanted.keys,
+                         .wants_previous = reader->wanted.wants_previous,
+                         .page_bytes = options_.page_bytes,
+                         .passed = reader->cursor.passed},
+                        [this, reader, life = lifetime_.watch()](Answer answer) {
+                          if (life.is_over()) return;
+                          --reads_;
+                          end_watches_of_former_group();
+                          on_history(reader, std::move(answer));
+                          start_reads();
+                        });
+  }
+}
+
+void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) {
+  Cursor& cursor = reader->cursor;
+  const auto read_again = [this, reader] {
+    ready_.push_back(reader);
+    start_reads();
+  };
+  if (const kv::Refusal* compaction = compaction_in(answer)) {
+    close(*reader);
+    return end_compacted(reader->watches, compaction->revision);
+  }
+  auto* read = answer ? std::get_if<kv::Changes>(&*answer) : nullptr;
   if (read == nullptr) {
-    group_.loop().wake_at(group_.loop().now() + retry_pause, [this, number, life = lifetime_.watch()] {
-      if (!life.is_over()) read_history(number);
-    });
-    return;
+    if (!gives_up(cursor, answer)) return after(retry_pause, read_again);
+    close(*reader);
+    return end_failed(reader->watches, answer);
   }
-  watch.wanted.next = std::max(watch.wanted.next, read->next);
-  Changes part;
-  for (const kv::ChangeOfKey& change : read->changes) part.push_back(&change);
-  const bool is_at_end = read->next > read->revision;
-  const bool goes_on = part.empty() || watch.watcher->on_changes(part, read->next);
-  if (!goes_on) return;  // until resume()
-  if (!is_at_end) return read_history(number);
-  join_feed(number, watch, std::min(watch.wanted.next, read->revision + 1));
+  cursor.failing_since.reset();
+  // A member that lacks the revision has answered.
+  if (read->next == cursor.next && read->passed < cursor.passed) return after(retry_pause, read_again);
+  cut_at_revision(*read, cursor.next);
+  const bool is_unfinished = read->passed != 0;
+  const bool begins_to_keep = is_unfinished && !read->changes.empty() && cursor.unfinished.empty();
+  if (begins_to_keep && !inside_.expired()) return wait_for_memory(reader);
+  const std::optional<Page> page = page_of(std::move(read->changes), cursor);
+  if (!page) return wait_for_memory(reader);
+  if (begins_to_keep) inside_ = reader;
+
+  close(*reader);
+  const Run all{.end = page->changes.size()};
+  const Part part{
+      .page = *page, .runs = {&all, all.end == 0 ? 0U : 1U}, .next = read->next, .is_unfinished = is_unfinished};
+  for (const std::uint64_t number : Numbers(reader->watches)) {
+    const bool goes_on = give(number, part, cursor);
+    const auto found = watches_.find(number);
+    if (is_unfinished || found == watches_.end()) continue;
+    Watch& watch = found->second;
+    watch.reader = nullptr;
+    watch.read = std::min(read->next - 1, read->revision);
+    if (!goes_on) continue;  // until resume()
+    if (!feed_ && read->next > read->revision) {
+      feed_ = Cursor{.next = read->revision + 1};
+      join_feed(number, watch);
+      read_feed(watch.wanted.wants_previous);
+    } else {
+      go_on(number, watch);
+    }
+  }
+  if (!is_unfinished) return;
+  cursor.passed = read->passed;
+  cursor.unfinished.empty() ? ready_.push_back(reader) : ready_.push_front(reader);
 }
 
-// A refusal ends the watch. Other failures pass.
-bool WatchHub::ended(std::uint64_t number, const std::expected<kv::RevisionAnswer, Status>& answer) {
-  const auto found = watches_.find(number);
-  Watcher& watcher = *found->second.watcher;
-  if (answer) {
-    const auto* refusal = std::get_if<kv::Refusal>(&*answer);
-    if (refusal == nullptr) return false;
-    remove(number);
-    watcher.on_compacted(refusal->revision);
-    return true;
+// No further watch joins the reader.
+void WatchHub::close(const Reader& reader) {
+  const auto found = open_.find(reader.wanted);
+  if (found != open_.end() && found->second.get() == &reader) open_.erase(found);
+}
+
+void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
+  if (is_short_of_memory()) {
+    warn("large events wait, because clients have not read " + std::to_string(*kept_ >> 20) + " MiB of earlier ones");
   }
-  const Status::Code code = answer.error().code;
-  if (code != Status::Code::unimplemented && code != Status::Code::invalid_argument) return false;
-  remove(number);
-  watcher.on_failed(answer.error());
-  return true;
+  starved_.push_back(reader);
+  if (!is_watching_memory_) watch_memory();
+}
+
+void WatchHub::watch_memory() {
+  std::erase_if(starved_, [this](const std::shared_ptr<Reader>& reader) {
+    if (reader->watches.empty()) close(*reader);
+    return reader->watches.empty();
+  });
+  is_watching_memory_ = !starved_.empty();
+  if (!is_watching_memory_) return;
+  after(memory_pause, [this] {
+    start_reads();
+    watch_memory();
+  });
 }
 
 // --- the feed ---
 
-// The feed may have read more than the watch: then the watch reads this part of the history first.
-void WatchHub::join_feed(std::uint64_t number, Watch& watch, kv::Revision next) {
-  const bool has_feed = !fed_.empty();
-  if (has_feed && next < next_) return read_history(number);
-  if (!has_feed) next_ = next;
+void WatchHub::join_feed(std::uint64_t number, Watch& watch) {
   watch.is_fed = true;
   wanting_previous_ += watch.wanted.wants_previous ? 1 : 0;
   const BytesView start = watch.wanted.keys.common_start();
-  fed_[start.size()][Bytes(start)].insert(number);
-  if (!is_reading_) read_feed();
+  fed_[start.size()][Bytes(start)][watch.wanted.keys].insert(number);
 }
 
 void WatchHub::leave_feed(std::uint64_t number, Watch& watch) {
   if (!std::exchange(watch.is_fed, false)) return;
-  watch.wanted.next = std::max(watch.wanted.next, next_);
   wanting_previous_ -= watch.wanted.wants_previous ? 1 : 0;
   const BytesView start = watch.wanted.keys.common_start();
   auto& by_start = fed_.at(start.size());
-  const auto found = by_start.find(start);
-  found->second.erase(number);
-  if (found->second.empty()) by_start.erase(found);
+  const auto ranges = by_start.find(start);
+  const auto range = ranges->second.find(watch.wanted.keys);
+  range->second.erase(number);
+  if (range->second.empty()) ranges->second.erase(range);
+  if (ranges->second.empty()) by_start.erase(ranges);
   if (by_start.empty()) fed_.erase(start.size());
 }
 
-// These watches read the history by themselves, from the position of the feed.
-void WatchHub::leave_feed_if(bool (*belongs)(const Watch&)) {
-  for (auto& [number, watch] : watches_) {
-    if (!watch.is_fed || !belongs(watch)) continue;
-    leave_feed(number, watch);
-    read_history(number);
+WatchHub::Numbers WatchHub::all_fed() const {
+  Numbers all;
+  for (const auto& [number, watch] : watches_) {
+    if (watch.is_fed) all.insert(all.end(), number);
   }
+  return all;
 }
 
-void WatchHub::read_feed() {
-  if (fed_.empty()) return;
-  is_reading_ = true;
-  has_previous_ = wanting_previous_ != 0;
-  group_.read_after(
-      next_ - 1,
-      kv::ReadChanges{
-          .from = next_, .keys = all_keys, .wants_previous = has_previous_, .page_bytes = history_page_bytes},
-      [this, life = lifetime_.watch(), from = next_](auto answer) {
-        if (life.is_over()) return;
-        is_reading_ = false;
-        end_watches_of_former_group();
-        // All watches may have left during this read, and the next one have begun the feed at an earlier revision.
-        next_ < from ? read_feed() : on_feed(std::move(answer));
-      });
+void WatchHub::read_feed(bool with_previous) {
+  if (fed_.empty() || !feed_) return feed_.reset();
+  group_.await_changes({.from = feed_->next,
+                        .keys = all_keys,
+                        .wants_previous = with_previous,
+                        .page_bytes = options_.page_bytes,
+                        .passed = feed_->passed},
+                       [this, life = lifetime_.watch(), generation = generation_, with_previous](Answer answer) {
+                         if (life.is_over()) return;
+                         end_watches_of_former_group();
+                         if (generation == generation_) on_feed(std::move(answer), with_previous);
+                       });
 }
 
-void WatchHub::on_feed(std::expected<kv::RevisionAnswer, Status> answer) {
-  if (answer && std::holds_alternative<kv::Changes>(*answer)) {
-    // Watches that joined during this read may want more than it brought.
-    if (!has_previous_ && wanting_previous_ != 0) {
-      leave_feed_if([](const Watch& watch) { return watch.wanted.wants_previous; });
-    }
-    const kv::Revision before = next_;
-    give(std::get<kv::Changes>(*answer));
-    // Without this pause, a group that was created again, and has no history yet, would be asked without end.
-    return next_ == before ? read_feed_after(idle_pause) : read_feed();
+void WatchHub::on_feed(Answer answer, bool has_previous) {
+  Cursor& feed = *feed_;
+  const auto read_again = [this, generation = generation_, has_previous] {
+    if (generation == generation_) read_feed(has_previous);
+  };
+  // The history may have been compacted beyond the feed while this node was behind.
+  if (const kv::Refusal* compaction = compaction_in(answer)) {
+    Numbers lost = all_fed();
+    std::erase_if(lost, [&](std::uint64_t number) { return watches_.at(number).wanted.next >= compaction->revision; });
+    end_compacted(lost, compaction->revision);
+    feed = {.next = compaction->revision};
+    return read_again();
   }
-  // The history may have been compacted beyond the feed while this node was behind. Each watch then finds out by
-  // itself.
-  if (answer) return leave_feed_if([](const Watch&) { return true; });
-  read_feed_after(retry_pause);
+  auto* read = answer ? std::get_if<kv::Changes>(&*answer) : nullptr;
+  if (read == nullptr) {
+    if (!gives_up(feed, answer)) return after(retry_pause, read_again);
+    end_failed(all_fed(), answer);
+    return feed_.reset();
+  }
+  feed.failing_since.reset();
+  // Without this pause, a group that was created again, and has no history yet, would be asked without end.
+  if (read->next == feed.next && read->passed <= feed.passed) return after(idle_pause, read_again);
+  cut_at_revision(*read, feed.next);
+  const std::vector<Audience> audiences = keep_wanted(read->changes);
+  const bool needs_previous = wanting_previous_ != 0 && std::ranges::any_of(audiences, [this](const Audience& one) {
+                                return std::ranges::any_of(one.watches, [this](auto number) {
+                                  return watches_.at(number).wanted.wants_previous;
+                                });
+                              });
+  if (needs_previous && !has_previous) return read_feed(true);
+  give_feed(audiences, std::move(*read));
+  // The previous values of a large deletion are read only where a watch wants them.
+  read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
 }
 
-void WatchHub::read_feed_after(Duration pause) {
-  group_.loop().wake_at(group_.loop().now() + pause, [this, life = lifetime_.watch()] {
-    if (!life.is_over() && !is_reading_) read_feed();
-  });
-}
-
-void WatchHub::give(const kv::Changes& changes) {
-  next_ = std::max(next_, changes.next);
-  std::map<std::uint64_t, Changes> parts;
-  for (const kv::ChangeOfKey& change : changes.changes) {
-    const auto offer = [&](std::uint64_t number) {
-      const Wanted& wanted = watches_.at(number).wanted;
-      if (change.now.changed >= wanted.next && wanted.keys.contains(change.now.key)) parts[number].push_back(&change);
-    };
+// Removes the changes that concern no watch of the feed. Returns who gets the others.
+std::vector<WatchHub::Audience> WatchHub::keep_wanted(std::vector<kv::ChangeOfKey>& changes) const {
+  std::vector<Audience> audiences;
+  std::map<const Numbers*, std::size_t> places;  // in `audiences`
+  std::size_t kept = 0;
+  for (kv::ChangeOfKey& change : changes) {
+    bool is_wanted = false;
     for (const auto& [length, by_start] : fed_) {
       if (length > change.now.key.size()) break;
-      const auto found = by_start.find(BytesView(change.now.key).substr(0, length));
-      if (found != by_start.end()) std::ranges::for_each(found->second, offer);
+      const auto ranges = by_start.find(BytesView(change.now.key).substr(0, length));
+      if (ranges == by_start.end()) continue;
+      for (const auto& [keys, watches] : ranges->second) {
+        if (!keys.contains(change.now.key)) continue;
+        const auto [place, is_new] = places.try_emplace(&watches, audiences.size());
+        if (is_new) audiences.push_back({.watches = watches});
+        std::vector<Run>& runs = audiences[place->second].runs;
+        if (runs.empty() || runs.back().end != kept) runs.push_back({.begin = kept, .end = kept});
+        ++runs.back().end;
+        is_wanted = true;
+      }
     }
+    if (!is_wanted) continue;
+    if (&changes[kept] != &change) changes[kept] = std::move(change);
+    ++kept;
   }
-  for (const auto& [number, part] : parts) {
-    const auto found = watches_.find(number);  // a watcher may remove others
-    if (found == watches_.end() || !found->second.is_fed) continue;
-    if (!found->second.watcher->on_changes(part, next_)) leave_feed(number, found->second);
+  changes.resize(kept);
+  return audiences;
+}
+
+void WatchHub::give_feed(const std::vector<Audience>& audiences, kv::Changes read) {
+  Cursor& feed = *feed_;
+  const std::optional<Page> page = page_of(std::move(read.changes), feed);
+  const kv::Revision from = std::exchange(feed.next, read.next);
+  feed.passed = read.passed;
+  const auto offer = [&](const Numbers& watches, std::span<const Run> runs) {
+    for (const std::uint64_t number : watches) {
+      if (page && give(number, {*page, runs, read.next, read.passed != 0}, feed)) continue;
+      const auto found = watches_.find(number);
+      if (found == watches_.end()) continue;
+      Watch& watch = found->second;
+      leave_feed(number, watch);
+      watch.wanted.next = std::max(watch.wanted.next, from);
+      if (!page) go_on(number, watch);
+    }
+  };
+  for (const Audience& audience : audiences) offer(audience.watches, audience.runs);
+  if (read.passed == 0) {
+    offer(Numbers(feed.unfinished), {});
+    feed.unfinished.clear();  // of watches that have gone
   }
+  if (!page) start_reads();
 }
 
 }  // namespace zraft::etcd

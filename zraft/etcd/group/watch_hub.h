@@ -1,36 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The watches of all clients of this node. One feed reads the changes of the group at this node's own member, and gives
-// each watch its part. A watch that begins in the past, or whose client reads slowly, reads the history by itself until
-// it has reached the feed. So a slow client delays nobody, and memory is bounded: what a client did not take is read
-// again from the history.
+// The watches of all clients of this node. One feed reads the changes of the group at this node's own member, a page at
+// a time, and gives each watch its part. A watch that begins in the past, or whose client reads slowly, reads the
+// history until it has reached the feed. Watches that want the same there share their reads.
+//
+// A slow client delays nobody: what it did not take is read again from the history. While watchers keep too much, large
+// pages wait in the history for all of them, and small ones pass.
 //
 // Everything runs on the loop of the group.
 #pragma once
 
+#include <any>
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
+#include <span>
+#include <string>
 #include <vector>
 
+#include "zraft/base/log_sink.h"
 #include "zraft/etcd/group/group.h"
 
 namespace zraft::etcd {
 
+struct WatchHubOptions {
+  // Of the pages that watchers keep. One revision counts at most half of it, so that its slow reader stops nobody.
+  std::size_t kept_bytes = std::size_t{256} << 20;
+  std::uint32_t page_bytes = 1U << 20;
+  LogSink log = {};
+};
+
 class WatchHub {
  public:
+  // The changes of one read, for all watches that they concern.
+  struct Page {
+    std::vector<kv::ChangeOfKey> changes = {};
+    // A watcher holds this as long as it keeps something that it has made of the page.
+    std::shared_ptr<const void> share = {};
+    mutable std::any encoded = {};  // by the first watcher, for the others
+  };
+  // Consecutive changes of a page.
+  struct Run {
+    std::size_t begin = 0;
+    std::size_t end = 0;
+  };
+  // The changes of a page that concern one watch, in order.
+  struct Part {
+    const Page& page;
+    std::span<const Run> runs;
+    kv::Revision next = 0;  // all revisions before it are complete
+    // The changes belong to the revision `next`, which is larger than a page. A later part completes it, and may have
+    // no runs. If the watch ends before, its client must get none of them.
+    bool is_unfinished = false;
+  };
+
   // Receives the events of one watch.
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // Changes before `next`, in order, each revision complete. Returns false if the client has too many unread events:
-    // then the watch pauses until resume().
-    virtual bool on_changes(const std::vector<const kv::ChangeOfKey*>& changes, kv::Revision next) = 0;
+    // Returns false if the client has too many unread events: then the watch pauses until resume(). It never pauses
+    // after an unfinished part.
+    virtual bool on_changes(const Part& part) = 0;
     // Revisions before this one can no longer be read. The watch has ended.
     virtual void on_compacted(kv::Revision compacted) = 0;
-    // The watch has ended, because the history cannot be read.
+    // The watch has ended, because its changes could not be read for `patience`.
     virtual void on_failed(const Status& why) = 0;
+    // This node stops, and all changes up to `reached` were reported. The history begins at `compacted`.
+    virtual void on_farewell(kv::Revision /*reached*/, kv::Revision /*compacted*/) {}
   };
   struct Wanted {
     kv::KeyRange keys;
@@ -38,49 +78,99 @@ class WatchHub {
     bool wants_previous = false;
   };
 
-  explicit WatchHub(Group& group) : group_(group) {}
+  static constexpr Duration patience = Duration::seconds(30);
+
+  explicit WatchHub(Group& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
 
   // Returns a number for the other functions. The watcher must exist until remove(), or until the watch has ended.
   // No function of it is called before this one has returned.
   std::uint64_t add(Wanted wanted, Watcher& watcher);
   void remove(std::uint64_t watch);
   void resume(std::uint64_t watch);
-  // All changes before this revision were reported to the watch. 0: it reads the history, or has ended.
+  // All changes up to this revision were reported to the watch. 0: it reads the history, or has ended.
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
+  [[nodiscard]] bool is_short_of_memory() const { return *kept_ >= options_.kept_bytes; }
+  // Calls on_farewell() of the watches of the feed soon.
+  void say_farewell();
 
  private:
+  using Answer = std::expected<kv::RevisionAnswer, Status>;
+  using Numbers = std::set<std::uint64_t>;  // of watches
+  struct Order {
+    bool operator()(const kv::KeyRange& left, const kv::KeyRange& right) const;
+    bool operator()(const Wanted& left, const Wanted& right) const;
+  };
+  // The position of the feed, or of a reader of the history.
+  struct Cursor {
+    kv::Revision next = 0;
+    std::uint64_t passed = 0;  // changes of the revision `next`
+    Numbers unfinished = {};   // the watches that have got some of them
+    std::size_t counted = 0;   // bytes of them, in `kept_`
+    std::optional<Instant> failing_since = {};
+  };
+  struct Reader {
+    Wanted wanted;
+    Cursor cursor;
+    Numbers watches = {};
+  };
   struct Watch {
     Wanted wanted;
     Watcher* watcher = nullptr;
-    bool is_fed = false;      // otherwise it reads the history, or is paused
-    bool is_reading = false;  // a read of the history is under way
+    kv::Revision read = 0;                // from the history, all changes up to this revision
+    std::shared_ptr<Reader> reader = {};  // null: it is fed, or paused
+    bool is_fed = false;
   };
-  using Changes = std::vector<const kv::ChangeOfKey*>;
+  // The watches of one range of keys, and their changes.
+  struct Audience {
+    Numbers watches;
+    std::vector<Run> runs = {};
+  };
 
   void end_watches_of_former_group();
-  void read_history(std::uint64_t number);
-  void on_history(std::uint64_t number, std::expected<kv::RevisionAnswer, Status> answer);
-  void read_feed();
-  void read_feed_after(Duration pause);
-  void on_feed(std::expected<kv::RevisionAnswer, Status> answer);
-  void give(const kv::Changes& changes);
-  // `next`: the first revision that the watch, or its member, has not read.
-  void join_feed(std::uint64_t number, Watch& watch, kv::Revision next);
+  void end_compacted(const Numbers& watches, kv::Revision compacted);
+  [[nodiscard]] bool gives_up(Cursor& cursor, const Answer& answer);
+  void end_failed(const Numbers& watches, const Answer& answer);
+  void warn(const std::string& text);
+  void after(Duration pause, std::move_only_function<void()> then);
+
+  [[nodiscard]] std::optional<Page> page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor);
+  [[nodiscard]] bool give(std::uint64_t number, const Part& part, Cursor& cursor);
+
+  void go_on(std::uint64_t number, Watch& watch);
+  void start_reads();
+  void on_history(const std::shared_ptr<Reader>& reader, Answer answer);
+  void close(const Reader& reader);
+  void wait_for_memory(const std::shared_ptr<Reader>& reader);
+  void watch_memory();
+
+  void join_feed(std::uint64_t number, Watch& watch);
   void leave_feed(std::uint64_t number, Watch& watch);
-  void leave_feed_if(bool (*belongs)(const Watch&));
-  [[nodiscard]] bool ended(std::uint64_t number, const std::expected<kv::RevisionAnswer, Status>& answer);
+  [[nodiscard]] Numbers all_fed() const;
+  void read_feed(bool with_previous);
+  void on_feed(Answer answer, bool has_previous);
+  [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
+  void give_feed(const std::vector<Audience>& audiences, kv::Changes read);
 
   Group& group_;
+  const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
-  std::uint64_t generation_ = 0;  // of the group of all watches
-  // The watches of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
-  // change is compared only with watches that it may concern.
-  std::map<std::size_t, std::map<Bytes, std::set<std::uint64_t>, std::less<>>> fed_;
-  kv::Revision next_ = 0;             // the first revision that the feed has not read
+  std::uint64_t generation_ = 0;                                                // of the group of all watches
+  const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages
+  Instant next_warning_;
+
+  std::map<Wanted, std::shared_ptr<Reader>, Order> open_;  // readers that further watches can join
+  std::deque<std::shared_ptr<Reader>> ready_;              // for their next read
+  std::deque<std::shared_ptr<Reader>> starved_;            // wait for memory
+  std::weak_ptr<Reader> inside_;                           // the only one that may have unfinished watches
+  std::size_t reads_ = 0;                                  // of the history, under way
+  bool is_watching_memory_ = false;
+
+  std::optional<Cursor> feed_;  // has a value while it reads or pauses
+  // The ranges of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
+  // change is compared only with ranges that it may concern.
+  std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> fed_;
   std::size_t wanting_previous_ = 0;  // watches of the feed that want the previous values
-  bool is_reading_ = false;
-  bool has_previous_ = false;  // the read of the feed that is under way brings previous values
   node::Lifetime lifetime_;
 };
 

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The events of a page of changes, encoded once for all watches: as the repeated field `events` of a WatchResponse.
+// Protobuf reads concatenated messages as one, so a response is its other fields followed by pieces of these bytes.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "zraft/base/bytes.h"
+#include "zraft/etcd/group/watch_hub.h"
+
+namespace zraft::etcd {
+
+class EncodedEvents {
+ public:
+  // Encodes the page unless another watch has done so.
+  [[nodiscard]] static std::shared_ptr<const EncodedEvents> of(const WatchHub::Page& page, bool with_previous);
+
+  EncodedEvents(const WatchHub::Page& page, bool with_previous);
+
+  // The events of these changes. The bytes are valid as long as this object.
+  [[nodiscard]] BytesView bytes(WatchHub::Run run) const {
+    return BytesView(bytes_).substr(starts_[run.begin], starts_[run.end] - starts_[run.begin]);
+  }
+
+ private:
+  Bytes bytes_;
+  std::vector<std::size_t> starts_;  // of each event, and the end of the last one
+  std::shared_ptr<const void> share_;
+};
+
+}  // namespace zraft::etcd
