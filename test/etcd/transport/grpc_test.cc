@@ -229,6 +229,36 @@ TEST_F(GrpcTest, SharesAnEncodedAnswerUntilItIsSent) {
   EXPECT_EQ(world_->session->memory(), 0U);
 }
 
+TEST_F(GrpcTest, SendsAnAnswerInParts) {
+  etcdserverpb::RangeResponse response;
+  for (const char* key : {"a", "b", "c"}) response.add_kvs()->set_key(key);
+  const Bytes encoded = response.SerializeAsString();
+  const std::int32_t binary = client_->call(range, range_of("wait"));
+  const std::int32_t json = client_->call("/v3/kv/range", R"({"key":"d2FpdA=="})", true, {{"content-type", "text"}});
+  run();
+  for (const auto& answers : world_->fake.waiting) {
+    answers->begin_parts(encoded.size());
+    for (const char byte : encoded) {
+      answers->send_part({&byte, 1});
+      run();
+    }
+    answers->finish({});
+  }
+  run();
+  EXPECT_EQ(client_->answer(binary).messages(), std::vector{encoded});
+  EXPECT_EQ(client_->answer(json).body, to_json(response));
+}
+
+TEST_F(GrpcTest, RefusesAnAnswerAboveTheLimitOfGrpc) {
+  const std::int32_t stream = client_->call(range, range_of("wait"));
+  run();
+  world_->fake.waiting.at(0)->begin_parts(std::size_t{1} << 31);
+  run();
+  EXPECT_EQ(client_->answer(stream).field("grpc-status"), "8");
+  EXPECT_EQ(client_->answer(stream).field("grpc-message"),
+            "grpc: trying to send message larger than max (2147483648 vs. 2147483647)");
+}
+
 TEST_F(GrpcTest, DestroysACancelledCall) {
   const std::int32_t stream = client_->call(range, range_of("wait"));
   run();
@@ -288,6 +318,7 @@ TEST_F(GrpcTest, RefusesTooManyCalls) {
   const Answer answer = call(range, range_of("a"));
   EXPECT_EQ(answer.field("grpc-status"), "8");
   EXPECT_EQ(answer.field("grpc-message"), "etcdserver: too many requests");
+  EXPECT_EQ(call("/livez", "", {{":method", "GET"}, {"content-type", "text"}}).field(":status"), "200");
 }
 
 TEST_F(GrpcTest, RefusesLargeHeaders) {
