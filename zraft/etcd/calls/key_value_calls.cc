@@ -28,12 +28,11 @@ enum class Way : std::uint8_t { write, read, read_here, read_newest };
 
 template <class Then>
 void run(Group& group, Way way, const Answers* caller, kv::Operations operations, Then then) {
-  switch (way) {
-    case Way::write: return group.write(caller, std::move(operations), std::move(then));
-    case Way::read: return group.read(caller, std::move(operations), std::move(then));
-    case Way::read_here: return group.read_here(caller, std::move(operations), std::move(then));
-    case Way::read_newest: return group.read_newest(caller, std::move(operations), std::move(then));
-  }
+  if (way == Way::write) return group.write(caller, kv::RevisionCommand(std::move(operations)), std::move(then));
+  const kv::RevisionQuery query(std::move(operations));
+  if (way == Way::read) return group.read(caller, query, std::move(then));
+  if (way == Way::read_here) return group.read_here(caller, query, std::move(then));
+  group.read_newest(caller, query, std::move(then));
 }
 
 // Ends the call and returns null if the request has failed, or if the store has refused it.

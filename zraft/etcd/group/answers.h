@@ -51,6 +51,7 @@ class Answers {
   virtual void send(const google::protobuf::Message& answer) = 0;
   // Sends one answer that is encoded already, without the prefix of gRPC. The pieces are copied only as the client
   // takes them, and then released. They count in queued_bytes(), but the caller limits their memory.
+  // Requires, for JSON: the elements of a repeated field follow each other, and no other field comes twice.
   virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
   // Sends one encoded answer of this size in parts, which are copied. If the call ends before the last part, the client
   // gets an incomplete answer, which it takes as an error.
