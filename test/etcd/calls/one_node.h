@@ -27,7 +27,10 @@ struct Told final : Answers {
     answers.emplace_back();
     announced = size;
   }
-  void send_part(BytesView part) override { answers.back() += part; }
+  void send_part(BytesView part) override {
+    answers.back() += part;
+    if (keeps_pieces) unread += part.size();
+  }
   [[nodiscard]] bool has_room() const override { return is_room_left; }
   void send_encoded(Pieces answer) override {
     answers.emplace_back();

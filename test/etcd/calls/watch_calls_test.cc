@@ -325,10 +325,9 @@ TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {
   Running stuck = watch(many_);
   const Running large = watch({"large"});
   const Running small = watch({"small"});
-  stuck.heard->keeps_pieces = true;
+  stuck.heard->unread = 300'000;
   put_many();
   serve_for(1'000);
-  EXPECT_LT(stuck.heard->unread, 50'000U);
   put("large", 1'000);
   put("small");
   serve_for(1'000);
@@ -344,7 +343,7 @@ TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {
 TEST_F(WatchCalls, OnlyAClientThatReadsNothingIsCutOffAndOnlyForMemory) {
   const Running stuck = watch({"a"});
   const Running slow = watch(many_);
-  stuck.heard->keeps_pieces = slow.heard->keeps_pieces = true;
+  stuck.heard->unread = slow.heard->unread = 300'000;
   put("a");
   serve_for(21'000);
   EXPECT_FALSE(stuck.heard->end);
@@ -353,6 +352,46 @@ TEST_F(WatchCalls, OnlyAClientThatReadsNothingIsCutOffAndOnlyForMemory) {
   ASSERT_TRUE(stuck.heard->end);
   EXPECT_EQ(stuck.heard->end->code, Status::Code::unavailable);
   EXPECT_FALSE(slow.heard->end);
+}
+
+// The transport keeps the pieces of a call that has ended.
+TEST_F(WatchCalls, ClientsThatNeverReadKeepLessThanHalfOfTheMemory) {
+  std::vector<Running> stuck;
+  for (int number = 100; number < 200; ++number) {
+    stuck.push_back(watch({"many/" + std::to_string(number)}));
+    stuck.back().heard->keeps_pieces = true;
+  }
+  put_many();
+  serve_for(1'000);
+  EXPECT_TRUE(watches_->has_much_memory());
+  for (const Running& stream : stuck) EXPECT_EQ(events(stream), std::vector{1});
+}
+
+TEST_F(WatchCalls, RequestsWaitWhileTheirClientLeavesMuchUnread) {
+  const Running stream = watch({"a"});
+  stream.heard->unread = 300'000;
+  put("a", 5'000'000);
+  serve_for(200);
+  stream.call->on_message(creation({"b"}));
+  serve_for(200);
+  const kv::Revision last = put("other");
+  read_all(stream);
+  serve_for(200);
+  EXPECT_EQ(stream.heard->last<WatchResponse>().header().revision(), last);
+}
+
+TEST_F(WatchCalls, RequestsAreAnsweredAfterAnEventThatLeavesInParts) {
+  const Running stream = watch({"a"});
+  stream.heard->keeps_pieces = true;
+  put("a", 1'000'000);
+  serve_for(200);
+  EXPECT_LT(stream.heard->unread, 400'000U);
+  stream.call->on_message(creation({"b"}));
+  serve_for(200);
+  read_all(stream);
+  serve_for(200);
+  EXPECT_EQ(events(stream), std::vector{1});
+  EXPECT_TRUE(stream.heard->last<WatchResponse>().created());
 }
 
 TEST_F(WatchCalls, TheSlowReaderOfALargeRevisionStopsNobody) {
@@ -365,6 +404,57 @@ TEST_F(WatchCalls, TheSlowReaderOfALargeRevisionStopsNobody) {
   put("other", 1'000);
   serve_for(200);
   EXPECT_EQ(events(other), std::vector{1});
+}
+
+// Large revisions, failed reads, clients that stop reading or leave, and too little memory, in random order.
+TEST_F(WatchCalls, EachWatchGetsEachRevisionOnceAndWhole) {
+  struct Watching {
+    kv::ReadChanges wanted;
+    Running stream;
+  };
+  Random random(5);
+  const auto any_key = [&random] { return "k" + std::to_string(10 + random.below(30)); };
+  const auto any_range = [&] { return kv::KeyRange{any_key(), random.below(3) == 0 ? "" : "l"}; };
+  refuse_changes(Code::stopped, [&random](const kv::ReadChanges&) { return random.below(20) == 0; });
+  std::vector<Watching> all;
+  for (int step = 0; step < 600; ++step) {
+    for (int count = 0; count < 2; ++count) put(any_key(), random.below(1'500));
+    if (random.below(15) == 0) apply(etcd::only(kv::DeleteOperation{.keys = any_range()}));
+    if (random.below(20) == 0) {
+      const kv::ReadChanges wanted{.from = kv::revision_of_version(index_ - random.below(std::min(index_, 30UL))),
+                                   .keys = any_range(),
+                                   .wants_previous = random.below(2) == 0,
+                                   .page_bytes = UINT32_MAX};
+      const WatchRequest request = creation(wanted.keys, wanted.from);
+      all.push_back({wanted, begin(wanted.wants_previous ? with_previous(request) : request)});
+    }
+    if (!all.empty()) {
+      const auto one = all.begin() + static_cast<std::ptrdiff_t>(random.below(all.size()));
+      random.below(4) == 0 ? void(one->stream.heard->unread = 300'000) : read_all(one->stream);
+      if (random.below(40) == 0) all.erase(one);
+    }
+    serve_for(10 * random.between(0, 8));
+  }
+  refuse_read_ = nullptr;
+  for (const Watching& one : all) read_all(one.stream);
+  serve_for(30'000);
+  for (const auto& [wanted, stream] : all) {
+    const auto answer = kv::decode_revision_answer(store_.query(encode(kv::RevisionQuery(wanted)))->result);
+    const std::vector<kv::ChangeOfKey>& changes = std::get<kv::Changes>(*answer).changes;
+    std::size_t at = 0;
+    for (const std::string& each : stream.heard->answers) {
+      WatchResponse response;
+      ASSERT_TRUE(response.ParseFromString(each));
+      ASSERT_TRUE(at == 0 || (at < changes.size() && changes[at - 1].now.changed != changes[at].now.changed));
+      for (const auto& event : response.events()) {
+        const kv::ChangeOfKey& change = changes.at(at++);
+        ASSERT_EQ(event.kv().key(), change.now.key);
+        ASSERT_EQ(event.kv().mod_revision(), change.now.changed);
+        ASSERT_EQ(event.has_prev_kv(), change.previous.has_value());
+      }
+    }
+    EXPECT_EQ(at, changes.size());
+  }
 }
 
 TEST_F(WatchCalls, TheFeedWaitsForAnEntryOfTheLogNotForARevision) {

@@ -1,63 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The encoded answers of a stream that its client is not ready for. They go to the transport as the client reads. So
-// the JSON gateway translates only a few at a time, and the end of the call frees the others.
+// The answers of a stream of watches that its client is not ready for. They go to the transport as the client reads,
+// and the end of the call frees the others.
+//
+// The transport keeps shared pieces until the client reads them, even after the end of the call. So it gets them only
+// while the hub has much memory left, and otherwise copies of small parts. Then clients that never read cannot keep the
+// memory that the events of others need.
 #pragma once
 
 #include <cstddef>
 #include <list>
-#include <utility>
 
 #include "zraft/base/piece.h"
 #include "zraft/etcd/group/answers.h"
+#include "zraft/etcd/group/watch_hub.h"
 
 namespace zraft::etcd {
 
 class Outbox {
  public:
-  // Requires: `answers` outlives it.
-  explicit Outbox(Answers& answers) : answers_(answers) {}
+  // Requires: both outlive it.
+  Outbox(Answers& answers, const WatchHub& hub) : answers_(answers), hub_(hub) {}
 
-  void add(Pieces answer) {
-    waiting_bytes_ += size_of(answer) + answer_overhead;
-    waiting_.push_back(std::move(answer));
-    pass_on();
-  }
-  // Follows all earlier answers. It does not wait here, so that the limits of the transport apply to it.
-  void send(const google::protobuf::Message& answer) {
-    while (!waiting_.empty()) pass_first();
-    answers_.send(answer);
-  }
+  // Each answer follows all earlier ones.
+  void send(Pieces answer);
+  void send(const google::protobuf::Message& answer);
   // To be called when the client has read.
-  void pass_on() {
-    while (!waiting_.empty() && answers_.queued_bytes() < queued_bytes_max) pass_first();
-  }
+  void pass_on();
 
+  [[nodiscard]] std::size_t waiting_bytes() const { return waiting_bytes_; }
   [[nodiscard]] std::size_t unread_bytes() const { return waiting_bytes_ + answers_.queued_bytes(); }
   // Returns true if the client has taken nothing since the last call of this function, although it could.
-  [[nodiscard]] bool check_stalled() {
-    const std::size_t queued = answers_.queued_bytes();
-    const bool is_same = std::exchange(queued_at_check_, queued) == queued;
-    return !std::exchange(has_passed_, false) && is_same && queued != 0;
-  }
+  [[nodiscard]] bool check_stalled();
 
  private:
-  static constexpr std::size_t queued_bytes_max = std::size_t{256} << 10;
-  static constexpr std::size_t answer_overhead = 200;  // bytes
-
-  void pass_first() {
-    Pieces answer = std::move(waiting_.front());
-    waiting_.pop_front();
-    waiting_bytes_ -= size_of(answer) + answer_overhead;
-    has_passed_ = true;
-    answers_.send_encoded(std::move(answer));
-  }
+  void pass_part(std::size_t size_max);
 
   Answers& answers_;
+  const WatchHub& hub_;
   std::list<Pieces> waiting_;  // an empty deque would allocate
   std::size_t waiting_bytes_ = 0;
+  bool has_shared_ = false;   // the transport may have pieces, which parts would overtake
+  bool is_in_parts_ = false;  // the first answer has begun
+  std::size_t piece_ = 0;     // of that answer, the first one that is not passed completely
   std::size_t queued_at_check_ = 0;
-  bool has_passed_ = false;  // an answer, since the last check
+  bool has_passed_ = false;  // something, since the last check
 };
 
 }  // namespace zraft::etcd

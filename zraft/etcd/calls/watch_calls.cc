@@ -105,6 +105,7 @@ class WatchCall final : public Call {
   }
   void on_drained() override {
     outbox_.pass_on();
+    if (batch_.empty()) serve_waiting();
     if (is_full() || !std::exchange(was_full_, false)) return;
     for (const auto& [id, watch] : watches_) hub_.resume(watch->number);
   }
@@ -117,7 +118,7 @@ class WatchCall final : public Call {
   bool send(pb::WatchResponse& response, kv::Revision revision, Pieces events) {
     complete(response, revision);
     events.insert(events.begin(), piece_of(response.SerializeAsString()));
-    outbox_.add(std::move(events));
+    outbox_.send(std::move(events));
     if (stall_timer_ == node::TimerId{}) arm_stall_check();
     if (!is_full()) return true;
     was_full_ = true;
@@ -166,7 +167,7 @@ class WatchCall final : public Call {
   WatchHub& hub_;
   const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
-  Outbox outbox_{*answers_};
+  Outbox outbox_{*answers_, hub_};
   std::vector<Waiting> waiting_;
   std::vector<Waiting> batch_;         // the requests that are served now
   std::size_t unchecked_ = 0;          // of these
@@ -182,7 +183,10 @@ class WatchCall final : public Call {
 // --- requests ---
 
 // The rights for all requests are checked first, so that none overtakes another one.
+// They wait while their answers would, so the limit of requests covers a client that does not read.
 void WatchCall::serve_waiting() {
+  batch_.clear();
+  if (outbox_.waiting_bytes() >= unread_bytes_max) return;
   batch_ = std::exchange(waiting_, {});
   if (batch_.empty()) return;
   unchecked_ = batch_.size();

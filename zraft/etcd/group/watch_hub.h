@@ -90,6 +90,7 @@ class WatchHub {
   // All changes up to this revision were reported to the watch. 0: it reads the history, or has ended.
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
   [[nodiscard]] bool is_short_of_memory() const { return *kept_ >= options_.kept_bytes; }
+  [[nodiscard]] bool has_much_memory() const { return *kept_ < options_.kept_bytes / 2; }
   // Calls on_farewell() of the watches of the feed soon.
   void say_farewell();
 

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See outbox.h.
+#include "zraft/etcd/calls/outbox.h"
+
+#include <google/protobuf/message.h>
+
+#include <utility>
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::size_t outbox_window = std::size_t{256} << 10;     // bytes in the transport; then answers wait
+constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;  // of a copy
+constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // both, while the transport has no room
+constexpr std::size_t outbox_overhead = 200;                      // bytes of an answer
+
+}  // namespace
+
+void Outbox::send(Pieces answer) {
+  waiting_bytes_ += size_of(answer) + outbox_overhead;
+  waiting_.push_back(std::move(answer));
+  pass_on();
+}
+
+void Outbox::send(const google::protobuf::Message& answer) {
+  waiting_.empty() ? answers_.send(answer) : send(Pieces{piece_of(answer.SerializeAsString())});
+}
+
+void Outbox::pass_on() {
+  while (!waiting_.empty()) {
+    const bool has_room = answers_.has_room();
+    if (answers_.queued_bytes() >= (has_room ? outbox_window : outbox_tight_bytes)) return;
+    has_shared_ = has_shared_ && answers_.queued_bytes() != 0;
+    const bool copies = is_in_parts_ || !hub_.has_much_memory();
+    if (copies && has_shared_) return;
+    has_passed_ = true;
+    if (copies) {
+      pass_part(has_room ? outbox_part_bytes : outbox_tight_bytes);
+      continue;
+    }
+    Pieces answer = std::move(waiting_.front());
+    waiting_.pop_front();
+    waiting_bytes_ -= size_of(answer) + outbox_overhead;
+    has_shared_ = true;
+    answers_.send_encoded(std::move(answer));
+  }
+}
+
+void Outbox::pass_part(std::size_t size_max) {
+  Pieces& answer = waiting_.front();
+  if (!std::exchange(is_in_parts_, true)) answers_.begin_parts(size_of(answer));
+  Piece& piece = answer[piece_];
+  const BytesView part = piece.bytes.substr(0, size_max);
+  answers_.send_part(part);
+  waiting_bytes_ -= part.size();
+  piece.bytes.remove_prefix(part.size());
+  if (!piece.bytes.empty()) return;
+  piece.owner = nullptr;
+  if (++piece_ < answer.size()) return;
+  waiting_.pop_front();
+  waiting_bytes_ -= outbox_overhead;
+  is_in_parts_ = false;
+  piece_ = 0;
+}
+
+bool Outbox::check_stalled() {
+  const std::size_t queued = answers_.queued_bytes();
+  const bool is_same = std::exchange(queued_at_check_, queued) == queued;
+  return !std::exchange(has_passed_, false) && is_same && queued != 0;
+}
+
+}  // namespace zraft::etcd
