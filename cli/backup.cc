@@ -61,7 +61,7 @@ class TemporaryDirectory {
 }  // namespace
 
 Result<bool> restore_for_trial(const std::string& file, const std::string& backend) {
-  if (backend != "memory" && backend != "rocksdb") return false;
+  if (backend != "memory" && backend != "memory-counted" && backend != "rocksdb") return false;
   const TemporaryDirectory directory;
   if (directory.path().empty()) {
     return fail(Code::io, file + " was not restored for trial: cannot create a temporary directory; set TMPDIR");

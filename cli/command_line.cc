@@ -15,6 +15,7 @@
 #include "cli/number_range.h"
 #include "cli/recover.h"
 #include "cli/role.h"
+#include "cli/store.h"
 #include "cli/transaction_words.h"
 #include "zraft/net/address.h"
 
@@ -57,6 +58,8 @@ struct Words {
   Backup backup;  // also for restore
   BackupAll backup_all;
   std::string backend = "memory";
+  std::string revisions = "index";
+  ConfigureStore store;
   bool is_stale = false;
   double staleness_max = 0;
   bool is_absent = false;
@@ -98,6 +101,15 @@ Duration seconds_of(double seconds) { return Duration::microseconds(static_cast<
 
 // The optional last argument of commands on a group.
 std::string peer_of(const Words& words) { return words.peers.empty() ? "" : words.peers.front(); }
+
+// A backend of its own counts the revisions, so the choice holds for every later member and for backups.
+Result<Action> creation_of(const Words& words) {
+  if (words.revisions == "index") return Create{{words.key, words.peers, words.backend}};
+  if (words.backend == "memory" || words.backend == "memory-counted") {
+    return Create{{words.key, words.peers, "memory-counted"}};
+  }
+  return fail(Code::bad_request, "the backend " + words.backend + " has no revisions; leave out --revisions");
+}
 
 // What a command does with its arguments, and the group that it is about.
 struct Meaning {
@@ -237,10 +249,15 @@ class Grammar {
   }
 
   void add_groups() {
-    auto* create = on_group("create", "Create a group with a member on each named node.",
-                            [](const Words& words) { return Create{{words.key, words.peers, words.backend}}; });
+    auto* create = on_group("create", "Create a group with a member on each named node.", creation_of);
     create->add_option("PEER", words_.peers, "NAME@HOST:PORT of each node.")->required();
     create->add_option("--backend", words_.backend, "Backend: memory or rocksdb.")->capture_default_str();
+    create->add_option("--revisions", words_.revisions, "Number the changes by the index in the log, or as etcd does.")
+        ->check(CLI::IsMember({"index", "counted"}))
+        ->capture_default_str();
+    add_store_options(*on_any_group("store", "Print the size of the store, or change its quota and retention.",
+                                    {.action = [](const Words& words) { return words.store; }}),
+                      words_.store);
     const auto always = [](auto action) { return [action](const Words& /*words*/) { return action; }; };
     on_any_group("status", "Print the state of every member of the group.", {.action = always(Status{})});
     add("groups", "Print the groups of all nodes.", {.group = Group::all, .action = always(Groups{})});

@@ -16,6 +16,7 @@
 #include "zraft/base/time.h"
 #include "zraft/client/members.h"
 #include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
 #include "zraft/net/tls.h"
 #include "zraft/net/wire.h"
 
@@ -83,6 +84,11 @@ struct Destroy {
 
 // Raises the version of the group.
 struct Upgrade {};
+
+// Prints the state of a store, after changing the settings that have a value.
+struct ConfigureStore {
+  kv::Configure wanted;
+};
 
 // Makes members write a snapshot.
 struct Take {
@@ -185,7 +191,8 @@ struct Elect {
 
 using Action = std::variant<Create, Put, Get, Delete, Compare, Txn, Scan, Count, Status, Groups, Members, Health, Top,
                             Why, Change, Transfer, Destroy, Upgrade, Take, Recover, Inspect, Backup, BackupAll,
-                            BackupInspect, Restore, CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect>;
+                            BackupInspect, Restore, CreateCertificates, ChangeRole, Bench, Watch, Session, Lock, Elect,
+                            ConfigureStore>;
 
 enum class Format { table, json };
 

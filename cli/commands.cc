@@ -26,6 +26,7 @@
 #include "cli/role.h"
 #include "cli/running_client.h"
 #include "cli/scan_printer.h"
+#include "cli/store.h"
 #include "cli/temporary_files.h"
 #include "cli/transfers.h"
 #include "zraft/client/completion.h"
@@ -165,6 +166,7 @@ class Conversation {
   }
   Outcome operator()(const Health&) { return run_health(command_, client_); }
   Outcome operator()(const Top& top) { return run_top(command_, top, client_); }
+  Outcome operator()(const ConfigureStore& store) { return run_store(command_, store, client_); }
   Outcome operator()(const Why&) { return run_why(command_, client_); }
 
  private:
@@ -339,6 +341,7 @@ bool writes(const Action& action) {
         if constexpr (std::is_same_v<T, Recover>) return one.applies;
         if constexpr (std::is_same_v<T, Restore>) return !one.is_dry_run;
         if constexpr (std::is_same_v<T, ChangeRole>) return one.what != ChangeRole::What::list;
+        if constexpr (std::is_same_v<T, ConfigureStore>) return one.wanted != kv::Configure{};
         constexpr bool only_reads = std::is_same_v<T, Get> || std::is_same_v<T, Scan> || std::is_same_v<T, Count> ||
                                     std::is_same_v<T, Status> || std::is_same_v<T, Groups> ||
                                     std::is_same_v<T, Members> || std::is_same_v<T, Health> || std::is_same_v<T, Top> ||

@@ -35,9 +35,9 @@ void run(BytesView input) {
   CHECK(again->digest() == values->digest(), "what was written reads to an equal store");
   CHECK(encode(*again) == written, "an equal store has the same file");
   // The restored store can be used.
-  const auto next = static_cast<std::uint64_t>(values->revision()) + 1;
+  const auto next = kv::version_of(values->revision()) + 1;
   for (machines::VersionedMap* each : {&*values, &*again}) {
-    each->begin_entry(next);
+    each->begin_change(next);
     each->put("k", "v", 0);
     each->compact(each->revision());
     each->free_compacted(SIZE_MAX);

@@ -2,8 +2,8 @@
 #
 # zraftd. The parts that can be tested without a process are a library. CLI11, toml++ and nlohmann-json are header-only
 # (Debian: libcli11-dev, libtomlplusplus-dev, nlohmann-json3-dev), and only one file includes each of them.
-add_library(zraft_server STATIC command_line.cc heap_trimmer.cc line_writer.cc log_lines.cc port_keeper.cc reload.cc
-  settings.cc settings_file.cc settings_table.cc systemd.cc)
+add_library(zraft_server STATIC command_line.cc heap_trimmer.cc line_writer.cc log_lines.cc memory_limit.cc
+  port_keeper.cc reload.cc settings.cc settings_file.cc settings_table.cc systemd.cc)
 target_link_libraries(zraft_server PUBLIC zraft_host zraft_machines)
 target_compile_definitions(zraft_server PRIVATE TOML_EXCEPTIONS=0)
 zraft_use_tcmalloc(zraft_server)

@@ -18,6 +18,7 @@
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
 #include "server/log_lines.h"
+#include "server/memory_limit.h"
 #include "server/port_keeper.h"
 #include "server/reload.h"
 #include "server/systemd.h"
@@ -128,6 +129,7 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
   log(LogLevel::info, "zraftd " ZRAFT_VERSION " starts as " + settings.host.host.name);
   settings = server::with_room_for_etcd(std::move(settings));
   fit_into_limit_of_files(settings.host.host, log);
+  server::fit_into_memory(settings.host.host, server::usable_memory());
   if (settings.host.host.sync_mode != node::SyncMode::durable) {
     log(LogLevel::warning, "log_sync_mode is not durable: a power failure can lose acknowledged writes");
   }
@@ -137,6 +139,8 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
   using Machine = Result<std::unique_ptr<node::StateMachine>>;
   const host::Backends backends{
       {"memory", [limits = settings.kv] { return std::make_unique<machines::MemoryKv>(limits); }},
+      {"memory-counted",
+       [limits = settings.kv] { return std::make_unique<machines::MemoryKv>(limits, machines::Revisions::counted); }},
       {"rocksdb",
        [limits = settings.kv](const host::MachinePlace& place) -> Machine {
          return machines::RocksKv::open(place.directory, limits);

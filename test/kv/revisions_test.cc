@@ -41,7 +41,8 @@ std::vector<std::pair<std::string, RevisionCommand>> revision_commands() {
           {"renew", RenewLeases{{7, 8}}},
           {"end", EndLeases{{{.lease = 7, .renewed = 1}}}},
           {"compact", Compact{4}},
-          {"keep_history", KeepHistory{}}};
+          {"keep_history", KeepHistory{}},
+          {"configure", Configure{.chosen_quota = 600, .retention = Retention{Retention::By::revisions, 1}}}};
 }
 
 std::vector<std::pair<std::string, RevisionOutcome>> revision_outcomes() {
@@ -58,7 +59,8 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"lease", ReadLease{.lease = 7, .wants_keys = true}},
           {"leases", ReadLeases{}},
           {"overview", ReadOverview{}},
-          {"lease_start", ReadLeaseStart{7}}};
+          {"lease_start", ReadLeaseStart{7}},
+          {"store_status", ReadStoreStatus{}}};
 }
 
 std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
@@ -68,7 +70,8 @@ std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
           {"leases",
            Leases{.revision = 12, .count = 1, .leases = {{.lease = 7, .seconds = 5, .renewed = 2}}, .keys = {"k"}}},
           {"overview", Overview{.revision = 12, .compacted = 4, .keys = 1, .has_history = true}},
-          {"lease_start", LeaseStart{.revision = 12, .time = {3'000}}}};
+          {"lease_start", LeaseStart{.revision = 12, .time = {3'000}}},
+          {"store_status", StoreStatus{.revision = 12, .is_counted = true, .settings = {.default_quota = 600}}}};
 }
 
 template <class Value>

@@ -60,9 +60,7 @@ void expect_same_bounds(const CowMap& map, const Model& model, const Bytes& key)
   };
   ASSERT_TRUE(same(map.lower_bound(key), model.lower_bound(key)));
   ASSERT_TRUE(same(map.upper_bound(key), model.upper_bound(key)));
-  std::uint64_t counted = 0;
-  for (auto at = model.lower_bound(key); at != model.end() && at->first.starts_with(key); ++at) ++counted;
-  ASSERT_EQ(map.count(key), counted);
+  ASSERT_EQ(map.count_before(key), std::distance(model.begin(), model.lower_bound(key)));
 }
 
 // Most keys share a prefix, so the nodes index what follows it.
@@ -122,14 +120,14 @@ TEST(CowMap, IsEmptyAtFirstAndAfterTheLastKeyIsErased) {
   EXPECT_EQ(map.begin().item(), nullptr);
   EXPECT_EQ(map.find("k"), nullptr);
   EXPECT_FALSE(map.erase("k").has_value());
-  EXPECT_EQ(map.count(""), 0U);
+  EXPECT_EQ(map.count_before("z"), 0U);
   for (int i = 0; i < 3'000; ++i) map.put(std::to_string(i), 1, "v");
   const CowMap copy = map;
   for (int i = 0; i < 3'000; ++i) EXPECT_TRUE(map.erase(std::to_string(i)).has_value());
   EXPECT_EQ(map.size(), 0U);
   EXPECT_EQ(map.begin().item(), nullptr);
   EXPECT_EQ(copy.size(), 3'000U);
-  EXPECT_EQ(copy.count("1"), 1'111U);
+  EXPECT_EQ(copy.count_before("2") - copy.count_before("1"), 1'111U);
 }
 
 TEST(CowMap, HoldsKeysWithAnyBytesInOrder) {

@@ -12,6 +12,7 @@
 #include "test/machines/memory_snapshot.h"
 #include "test/seeds.h"
 #include "zraft/machines/checked_file.h"
+#include "zraft/machines/quota.h"
 
 namespace zraft::machines {
 namespace {
@@ -35,24 +36,24 @@ Result<VersionedMap> read_file(const Bytes& file) {
 // Keys from before the history, with several versions, and deleted ones; a lease; and a compaction.
 VersionedMap some_history() {
   VersionedMap values;
-  values.begin_entry(1);
+  values.begin_change(1);
   values.put("old", "v", 0);
-  values.begin_entry(2);
   values.begin_history();
+  values.skip_to(2);
   values.leases().grant({.lease = 7, .seconds = 10, .renewed = 2});
   const auto write = [&values](std::uint64_t index, BytesView key, BytesView value) {
-    values.begin_entry(index);
-    values.forget({static_cast<std::int64_t>(index) * 1'000'000'000});
+    values.begin_change(index);
+    Quota().forget(values, {static_cast<std::int64_t>(index) * 1'000'000'000});
     values.put(key, value, index == 5 ? kv::owner_of_lease(7) : 0);
   };
   write(3, "a", "v1");
   write(4, "b", "v1");
   write(5, "a", "v2");
   values.compact(4);
-  values.begin_entry(6);
+  values.begin_change(6);
   values.erase("b");
   write(7, "b", "again");
-  values.begin_entry(8);
+  values.begin_change(8);
   values.erase("old");
   return values;
 }

@@ -9,6 +9,7 @@
 
 #include "test/machines/memory_snapshot.h"
 #include "test/seeds.h"
+#include "zraft/machines/memory_kv.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
 
@@ -168,7 +169,7 @@ TEST(KvFile, DistinguishesAnotherVersionFromDamage) {
 TEST(KvFile, RefusesTheFilesOfAnotherBackend) {
   const zraft::test::SnapshotFiles files{{"CURRENT", "MANIFEST-000005\n"}, {"kv", file_of(CowMap())}};
   MemorySnapshotReader reader(files);
-  EXPECT_EQ(read_kv_file(reader).error().code, Code::corrupt);
+  EXPECT_EQ(MemoryKv().restore(reader).error().code, Code::corrupt);
 }
 
 TEST(KvFile, TheCorpusOfTheFuzzerContainsValidFiles) {

@@ -82,13 +82,13 @@ TEST(LargeValues, OfAPlainPutWithRevisionsAreSharedAndChangeNoResult) {
 
 TEST(LargeValues, OnlyAnExactPutWithoutOptionsIsPlain) {
   const Bytes plain = command_of({.key = "k", .value = "v"});
-  ASSERT_TRUE(kv::view_revision_put(plain));
-  EXPECT_FALSE(kv::view_revision_put(plain + '\0'));
-  for (std::size_t size = 0; size < plain.size(); ++size) EXPECT_FALSE(kv::view_revision_put(plain.substr(0, size)));
+  ASSERT_TRUE(kv::view_put(plain));
+  EXPECT_FALSE(kv::view_put(plain + '\0'));
+  for (std::size_t size = 0; size < plain.size(); ++size) EXPECT_FALSE(kv::view_put(plain.substr(0, size)));
   for (std::size_t at = 0; at < plain.size(); ++at) {
     Bytes changed = plain;
     changed[at] ^= 1;
-    EXPECT_EQ(kv::view_revision_put(changed).has_value(), plain[at] == 'k' || plain[at] == 'v') << at;
+    EXPECT_EQ(kv::view_put(changed).has_value(), plain[at] == 'k' || plain[at] == 'v') << at;
   }
 }
 

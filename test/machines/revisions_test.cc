@@ -9,54 +9,20 @@
 #include <span>
 #include <thread>
 
-#include "test/machines/backends.h"
+#include "test/machines/member.h"
 #include "zraft/base/random.h"
 #include "zraft/kv/revisions.h"
-#include "zraft/machines/versioned_map.h"
+#include "zraft/machines/quota.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines {
 namespace {
 
+using test::all;
 using test::files_of;
-
-const KeyRange all{.key = Bytes(no_end), .end = Bytes(no_end)};
-
-// A member of a group, which gets the entries of a log.
-class Member {
- public:
-  RevisionOutcome apply(const RevisionCommand& command) {
-    return decode_revision_outcome(apply(encode(command))).value();
-  }
-  kv::Outcome apply(const kv::Command& command) { return decode_outcome(apply(encode(command))).value(); }
-  Bytes apply(const Bytes& data) {
-    index += 1;
-    time = time + Duration::milliseconds(100);
-    machine.begin_entry({.index = {index}, .time = {time.ns}, .version = version});
-    return machine.apply({.index = {index}, .time = {time.ns}, .data = data}).result;
-  }
-  RevisionAnswer ask(const RevisionQuery& query) const {
-    return decode_revision_answer(machine.query(encode(query)).value().result).value();
-  }
-  OperationsResult run(Operations operations) {
-    return std::get<OperationsResult>(apply(RevisionCommand(std::move(operations))));
-  }
-  RangeResult read(RangeOperation range) const {
-    const auto result = std::get<OperationsResult>(ask(Operations{.then = {{std::move(range)}}}));
-    return std::get<RangeResult>(result.results.at(0).what);
-  }
-
-  MemoryKv machine;
-  std::uint16_t version = raft::version_newest;
-  std::uint64_t index = 100;
-  Instant time;
-};
-
-Operations put(Bytes key, Bytes value, std::int64_t lease = 0) {
-  return {.then = {{PutOperation{.key = std::move(key), .value = std::move(value), .lease = lease}}}};
-}
-
-Refusal::Why why(const RevisionOutcome& outcome) { return std::get<Refusal>(outcome).why; }
+using test::Member;
+using test::put;
+using test::why;
 
 using State = std::map<Bytes, Stored>;
 
@@ -158,8 +124,9 @@ TEST(Revisions, ASnapshotIsWrittenOnAnotherThreadWhileTheStoreChanges) {
   EXPECT_EQ(writer.files, expected);
 }
 
-TEST(Revisions, OldOnesAreForgottenByAge) {
+TEST(Revisions, OldOnesAreForgottenByAgeBeforeVersionSeven) {
   Member member;
+  member.version = version_of_settings - 1;
   member.run(put("a", "1"));
   const auto first = kv::revision_of_version(member.index);
   member.run(put("a", "2"));
@@ -379,6 +346,7 @@ TEST(Revisions, ANegativeLeaseOfVersion5KeepsItsKeysAfterTheUpgrade) {
 
 TEST(Revisions, ARestoreCompactsAllThatTheFormerGroupCanHaveShown) {
   Member member;
+  member.version = 5;
   const Revision before = member.run(put("kept", "1")).revision;
   member.index += raft::indexes_skipped_min;
   member.machine.begin_entry({.index = {member.index}, .version = 5, .begins_term = true});

@@ -43,7 +43,7 @@ class MachineRunnerBench : public ::testing::Test, protected MachineRunner::Owne
     loop.run();
   }
   void ask(const std::string& query) {
-    runner->ask(query, [this, query](const Result<Queried>& answer) {
+    runner->ask(query, [this, query](const Result<Queried>& answer, raft::Index) {
       answers.push_back(query + ": " + (answer ? answer->result : answer.error().text));
     });
   }

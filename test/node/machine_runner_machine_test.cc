@@ -252,7 +252,7 @@ TEST_F(BlockingMachineRunner, AlternatesBetweenCommandsAndQueries) {
   // Each answer triggers the next query, without end.
   int asked = 0;
   std::function<void()> ask_again = [&] {
-    if (++asked < 100) runner->ask("q", [&](const Result<Queried>&) { ask_again(); });
+    if (++asked < 100) runner->ask("q", [&](const Result<Queried>&, raft::Index) { ask_again(); });
   };
   ask_again();
   feed(std::string(3000, 'x'));

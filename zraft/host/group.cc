@@ -104,7 +104,10 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
              .observer = *this},
             options, std::move(recovered)),
       keeper_(loop, node_),
-      comparison_(loop, node_) {
+      comparison_(loop, node_),
+      store_keeper_(loop, node_, *parts_.transport, parts_.room, [this](LogLevel level, const std::string& text) {
+        if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
+      }) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
   if (callbacks.roles_read) {
@@ -166,7 +169,10 @@ net::PeerStatus Group::status(Instant now) const {
           .problem = problem(),
           .sessions = keeper_.open(),
           .watches = watches_.size(),
-          .version = parts_.machine->version()};
+          .version = parts_.machine->version(),
+          .data_bytes = node_.runner().usage().data_bytes,
+          .history_bytes = node_.runner().usage().history_bytes,
+          .quota_bytes = store_keeper_.quota()};
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {
@@ -259,7 +265,10 @@ void Group::on_applied(const raft::Record& record, node::Outcome effects) {
   }
 }
 
-void Group::on_batch_applied(Duration took) { measurements_.of(monitoring::Measurements::Span::apply).observe(took); }
+void Group::on_batch_applied(Duration took) {
+  measurements_.of(monitoring::Measurements::Span::apply).observe(took);
+  store_keeper_.on_applied();
+}
 
 void Group::on_ended(const node::RequestTimes& times) {
   using Span = monitoring::Measurements::Span;
@@ -275,6 +284,7 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
   watches_.on_installed(snapshot.last.index);
   answer_waiting();
   comparison_.on_installed();
+  store_keeper_.on_applied();
   if (role_reader_ != nullptr) role_reader_->on_changed();
   if (watcher_ != nullptr) watcher_->on_installed(entry_, snapshot);
 }
@@ -304,6 +314,13 @@ void Group::on_stopped(const Error& why) {
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
   told_stopped_(why);
+}
+
+// Where revisions are counted, the client may have named the index of its write or the version of its keys. A member
+// that has reached both has the write.
+bool Group::needs_leader_for(raft::Index number) const {
+  const std::optional<std::uint64_t> revision = node_.runner().usage().revision;
+  return revision && std::min(*revision, node_.runner().applied().value) < number.value;
 }
 
 // --- watches ---

@@ -13,6 +13,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/store_keeper.h"
 #include "zraft/monitoring/leader_history.h"
 #include "zraft/monitoring/measurements.h"
 #include "zraft/monitoring/slow_requests.h"
@@ -61,6 +62,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
     KeyFinder keys = {};  // of the state machine
+    StoreRoom room = {};  // of the host
   };
 
   struct Callbacks {
@@ -100,6 +102,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   using Watched = std::move_only_function<void(node::Reply)>;
   void watch(session::WatchId watch, net::Watch wanted, node::ReadMode mode, Instant deadline, Watched answer);
   void unwatch(session::WatchId watch) { watches_.remove(watch); }
+  // Whether a read after `number` (net::ReadChoice::after) must ask the leader what to wait for.
+  [[nodiscard]] bool needs_leader_for(raft::Index number) const;
   // See net::QueryChanges.
   void query_changes(raft::Index after, Bytes query, Instant deadline, node::Done done);
   [[nodiscard]] std::size_t watches() const { return watches_.size(); }
@@ -160,6 +164,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   node::Node node_;
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
+  StoreKeeper store_keeper_;
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
   struct Waiting {

@@ -82,6 +82,10 @@ struct Options {
   // Where this process serves the API of etcd, "host:port". Other hosts tell it their clients. Empty: nowhere.
   std::string etcd_address = {};
 
+  // Memory for all stores of the backend `memory` together. The default quota of each follows from it (docs/store.md).
+  // Their histories may take a quarter more. 0: no limit.
+  std::uint64_t quota_bytes = 0;
+
   // --- limits of each group ---
   std::size_t command_bytes_max = std::size_t{2} << 20;       // beyond: too_large
   std::size_t uncommitted_bytes_max = std::size_t{64} << 20;  // uncommitted entries of a leader; beyond: busy

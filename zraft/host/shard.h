@@ -71,6 +71,7 @@ class Shard {
     Watcher* watcher = nullptr;  // may be null
     std::uint64_t run = 0;       // a random number that identifies this run of the process
     std::size_t shards = 1;      // the number of shards of this host
+    StoreRoom room = nullptr;    // shared by all shards
     std::function<void(roles::KnownRoles)> roles_read = nullptr;  // called if this shard has the group `_roles`
     std::function<void(const std::string& group, KeyFinder keys)> member_runs = nullptr;
   };

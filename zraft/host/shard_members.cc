@@ -89,7 +89,8 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                      .snapshots = snapshots_of(entry, {std::move(prepared.snapshots), std::move(prepared.damaged)}),
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),
                      .log = wal_->log_of(entry.log),
-                     .keys = keys};
+                     .keys = keys,
+                     .room = around_.room};
   Group::Callbacks callbacks{.log_sink = around_.log_sink,
                              .watcher = around_.watcher,
                              .removed = [this, key] { retire(key); },

@@ -32,7 +32,8 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 // Sends one heartbeat to each other host, on behalf of all groups. If another host is lost or has come back, wakes the
 // members that depend on it.
 void Shard::beat() {
-  for (const directories::PeerKey& key : mesh_->beat()) to_wake_.insert(key);
+  const auto room = around_.room == nullptr ? std::nullopt : std::optional(around_.room->now());
+  for (const directories::PeerKey& key : mesh_->beat(room)) to_wake_.insert(key);
   if (wake_timer_ == node::TimerId{}) wake_some();
   beat_timer_ =
       seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });

@@ -162,6 +162,9 @@ void Shard::on(net::Propose&& body, Instant deadline, Answer answer) {
 void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
+  if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
+    body.consistency = net::Consistency::follower;
+  }
   group->node().query(std::move(body.data), mode_of(body.consistency), deadline,
                       reply_later(*group, std::move(answer)), Duration::milliseconds(body.staleness_max_ms),
                       body.after);

@@ -22,6 +22,7 @@ int status_of(Code code) {
     case Code::conflict:
     case Code::peers_changed: return 409;
     case Code::too_large: return 413;
+    case Code::no_space: return 507;
     case Code::timeout:
     case Code::timeout_unknown_outcome: return 504;
     default: return 503;

@@ -114,13 +114,6 @@ Bytes encode_put_event(std::uint64_t version, std::uint64_t owner, BytesView val
 }
 
 Result<Command> decode_command(BytesView bytes) { return decode<Command>(bytes, "command", Code::bad_request); }
-std::optional<PutView> view_put(BytesView bytes) {
-  Decoder in(bytes);
-  if (in.u8() != put_number) return std::nullopt;
-  const BytesView key = in.bytes();
-  const BytesView value = in.bytes();
-  return in.ok() ? std::optional(PutView{key, value}) : std::nullopt;
-}
 Result<Outcome> decode_outcome(BytesView bytes) { return decode<Outcome>(bytes, "outcome", Code::corrupt); }
 Result<Query> decode_query(BytesView bytes) { return decode<Query>(bytes, "query", Code::bad_request); }
 Result<Answer> decode_answer(BytesView bytes) { return decode<Answer>(bytes, "answer", Code::corrupt); }

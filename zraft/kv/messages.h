@@ -126,9 +126,10 @@ using Command = std::variant<Put, Delete, CompareAndPut, CompareAndDelete, Trans
 // at most once. Errors: bad_request.
 [[nodiscard]] Result<> check(const Command& command);
 
-// The command was applied. `version` is its log index, and becomes the version of the keys that it puts. Versions only
-// increase, so the version of a lock can serve as its fencing token. `existed`: the key, or one of the keys that a
-// transaction writes, existed before. Deleting a key that does not exist succeeds.
+// The command was applied. `version` is its log index, and becomes the version of the keys that it puts. In a group
+// that was created with counted revisions, it is the revision of the store after the command. Versions only increase,
+// so the version of a lock can serve as its fencing token. `existed`: the key, or one of the keys that a transaction
+// writes, existed before. Deleting a key that does not exist succeeds.
 struct Done {
   std::uint64_t version = 0;
   bool existed = false;
@@ -141,7 +142,8 @@ struct Conflict {
   std::uint32_t condition = 0;
   friend bool operator==(const Conflict&, const Conflict&) = default;
 };
-// The command is invalid, and nothing was changed. All members return the same error.
+// The command is invalid (bad_request), or the store has reached its quota (no_space). Nothing was changed. All members
+// return the same error.
 struct Refused {
   Error error = {};  // the reason
   friend bool operator==(const Refused&, const Refused&) = default;
@@ -216,7 +218,7 @@ struct PutEvent {
   std::uint64_t owner = 0;
   friend bool operator==(const PutEvent&, const PutEvent&) = default;
 };
-// A key was deleted. `version` is the log index of the deletion. `expired`: the key was deleted because the session
+// A key was deleted. `version` is that of the deletion (see Done). `expired`: the key was deleted because the session
 // that owned it ended.
 struct DeletedEvent {
   std::uint64_t version = 0;

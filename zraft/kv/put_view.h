@@ -18,11 +18,9 @@ struct PutView {
   [[nodiscard]] bool is_mostly_value() const { return key.size() <= value.size() / 8; }
 };
 
-// No value: the bytes are not exactly a Put.
+// No value, unless the bytes are a valid Put, or Operations (revisions.h) that are only one put, without a lease or
+// options.
 [[nodiscard]] std::optional<PutView> view_put(BytesView bytes);
-
-// The same for Operations (revisions.h) that are only one put, without a lease or options.
-[[nodiscard]] std::optional<PutView> view_revision_put(BytesView bytes);
 
 // The bytes of the Event with this PutEvent.
 [[nodiscard]] Bytes encode_put_event(std::uint64_t version, std::uint64_t owner, BytesView value);

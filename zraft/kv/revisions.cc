@@ -7,6 +7,7 @@
 #include <string>
 
 #include "zraft/base/fields.h"
+#include "zraft/kv/messages.h"
 #include "zraft/kv/put_view.h"
 
 namespace zraft::kv {
@@ -34,6 +35,14 @@ Result<Message> decode_as(char tag, BytesView bytes, const char* kind, Code code
 
 }  // namespace
 
+KeyRange KeyRange::of_prefix(BytesView prefix) {
+  const std::size_t last = prefix.find_last_not_of('\xff');
+  if (last == BytesView::npos) return {.key = Bytes(prefix), .end = Bytes(no_end)};
+  KeyRange range{.key = Bytes(prefix), .end = Bytes(prefix.substr(0, last + 1))};
+  range.end.back() = static_cast<char>(static_cast<unsigned char>(range.end.back()) + 1);
+  return range;
+}
+
 BytesView KeyRange::common_start() const {
   if (end.empty()) return key;
   if (end == no_end) return {};
@@ -45,24 +54,43 @@ BytesView KeyRange::common_start() const {
   return BytesView(key).substr(0, length + (ends_after_prefix ? 1 : 0));
 }
 
+bool is_read_only(const Operations& operations) {
+  const auto reads = [](const Operation& one) {
+    const auto* inner = std::get_if<Operations>(&one.what);
+    return inner == nullptr ? std::holds_alternative<RangeOperation>(one.what) : is_read_only(*inner);
+  };
+  return std::ranges::all_of(operations.then, reads) && std::ranges::all_of(operations.otherwise, reads);
+}
+
 Bytes encode(const RevisionCommand& command) { return encode_as(command_tag, command); }
 Bytes encode(const RevisionOutcome& outcome) { return encode_as(result_tag, outcome); }
 Bytes encode(const RevisionQuery& query) { return encode_as(query_tag, query); }
 Bytes encode(const RevisionAnswer& answer) { return encode_as(result_tag, answer); }
 
-std::optional<PutView> view_revision_put(BytesView bytes) {
+std::optional<PutView> view_put(BytesView bytes) {
+  constexpr std::uint8_t put_number = 1;
   constexpr std::uint8_t operations_number = 1;
   constexpr std::uint8_t put_operation_number = 2;
-  static_assert(is_alternative<operations_number, RevisionCommand, Operations> &&
+  static_assert(is_alternative<put_number, Command, Put> &&
+                is_alternative<operations_number, RevisionCommand, Operations> &&
                 is_alternative<put_operation_number, decltype(Operation::what), PutOperation>);
   Decoder in(bytes);
-  const bool is_one_put = in.u8() == command_tag && in.u8() == operations_number && in.u32() == 0 && in.u32() == 1 &&
-                          in.u8() == put_operation_number;
+  const std::uint8_t tag = in.u8();
+  const bool is_native = tag == put_number;
+  const bool is_one_put = is_native || (tag == command_tag && in.u8() == operations_number && in.u32() == 0 &&
+                                        in.u32() == 1 && in.u8() == put_operation_number);
   if (!is_one_put) return std::nullopt;
   const BytesView key = in.bytes();
   const BytesView value = in.bytes();
-  const bool is_plain = in.i64() == 0 && !in.boolean() && !in.boolean() && !in.boolean() && in.u32() == 0;
-  return is_plain && in.ok() ? std::optional(PutView{key, value}) : std::nullopt;
+  const bool is_plain =
+      is_native || (in.i64() == 0 && !in.boolean() && !in.boolean() && !in.boolean() && in.u32() == 0);
+  return is_plain && in.ok() && !key.empty() ? std::optional(PutView{key, value}) : std::nullopt;
+}
+
+bool is_configure(BytesView bytes) {
+  constexpr char configure_number = 8;
+  static_assert(is_alternative<configure_number, RevisionCommand, Configure>);
+  return is_revision_command(bytes) && bytes.substr(1).starts_with(configure_number);
 }
 
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }

@@ -1,8 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Messages of the key-value store about revisions: operations on ranges of keys, with the history of each key, and
-// leases. A revision is the version of a key (messages.h): the index of the log entry that wrote it. Groups understand
-// these messages since version 5, with the backend `memory`. The first one begins the history of the store.
+// leases. Groups understand these messages since version 5, with the backend `memory`. The first command begins the
+// history of the store.
+//
+// A revision is the version of a key (messages.h). The backend `memory` uses the index of the log entry that wrote it.
+// The backend `memory-counted` counts as etcd does. Compare the revisions after some entries:
+//
+//   index  entry                         memory  memory-counted
+//   3      (the store is empty)          1       1
+//   4      put a and b, in one request   4       2
+//   5      grant a lease                 4       2
+//   6      delete c, which is not there  4       2
+//   7      delete a                      7       3
 //
 // The layout of each message is its list of fields (base/fields.h), after a u8 that continues the numbers of
 // messages.h: 6 for every command, 4 for every query, and 4 for their results.
@@ -18,6 +28,7 @@
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/kv/store_settings.h"
 
 namespace zraft::kv {
 
@@ -44,6 +55,7 @@ using Renewal = std::int64_t;
 constexpr std::uint16_t version_of_revisions = 5;
 constexpr std::uint16_t version_of_own_leases = 6;  // a negative id owns other keys than its twin
 constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
+constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and a retention
 
 constexpr BytesView no_end{"\0", 1};
 
@@ -52,6 +64,7 @@ struct KeyRange {
   Bytes key = {};
   Bytes end = {};
 
+  [[nodiscard]] static KeyRange of_prefix(BytesView prefix);
   [[nodiscard]] bool contains(BytesView any) const {
     return end.empty() ? any == key : any >= key && (end == no_end || any < end);
   }
@@ -176,6 +189,9 @@ struct Operation {
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
+// Whether both branches have nothing but ranges.
+[[nodiscard]] bool is_read_only(const Operations& operations);
+
 struct RangeResult {
   Revision revision = 0;  // of the store at that moment, like in the other results
   std::vector<Stored> items = {};
@@ -257,7 +273,17 @@ struct KeepHistory {
   friend bool operator==(const KeepHistory&, const KeepHistory&) = default;
 };
 
-using RevisionCommand = std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory>;
+// Changes the settings that have a value. Begins no history.
+struct Configure {
+  std::optional<std::uint64_t> chosen_quota = {};
+  std::optional<std::uint64_t> default_quota = {};
+  std::optional<Retention> retention = {};
+  static void list(auto& self, auto& fields) { fields(self.chosen_quota, self.default_quota, self.retention); }
+  friend bool operator==(const Configure&, const Configure&) = default;
+};
+
+using RevisionCommand =
+    std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory, Configure>;
 
 // Why a command changed nothing, or a query has no answer.
 struct Refusal {
@@ -270,7 +296,8 @@ struct Refusal {
     result_too_large,
     too_many_leases,
     no_revisions,  // the backend keeps none
-    last = no_revisions,
+    no_space,      // the store has reached its quota
+    last = no_space,
   };
   Why why = Why::key_not_found;
   Revision revision = 0;  // of the store
@@ -340,8 +367,13 @@ struct ReadLeaseStart {
   static void list(auto& self, auto& fields) { fields(self.lease); }
   friend bool operator==(const ReadLeaseStart&, const ReadLeaseStart&) = default;
 };
+struct ReadStoreStatus {
+  static void list(auto&, auto&) {}
+  friend bool operator==(const ReadStoreStatus&, const ReadStoreStatus&) = default;
+};
 // Operations must not write.
-using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart>;
+using RevisionQuery =
+    std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart, ReadStoreStatus>;
 
 struct ChangeOfKey {
   Stored now = {};  // of a deleted key: only the key and `changed`
@@ -396,7 +428,22 @@ struct LeaseStart {
   static void list(auto& self, auto& fields) { fields(self.revision, self.time); }
   friend bool operator==(const LeaseStart&, const LeaseStart&) = default;
 };
-using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart>;
+struct StoreStatus {
+  Revision revision = 0;
+  Revision compacted = 0;
+  bool is_counted = false;    // the revisions
+  bool has_settings = false;  // the group has version 7
+  std::uint64_t keys = 0;
+  std::uint64_t data_bytes = 0;  // as the quota counts them
+  std::uint64_t history_bytes = 0;
+  StoreSettings settings = {};
+  static void list(auto& self, auto& fields) {
+    fields(self.revision, self.compacted, self.is_counted, self.has_settings, self.keys, self.data_bytes,
+           self.history_bytes, self.settings);
+  }
+  friend bool operator==(const StoreStatus&, const StoreStatus&) = default;
+};
+using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);
@@ -406,6 +453,7 @@ using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, 
 // Whether the bytes are one of these messages, and not one of messages.h.
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
+[[nodiscard]] bool is_configure(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

@@ -3,12 +3,18 @@
 // See change_log.h.
 #include "zraft/machines/change_log.h"
 
+#include <algorithm>
+
 namespace zraft::machines {
 
 ChangeLog::ChangeLog(ChangeLog& other)
     : chunks_(other.chunks_), first_(other.first_), size_(other.size_), is_shared_(true) {
   for (Chunk* chunk : chunks_) chunk->holders.fetch_add(1, std::memory_order_relaxed);
   other.is_shared_ = true;
+}
+
+ChangeLog::ChangeLog(OnlyItems items) : chunks_(items.of.chunks_) {
+  for (Chunk* chunk : chunks_) chunk->holders.fetch_add(1, std::memory_order_relaxed);
 }
 
 ChangeLog::~ChangeLog() {
@@ -21,6 +27,11 @@ void ChangeLog::drop(Chunk* chunk) {
     if (chunk->changes[i].before != nullptr) CowMap::Item::drop(chunk->changes[i].before);
   }
   delete chunk;
+}
+
+std::size_t ChangeLog::chunk_of(std::uint64_t version) const {
+  const auto is_earlier = [version](const Chunk* chunk) { return chunk->changes[chunk->count - 1].version < version; };
+  return static_cast<std::size_t>(std::ranges::partition_point(chunks_, is_earlier) - chunks_.begin());
 }
 
 void ChangeLog::add(const Change& change) {

@@ -25,6 +25,11 @@ class ChangeLog {
 
   ChangeLog() = default;
   ChangeLog(ChangeLog& other);  // later changes of either go to chunks of their own
+  // An empty log that keeps the items of another one alive. It reads no chunk, so the other log may fill its last one.
+  struct OnlyItems {
+    const ChangeLog& of;
+  };
+  explicit ChangeLog(OnlyItems items);
   ChangeLog& operator=(const ChangeLog&) = delete;
   ~ChangeLog();
 
@@ -36,6 +41,10 @@ class ChangeLog {
   // Calls `visit` for the changes from `version` on, until it returns false.
   template <class Visit>
   void visit_from(std::uint64_t version, Visit visit) const;
+  // At least the number of these changes.
+  [[nodiscard]] std::size_t count_from(std::uint64_t version) const {
+    return (chunks_.size() - chunk_of(version)) * chunk_changes;
+  }
 
  private:
   static constexpr std::uint32_t chunk_changes = 256;
@@ -45,6 +54,8 @@ class ChangeLog {
     Change changes[chunk_changes];
   };
   static void drop(Chunk* chunk);
+  // The first chunk with a change from this version on.
+  [[nodiscard]] std::size_t chunk_of(std::uint64_t version) const;
 
   std::deque<Chunk*> chunks_;
   std::uint32_t first_ = 0;  // in the first chunk
@@ -54,17 +65,7 @@ class ChangeLog {
 
 template <class Visit>
 void ChangeLog::visit_from(std::uint64_t version, Visit visit) const {
-  std::size_t low = 0;
-  for (std::size_t high = chunks_.size(); low < high;) {
-    const std::size_t middle = (low + high) / 2;
-    const Chunk& chunk = *chunks_[middle];
-    if (chunk.changes[chunk.count - 1].version < version) {
-      low = middle + 1;
-    } else {
-      high = middle;
-    }
-  }
-  for (; low < chunks_.size(); ++low) {
+  for (std::size_t low = chunk_of(version); low < chunks_.size(); ++low) {
     const Chunk& chunk = *chunks_[low];
     for (std::uint32_t i = low == 0 ? first_ : 0; i < chunk.count; ++i) {
       if (chunk.changes[i].version >= version && !visit(chunk.changes[i])) return;

@@ -42,6 +42,10 @@ std::uint32_t head_of(BytesView key, std::size_t skip) {
   return head;
 }
 
+std::uint64_t quota_bytes_of(const CowMap::Item& item) {
+  return static_cast<std::uint64_t>(quota_bytes(item.key().size(), item.value().size(), item.owner() != 0));
+}
+
 std::size_t common_prefix(BytesView a, BytesView b) {
   return static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
 }
@@ -141,6 +145,8 @@ struct CowMap::Node {
   std::uint16_t height = 0;    // 0: a leaf
   std::uint32_t skip = 0;      // all keys share this many bytes at their begin
   std::uint32_t heads[slots];  // head_of() each key
+  std::uint64_t total = 0;     // number of items below
+  std::uint64_t entered = 0;   // at least the greatest Item::entered() below
   // In a leaf: the items it owns. In an inner node: the lowest item of each child.
   const Item* items[slots];
 
@@ -166,6 +172,9 @@ struct CowMap::Node {
   // Updates the heads after all keys, or only the one in slot `at`, have changed.
   void index();
   void index(std::size_t at);
+  // Updates `total` and `entered` after slots have moved to or from another node.
+  void sum();
+  void visit_entered_after(std::uint64_t version, Keys keys, const std::function<void(const Item&)>& visit) const;
   void put_slot(std::size_t at, const Item* item, Node* child);
   void take_slot(std::size_t at);
   // Moves the slots [from, count) to the front of `right`.
@@ -208,6 +217,8 @@ void CowMap::Node::own(Node*& slot) {
   Node* copy = make(slot->height);
   copy->count = slot->count;
   copy->skip = slot->skip;
+  copy->total = slot->total;
+  copy->entered = slot->entered;
   std::copy_n(slot->heads, slot->count, copy->heads);
   std::copy_n(slot->items, slot->count, copy->items);
   for (std::size_t i = 0; i < slot->count; ++i) {
@@ -255,6 +266,27 @@ void CowMap::Node::index(std::size_t at) {
   const BytesView neighbour = items[at == 0 ? count - 1 : 0]->key();
   if (common_prefix(key, neighbour) < skip) return index();
   heads[at] = head_of(key, skip);
+}
+
+void CowMap::Node::sum() {
+  total = entered = 0;
+  for (std::size_t at = 0; at < count; ++at) {
+    total += is_leaf() ? 1 : children()[at]->total;
+    entered = std::max(entered, is_leaf() ? items[at]->entered() : children()[at]->entered);
+  }
+}
+
+void CowMap::Node::visit_entered_after(std::uint64_t version, Keys keys,
+                                       const std::function<void(const Item&)>& visit) const {
+  if (entered <= version) return;
+  const std::size_t end = keys.end == kv::no_end ? count : upper(keys.end);
+  for (std::size_t at = std::max<std::size_t>(upper(keys.key), 1) - 1; at < end; ++at) {
+    if (!is_leaf()) {
+      children()[at]->visit_entered_after(version, keys, visit);
+    } else if (items[at]->entered() > version && items[at]->key() >= keys.key && !keys.ends_before(items[at]->key())) {
+      visit(*items[at]);
+    }
+  }
 }
 
 void CowMap::Node::put_slot(std::size_t at, const Item* item, Node* child) {
@@ -318,6 +350,8 @@ CowMap::Node* CowMap::Node::insert(std::size_t at, const Item* item, Node* child
   } else {
     right->put_slot(at - kept, item, child);
   }
+  sum();
+  right->sum();
   return right;
 }
 
@@ -333,35 +367,40 @@ void CowMap::Node::mend(std::size_t at) {
   own(children()[l + 1]);
   Node& left = *children()[l];
   Node& right = *children()[l + 1];
-  const std::size_t total = std::size_t{left.count} + right.count;
-  if (total <= slots) {
+  const std::size_t both = std::size_t{left.count} + right.count;
+  if (both <= slots) {
     left.move_head(right.count, right);
     free(&right);
     take_slot(l + 1);
   } else {
-    if (left.count < total / 2) left.move_head(total / 2 - left.count, right);
-    if (left.count > total / 2) left.move_tail(total / 2, right);
+    if (left.count < both / 2) left.move_head(both / 2 - left.count, right);
+    if (left.count > both / 2) left.move_tail(both / 2, right);
+    right.sum();
     items[l + 1] = right.items[0];
   }
+  left.sum();
   items[l] = left.items[0];
   index();
 }
 
 // --- the map ---
 
-CowMap::CowMap(const CowMap& other) : root_(other.root_), size_(other.size_), digest_(other.digest_) {
+CowMap::CowMap(const CowMap& other)
+    : root_(other.root_), size_(other.size_), digest_(other.digest_), quota_bytes_(other.quota_bytes_) {
   if (root_ != nullptr) root_->holders.fetch_add(1, std::memory_order_relaxed);
 }
 
 CowMap::CowMap(CowMap&& other) noexcept
     : root_(std::exchange(other.root_, nullptr)),
       size_(std::exchange(other.size_, 0)),
-      digest_(std::exchange(other.digest_, 0)) {}
+      digest_(std::exchange(other.digest_, 0)),
+      quota_bytes_(std::exchange(other.quota_bytes_, 0)) {}
 
 CowMap& CowMap::operator=(CowMap other) noexcept {
   std::swap(root_, other.root_);
   std::swap(size_, other.size_);
   std::swap(digest_, other.digest_);
+  std::swap(quota_bytes_, other.quota_bytes_);
   return *this;
 }
 
@@ -372,6 +411,7 @@ void CowMap::clear() {
   root_ = nullptr;
   size_ = 0;
   digest_ = 0;
+  quota_bytes_ = 0;
 }
 
 const CowMap::Item* CowMap::find(BytesView key) const {
@@ -408,13 +448,16 @@ CowMap::Exchanged CowMap::exchange(const NewItem& fresh, const Item* below) {
     CHECK(above->height < height_max, "the tree is higher than any memory allows");
     above->put_slot(0, root_->items[0], root_);
     above->put_slot(1, placed.split_off->items[0], placed.split_off);
+    above->sum();
     root_ = above;
   }
   digest_ += placed.now->digest();
+  quota_bytes_ += quota_bytes_of(*placed.now);
   if (placed.before == nullptr) {
     ++size_;
   } else {
     digest_ -= placed.before->digest();
+    quota_bytes_ -= quota_bytes_of(*placed.before);
   }
   return {.now = placed.now, .before = placed.before};
 }
@@ -430,7 +473,11 @@ CowMap::Placed CowMap::place(Node*& slot, const NewItem& fresh, const Item* belo
     Node*& child = node.children()[at];
     Placed placed = place(child, fresh, below, is_last && at + 1 == node.count);
     node.items[at] = child->items[0];
-    if (placed.before == nullptr) node.index(at);  // the key is new, and may be the lowest
+    node.entered = std::max(node.entered, placed.now->entered());
+    if (placed.before == nullptr) {
+      node.index(at);  // the key is new, and may be the lowest
+      ++node.total;
+    }
     if (Node* right = placed.split_off; right != nullptr) {
       placed.split_off = node.insert(at + 1, right->items[0], right, is_last);
     }
@@ -439,9 +486,12 @@ CowMap::Placed CowMap::place(Node*& slot, const NewItem& fresh, const Item* belo
   const std::size_t upper = node.upper(fresh.key);
   if (upper != 0 && node.items[upper - 1]->key() == fresh.key) {
     const Item* now = Item::make(fresh, node.items[upper - 1]);
+    node.entered = std::max(node.entered, now->entered());
     return {.now = now, .before = std::exchange(node.items[upper - 1], now)};
   }
   const Item* now = Item::make(fresh, below);
+  node.entered = std::max(node.entered, now->entered());
+  ++node.total;
   return {.now = now, .split_off = node.insert(upper, now, nullptr, is_last)};
 }
 
@@ -457,6 +507,7 @@ const CowMap::Item* CowMap::take(BytesView key) {
   if (find(key) == nullptr) return nullptr;  // avoids copying shared nodes
   const Item* item = remove(root_, key);
   digest_ -= item->digest();
+  quota_bytes_ -= quota_bytes_of(*item);
   --size_;
   while (root_ != nullptr && root_->count <= 1 && !(root_->is_leaf() && root_->count == 1)) {
     Node* below = root_->count == 1 ? root_->children()[0] : nullptr;
@@ -469,6 +520,7 @@ const CowMap::Item* CowMap::take(BytesView key) {
 const CowMap::Item* CowMap::remove(Node*& slot, BytesView key) {
   Node::own(slot);
   Node& node = *slot;
+  --node.total;
   if (node.is_leaf()) {
     const std::size_t at = node.upper(key) - 1;
     const Item* item = node.items[at];
@@ -528,37 +580,24 @@ void CowMap::Cursor::leave_full_nodes() {
   }
 }
 
-// `belongs`: whether a key is one of those to skip. If the first and last key of a range belong, all between them do.
-template <class Belongs>
-std::uint64_t CowMap::Cursor::pass_while(Belongs belongs) {
-  Step& leaf = steps_[depth_ - 1];
-  if (!belongs(leaf.node->items[leaf.at]->key())) return 0;
-  const std::size_t begin = leaf.at;
-  const std::size_t last = std::size_t{leaf.node->count} - 1;
-  if (belongs(leaf.node->items[last]->key())) leaf.at = last;
-  const std::size_t passed = leaf.at + 1 - begin;
-  ++leaf.at;
-  leave_full_nodes();
-  return passed;
-}
+// --- counts ---
 
-std::uint64_t CowMap::Cursor::pass(BytesView prefix) {
-  return pass_while([prefix](BytesView key) { return key.starts_with(prefix); });
-}
-
-std::uint64_t CowMap::Cursor::pass_before(BytesView end) {
-  return pass_while([end](BytesView key) { return key < end; });
-}
-
-std::uint64_t CowMap::count(BytesView prefix) const {
-  std::uint64_t counted = 0;
-  Cursor cursor = lower_bound(prefix);
-  while (cursor.item() != nullptr) {
-    const std::uint64_t passed = cursor.pass(prefix);
-    if (passed == 0) break;
-    counted += passed;
+std::uint64_t CowMap::count_before(BytesView key) const {
+  if (root_ == nullptr) return 0;
+  std::uint64_t before = 0;
+  const Node* node = root_;
+  while (!node->is_leaf()) {
+    const std::size_t child = node->child_for(key);
+    for (std::size_t at = 0; at < child; ++at) before += node->children()[at]->total;
+    node = node->children()[child];
   }
-  return counted;
+  const std::size_t upper = node->upper(key);
+  return before + upper - (upper != 0 && node->items[upper - 1]->key() == key ? 1 : 0);
+}
+
+void CowMap::visit_entered_after(std::uint64_t version, Keys keys,
+                                 const std::function<void(const Item&)>& visit) const {
+  if (root_ != nullptr) root_->visit_entered_after(version, keys, visit);
 }
 
 }  // namespace zraft::machines

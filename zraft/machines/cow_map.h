@@ -13,8 +13,8 @@
 // ascending order). std::map takes 416. Reads and writes take about half as long as with std::map. Destroying the
 // last copy takes 0.5 s. Keys with an owner take 8 bytes more.
 //
-// A store that keeps the history of its keys (history.h) chains the versions of each key: an item then takes 40 bytes
-// more, and knows the item that it replaced. It does not own that item: whoever gets it from exchange() does.
+// A store that keeps the history of its keys (versioned_map.h) chains the versions of each key: an item then takes 40
+// bytes more, and knows the item that it replaced. It does not own that item: whoever gets it from exchange() does.
 #pragma once
 
 #include <array>
@@ -22,10 +22,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <optional>
 
 #include "zraft/base/piece.h"
+#include "zraft/machines/kv_store.h"
 
 namespace zraft::machines {
 
@@ -56,6 +58,8 @@ class CowMap {
     [[nodiscard]] std::uint64_t created() const { return has_past_ ? past().created : version_; }
     [[nodiscard]] std::uint64_t writes() const { return has_past_ ? past().writes : 1; }
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
+    // The version since which the key exists, or is deleted.
+    [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? version_ : created(); }
     // Returns the item of the same key that was valid at `version`, or null if the key did not exist. Skips up to 64
     // versions at a time. Requires: no item after that version was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t version);
@@ -117,6 +121,7 @@ class CowMap {
   ~CowMap();
 
   [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::uint64_t quota_bytes() const { return quota_bytes_; }  // of all items
   // The sum of the digests of all items, so the order of insertion does not matter.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
@@ -154,21 +159,14 @@ class CowMap {
 
     // Returns the next item; null at the end.
     [[nodiscard]] const Item* item() const;
-    // Requires, for both functions: item() is not null.
+    // Requires: item() is not null.
     void advance();
-    // Skips keys that start with `prefix`, up to a whole leaf at a time. Returns their number; 0 if the next key has
-    // another prefix.
-    std::uint64_t pass(BytesView prefix);
-    // The same for keys less than `end`.
-    std::uint64_t pass_before(BytesView end);
 
    private:
     struct Step {
       const Node* node = nullptr;
       std::size_t at = 0;
     };
-    template <class Belongs>
-    std::uint64_t pass_while(Belongs belongs);
     void leave_full_nodes();
 
     std::array<Step, height_max> steps_;
@@ -180,8 +178,10 @@ class CowMap {
   // Returns the position before the first item whose key is greater than `key`.
   [[nodiscard]] Cursor upper_bound(BytesView key) const { return Cursor(root_, key, true); }
 
-  // Reads two keys of each leaf that contains such keys.
-  [[nodiscard]] std::uint64_t count(BytesView prefix) const;
+  // The number of keys that are less than `key`. Reads one path of the tree.
+  [[nodiscard]] std::uint64_t count_before(BytesView key) const;
+  // Calls `visit` for the items of a range whose entered() is greater than `version`. Skips the subtrees without any.
+  void visit_entered_after(std::uint64_t version, Keys keys, const std::function<void(const Item&)>& visit) const;
 
  private:
   static Placed place(Node*& slot, const NewItem& fresh, const Item* below, bool is_last);
@@ -190,6 +190,7 @@ class CowMap {
   Node* root_ = nullptr;  // null: empty
   std::size_t size_ = 0;
   std::uint64_t digest_ = 0;
+  std::uint64_t quota_bytes_ = 0;
 };
 
 }  // namespace zraft::machines

@@ -143,7 +143,7 @@ class RecordReader {
     const auto revision = kv::revision_of_version(version);
     if (revision < std::max(last_change_, numbers_.compacted) || revision > numbers_.revision) return false;
     last_change_ = revision;
-    values_.begin_entry(version);
+    values_.begin_change(version);
     return true;
   }
 

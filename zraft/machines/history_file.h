@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The only file of a snapshot of the backend `memory` whose store has a history, named `history`. Without a history,
+// The keys in a snapshot of the backend `memory` whose store has a history: the file `history`. Without a history,
 // the file is that of kv_file.h. Its bytes depend only on the commands that were applied. Numbers are little-endian;
 // `bytes` is a u32 length followed by that many bytes.
 //

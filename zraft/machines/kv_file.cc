@@ -5,7 +5,6 @@
 
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "zraft/base/codec.h"
 #include "zraft/machines/checked_file.h"
@@ -78,11 +77,6 @@ Result<> write_kv_file(const CowMap& values, node::SnapshotWriter& writer) {
 }
 
 Result<CowMap> read_kv_file(node::SnapshotReader& reader) {
-  if (reader.files() != std::vector<std::string>{kv_file_name}) {
-    return fail(Code::corrupt,
-                "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
-                "wrote it");
-  }
   const Result<std::uint64_t> size = reader.size(kv_file_name);
   if (!size) return fail(size);
   CheckedReader in(reader, kv_file_name, *size);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The only file of a snapshot of the backend `memory`, named `kv`, if the store has no history (history_file.h). Its
+// The keys in a snapshot of the backend `memory`: the file `kv`, if the store has no history (history_file.h). Its
 // bytes depend only on the contents of the store, so members with the same contents write the same file. Numbers are
 // little-endian; `bytes` is a u32 length followed by that many bytes.
 //

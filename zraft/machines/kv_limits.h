@@ -14,6 +14,8 @@ struct KvLimits {
   std::size_t value_bytes_max = std::size_t{1} << 20;  // size of a value; beyond: too_large
   // Size of one page of a scan, encoded. A single item may be larger, because a page contains at least one item.
   std::size_t page_bytes_max = std::size_t{1} << 20;
+  // A request that may pass more keys runs beside the loop of the host. This many take a few milliseconds.
+  std::size_t steps_on_loop_max = 20'000;
 
   // Errors: bad_request; the text names a limit that is 0, or larger than an entry of the log.
   [[nodiscard]] Result<> valid() const;

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The semantics of the key-value store: one function per command and query.
+// Translates the native commands and queries to operations, and their results back.
 #include "zraft/machines/kv_rules.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "zraft/base/digest.h"
-#include "zraft/kv/put_view.h"
-#include "zraft/kv/revisions.h"
+#include "zraft/machines/evaluator.h"
+#include "zraft/machines/ranges.h"
 
 namespace zraft::machines {
 
@@ -18,187 +19,146 @@ namespace {
 
 // Smaller than a log record (64 MiB), to leave room for the rest of the command.
 constexpr std::size_t limit_max = std::size_t{32} << 20;
+constexpr std::size_t etcd_value_bytes_max = std::size_t{1536} << 10;
 
-std::unexpected<Error> no_revisions() {
-  return fail(Code::unsupported,
-              "the backend of the group keeps no revisions: create a group with the backend `memory`");
+// --- commands ---
+
+Transaction transaction_of(Put&& put) { return {.writes = {{std::move(put.key), std::move(put.value)}}}; }
+Transaction transaction_of(Delete&& erase) { return {.writes = {{std::move(erase.key)}}}; }
+Transaction transaction_of(CompareAndPut&& put) {
+  Transaction all;
+  put.expected ? all.if_value(put.key, std::move(*put.expected)) : all.if_absent(put.key);
+  return std::move(all.put(std::move(put.key), std::move(put.value)));
+}
+Transaction transaction_of(CompareAndDelete&& erase) {
+  return std::move(Transaction().if_version(erase.key, erase.version).remove(erase.key));
+}
+Transaction transaction_of(Transaction&& all) { return std::move(all); }
+
+Comparison comparison_of(Condition&& condition) {
+  Comparison comparison{.keys = {.key = std::move(condition.key)}, .value = std::move(condition.value)};
+  switch (condition.what) {
+    case Condition::What::absent: break;
+    case Condition::What::exists: comparison.is = Comparison::Is::greater; break;
+    case Condition::What::has_value: comparison.of = Comparison::Of::value; break;
+    case Condition::What::has_version:
+      comparison.of = Comparison::Of::changed;
+      // No key has the version 0, but one that does not exist would compare equal to it.
+      comparison.number = condition.version == 0 ? -1 : static_cast<std::int64_t>(condition.version);
+  }
+  return comparison;
+}
+
+// Errors: bad_request.
+Result<Operations> operations_of(BytesView bytes) {
+  Result<Command> command = decode_command(bytes);
+  if (!command) return fail(command);
+  if (auto ok = kv::check(*command); !ok) return fail(ok);
+  Transaction all = std::visit([](auto& any) { return transaction_of(std::move(any)); }, *command);
+  Operations operations;
+  for (Condition& condition : all.conditions) operations.comparisons.push_back(comparison_of(std::move(condition)));
+  for (Write& write : all.writes) {
+    auto& what = operations.then.emplace_back().what;
+    if (write.value) {
+      what.emplace<PutOperation>(PutOperation{.key = std::move(write.key), .value = std::move(*write.value)});
+    } else {
+      what.emplace<DeleteOperation>().keys.key = std::move(write.key);
+    }
+  }
+  return operations;
+}
+
+// The quota is the only reason to refuse these operations.
+Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const node::Command& command) {
+  const auto done = [&] { return Done{store.version_after(command.index), evaluator.has_replaced()}; };
+  const auto refused = [] {
+    return Refused{{Code::no_space,
+                    "the store has reached its quota, and nothing was written: delete keys, or see `zraft store` to "
+                    "raise the quota"}};
+  };
+  if (const auto put = view_put(command.data)) return evaluator.put(*put, command.buffer) ? Outcome(done()) : refused();
+  const Result<Operations> operations = operations_of(command.data);
+  if (!operations) return Refused{operations.error()};
+  const auto result = evaluator.run(*operations);
+  if (!result) return refused();
+  if (result->has_held) return done();
+  Conflict conflict{.actual = std::nullopt, .condition = static_cast<std::uint32_t>(evaluator.failed_comparison())};
+  auto actual = read(store, {.keys = operations->comparisons[conflict.condition].keys, .without_count = true});
+  if (!actual) return fail(actual);
+  if (!actual->items.empty()) conflict.actual = std::move(actual->items.front().value);
+  return conflict;
 }
 
 // --- limits ---
 
-std::string beyond(std::string_view what, std::size_t size, std::size_t max, std::string_view setting) {
-  return std::string(what) + " has " + std::to_string(size) + " bytes, the limit is " + std::to_string(max) +
-         ": make it smaller or raise " + std::string(setting);
+Result<> check_size(std::string_view what, BytesView bytes, std::size_t max) {
+  if (bytes.size() <= max) return {};
+  return fail(Code::too_large, "the " + std::string(what) + " has " + std::to_string(bytes.size()) +
+                                   " bytes, the limit is " + std::to_string(max) + ": make it smaller or raise " +
+                                   std::string(what) + "_bytes_max");
 }
 
-Result<> check_value(BytesView value, const KvLimits& limits) {
-  if (value.size() <= limits.value_bytes_max) return {};
-  return fail(Code::too_large, beyond("the value", value.size(), limits.value_bytes_max, "value_bytes_max"));
+Result<> check_sizes(BytesView key, BytesView value, const KvLimits& limits) {
+  if (key.empty()) return fail(Code::bad_request, "the key is empty: a key has at least one byte");
+  if (auto ok = check_size("key", key, limits.key_bytes_max); !ok) return ok;
+  return check_size("value", value, limits.value_bytes_max);
 }
 
-Result<> check_key(BytesView key, const KvLimits& limits) {
-  if (key.size() <= limits.key_bytes_max) return {};
-  return fail(Code::too_large, beyond("the key", key.size(), limits.key_bytes_max, "key_bytes_max"));
-}
-
-Result<> check(const kv::PutView& command, const KvLimits& limits) {
-  if (auto ok = check_key(command.key, limits); !ok) return ok;
-  return check_value(command.value, limits);
-}
-
-Result<> check(const Put& command, const KvLimits& limits) {
-  return check(kv::PutView{command.key, command.value}, limits);
-}
-
-Result<> check(const Delete& command, const KvLimits& limits) { return check_key(command.key, limits); }
-
-Result<> check(const CompareAndPut& command, const KvLimits& limits) {
-  if (auto ok = check_key(command.key, limits); !ok) return ok;
-  if (auto ok = check_value(command.expected.value_or(Bytes()), limits); !ok) return ok;
-  return check_value(command.value, limits);
-}
-
-Result<> check(const CompareAndDelete& command, const KvLimits& limits) { return check_key(command.key, limits); }
-
-Result<> check(const Transaction& command, const KvLimits& limits) {
-  for (const Condition& condition : command.conditions) {
-    if (auto ok = check_key(condition.key, limits); !ok) return ok;
-    if (auto ok = check_value(condition.value, limits); !ok) return ok;
+// `is_native`: the limits hold for all keys and values. Clients of etcd may compare and delete any.
+Result<> check_sizes(const Operations& operations, const KvLimits& limits, bool is_native) {
+  Result<> ok;
+  for (const Comparison& one : operations.comparisons) {
+    if (ok && is_native) ok = check_sizes(one.keys.key, one.value, limits);
   }
-  for (const Write& one : command.writes) {
-    if (auto ok = check_key(one.key, limits); !ok) return ok;
-    if (auto ok = check_value(one.value.value_or(Bytes()), limits); !ok) return ok;
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const Operation& one : *branch) {
+      if (!ok) return ok;
+      const auto* erase = std::get_if<DeleteOperation>(&one.what);
+      if (erase != nullptr && is_native) ok = check_sizes(erase->keys.key, {}, limits);
+      if (const auto* put = std::get_if<PutOperation>(&one.what)) ok = check_sizes(put->key, put->value, limits);
+      if (const auto* inner = std::get_if<Operations>(&one.what)) ok = check_sizes(*inner, limits, is_native);
+    }
   }
-  return {};
+  return ok;
 }
 
-// --- commands ---
-
-// The execution of one log entry.
-struct Entry {
-  KvStore& store;
-  std::uint64_t version;
-  std::uint64_t owner = 0;  // owner of the written keys
-  std::vector<node::Change> changes = {};
-};
-
-Result<kv::Outcome> put(Entry& entry, Bytes key, BytesView value, std::shared_ptr<const void> buffer = {}) {
-  const Result<bool> existed = entry.store.put(
-      {.version = entry.version, .key = key, .value = value, .owner = entry.owner, .buffer = std::move(buffer)});
-  if (!existed) return fail(existed);
-  entry.changes.push_back({.key = std::move(key), .event = encode_put_event(entry.version, entry.owner, value)});
-  return Done{.version = entry.version, .existed = *existed};
-}
-
-Result<kv::Outcome> erase(Entry& entry, Bytes key, bool expired) {
-  const Result<bool> existed = entry.store.erase(key);
-  if (!existed) return fail(existed);
-  const kv::Event event = DeletedEvent{.version = entry.version, .expired = expired};
-  if (*existed) entry.changes.push_back({.key = std::move(key), .event = encode(event)});
-  return Done{.version = entry.version, .existed = *existed};
-}
-
-Result<kv::Outcome> carry_out(Entry& entry, Put&& command) {
-  return put(entry, std::move(command.key), command.value);
-}
-
-Result<kv::Outcome> carry_out(Entry& entry, Delete&& command) { return erase(entry, std::move(command.key), false); }
-
-Result<kv::Outcome> carry_out(Entry& entry, CompareAndPut&& command) {
-  Result<std::optional<Found>> found = entry.store.get(command.key);
-  if (!found) return fail(found);
-  std::optional<Bytes> actual;
-  if (*found) actual = std::move((*found)->value);
-  if (command.expected != actual) return Conflict{.actual = std::move(actual)};
-  return put(entry, std::move(command.key), command.value);
-}
-
-Result<kv::Outcome> carry_out(Entry& entry, CompareAndDelete&& command) {
-  Result<std::optional<Found>> found = entry.store.get(command.key);
-  if (!found) return fail(found);
-  if (!*found) return Conflict{.actual = std::nullopt};
-  if ((*found)->version != command.version) return Conflict{.actual = std::move((*found)->value)};
-  return erase(entry, std::move(command.key), false);
-}
-
-bool holds(const Condition& condition, const std::optional<Found>& found) {
-  switch (condition.what) {
-    case Condition::What::absent: return !found;
-    case Condition::What::exists: return found.has_value();
-    case Condition::What::has_value: return found && found->value == condition.value;
-    case Condition::What::has_version: return found && found->version == condition.version;
-  }
-  return false;
-}
-
-// Reads all keys before the first write, because a store need not return what the same entry wrote.
-Result<kv::Outcome> carry_out(Entry& entry, Transaction&& command) {
-  for (std::size_t i = 0; i < command.conditions.size(); ++i) {
-    Result<std::optional<Found>> found = entry.store.get(command.conditions[i].key);
-    if (!found) return fail(found);
-    if (holds(command.conditions[i], *found)) continue;
-    Conflict conflict{.actual = std::nullopt, .condition = static_cast<std::uint32_t>(i)};
-    if (*found) conflict.actual = std::move((*found)->value);
-    return conflict;
-  }
-  bool existed = false;
-  for (Write& one : command.writes) {
-    const Result<kv::Outcome> written =
-        one.value ? put(entry, std::move(one.key), *one.value) : erase(entry, std::move(one.key), false);
-    if (!written) return written;
-    existed |= std::get<Done>(*written).existed;
-  }
-  return Done{.version = entry.version, .existed = existed};
-}
-
-Result<kv::Outcome> decode_and_carry_out(Entry& entry, const node::Command& command) {
-  const auto view = view_put(command.data);
-  if (view && !view->key.empty()) {
-    return put(entry, Bytes(view->key), view->value, view->is_mostly_value() ? command.buffer : nullptr);
-  }
-  Result<kv::Command> decoded = decode_command(command.data);
-  if (!decoded) return Refused{decoded.error()};
-  if (const auto ok = kv::check(*decoded); !ok) return Refused{ok.error()};
-  return std::visit([&entry](auto& alternative) { return carry_out(entry, std::move(alternative)); }, *decoded);
+// Clients of etcd expect that a request may have 1.5 MiB. The default limit does not stop them, but a lower one does.
+KvLimits limits_for_etcd(KvLimits limits) {
+  if (limits.value_bytes_max < KvLimits().value_bytes_max) return limits;
+  limits.value_bytes_max = std::max(limits.value_bytes_max, etcd_value_bytes_max);
+  return limits;
 }
 
 // --- queries ---
 
-Result<kv::Answer> answer(const KvStore& store, const Get& query, const KvLimits&) {
-  Result<std::optional<Found>> found = store.get(query.key);
-  if (!found) return fail(found);
-  if (!*found) return Absent{};
-  return std::move(**found);
+RangeOperation range_of(const Get& get, const KvLimits&) { return {.keys = {.key = get.key}, .without_count = true}; }
+RangeOperation range_of(const Scan& scan, const KvLimits& limits) {
+  KeyRange keys = KeyRange::of_prefix(scan.prefix);
+  if (!scan.start_after.empty()) keys.key = std::max(keys.key, scan.start_after + '\0');
+  const auto page_bytes = static_cast<std::uint32_t>(std::clamp<std::size_t>(limits.page_bytes_max, 1, UINT32_MAX));
+  return {.keys = std::move(keys), .limit = scan.limit, .without_count = true, .page_bytes = page_bytes};
+}
+RangeOperation range_of(const Count& count, const KvLimits&) {
+  return {.keys = KeyRange::of_prefix(count.prefix), .only_count = true};
 }
 
-Result<kv::Answer> answer(const KvStore& store, const Scan& query, const KvLimits& limits) {
-  Page page;
-  std::size_t bytes = 0;
-  const auto visit = [&](const KvItem& item) {
-    const std::size_t size = page_item_overhead + item.key.size() + item.value.size();
-    const bool is_full = query.limit != 0 && page.items.size() >= query.limit;
-    if (is_full || (!page.items.empty() && bytes + size > limits.page_bytes_max)) {
-      page.more = true;
-      return false;
-    }
-    bytes += size;
-    page.items.push_back(
-        {.version = item.version, .key = Bytes(item.key), .value = Bytes(item.value), .owner = item.owner});
-    return true;
-  };
-  if (auto ok = store.walk(query.prefix, query.start_after, visit); !ok) return fail(ok);
-  return page;
+node::Queried answer_of(Get&& get, RangeResult&& range) {
+  Answer answer = Absent{};
+  for (Stored& item : range.items) answer = Found{version_of(item.changed), std::move(item.value), item.owner};
+  return {.result = encode(answer), .watchable = {{.key = std::move(get.key), .is_prefix = false}}};
 }
-
-Result<kv::Answer> answer(const KvStore& store, const Count& query, const KvLimits&) {
-  const Result<std::uint64_t> counted = store.count(query.prefix);
-  if (!counted) return fail(counted);
-  return Counted{.count = *counted};
+node::Queried answer_of(Scan&& scan, RangeResult&& range) {
+  Page page{.more = range.has_more || range.is_cut};
+  page.items.reserve(range.items.size());
+  for (Stored& item : range.items) {
+    page.items.push_back({version_of(item.changed), std::move(item.key), std::move(item.value), item.owner});
+  }
+  return {.result = encode(Answer(std::move(page))), .watchable = {{.key = std::move(scan.prefix), .is_prefix = true}}};
 }
-
-node::Watchable watchable_of(const Get& query) { return {.key = query.key, .is_prefix = false}; }
-node::Watchable watchable_of(const Scan& query) { return {.key = query.prefix, .is_prefix = true}; }
-node::Watchable watchable_of(const Count& query) { return {.key = query.prefix, .is_prefix = true}; }
+node::Queried answer_of(Count&& count, RangeResult&& range) {
+  const Answer answer = Counted{.count = static_cast<std::uint64_t>(range.count)};
+  return {.result = encode(answer), .watchable = {{.key = std::move(count.prefix), .is_prefix = true}}};
+}
 
 }  // namespace
 
@@ -213,45 +173,48 @@ Result<> KvLimits::valid() const {
   return one("page_bytes_max", page_bytes_max);
 }
 
+std::unexpected<Error> no_revisions() {
+  return fail(Code::unsupported,
+              "the backend of the group keeps no revisions: create a group with the backend `memory`");
+}
+
 Result<> admit_command(BytesView command, const KvLimits& limits) {
-  if (is_revision_command(command)) return no_revisions();
-  const auto put = view_put(command);
-  if (put && !put->key.empty()) return check(*put, limits);
-  const Result<kv::Command> decoded = decode_command(command);
+  const bool is_native = !is_revision_command(command);
+  const KvLimits wanted = is_native ? limits : limits_for_etcd(limits);
+  if (const auto put = view_put(command)) return check_sizes(put->key, put->value, wanted);
+  if (is_native) {
+    const Result<Operations> operations = operations_of(command);
+    return operations ? check_sizes(*operations, wanted, true) : fail(operations);
+  }
+  const auto decoded = decode_revision_command(command);
   if (!decoded) return fail(decoded);
-  if (auto ok = kv::check(*decoded); !ok) return ok;
-  return std::visit([&](const auto& alternative) { return check(alternative, limits); }, *decoded);
+  const auto* operations = std::get_if<Operations>(&*decoded);
+  return operations == nullptr ? Result<>() : check_sizes(*operations, wanted, false);
 }
 
 Result<node::Applied> apply_command(KvStore& store, const node::Command& command) {
-  Entry entry{.store = store,
-              .version = command.index.value,
-              .owner = command.is_ephemeral ? command.session.value : 0};
-  const auto outcome = decode_and_carry_out(entry, command);
+  Evaluator evaluator(store, command.index, command.is_ephemeral ? command.session.value : 0);
+  const Result<Outcome> outcome = outcome_of(evaluator, store, command);
   if (!outcome) return fail(outcome);
-  return node::Applied{.result = encode(*outcome), .changes = std::move(entry.changes)};
+  return evaluator.finish(encode(*outcome));
 }
 
 Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::SessionId session) {
-  Result<std::vector<Bytes>> keys = store.owned_by(session.value);
-  if (!keys) return fail(keys);
-  Entry entry{.store = store, .version = index.value};
-  entry.changes.reserve(keys->size());
-  for (Bytes& key : *keys) {
-    if (const auto erased = erase(entry, std::move(key), true); !erased) return fail(erased);
-  }
-  return node::Applied{.result = {}, .changes = std::move(entry.changes)};
+  Evaluator evaluator(store, index);
+  evaluator.erase_keys_of({&session.value, 1});
+  return evaluator.finish({});
 }
 
 Result<node::Queried> answer_query(const KvStore& store, BytesView query, const KvLimits& limits) {
-  if (is_revision_query(query)) return no_revisions();
-  const Result<kv::Query> decoded = decode_query(query);
+  Result<kv::Query> decoded = decode_query(query);
   if (!decoded) return fail(decoded);
-  const Result<kv::Answer> answered =
-      std::visit([&](const auto& alternative) { return answer(store, alternative, limits); }, *decoded);
-  if (!answered) return fail(answered);
-  const auto watchable = std::visit([](const auto& alternative) { return watchable_of(alternative); }, *decoded);
-  return node::Queried{.result = encode(*answered), .watchable = {watchable}};
+  return std::visit(
+      [&](auto& any) -> Result<node::Queried> {
+        Result<RangeResult> range = read(store, range_of(any, limits), page_item_overhead);
+        if (!range) return fail(range);
+        return answer_of(std::move(any), std::move(*range));
+      },
+      *decoded);
 }
 
 Result<std::uint64_t> digest_of(const KvStore& store) {
@@ -262,7 +225,7 @@ Result<std::uint64_t> digest_of(const KvStore& store) {
     ++items;
     return true;
   };
-  if (auto ok = store.walk({}, {}, visit); !ok) return fail(ok);
+  if (auto ok = store.visit({{}, no_end}, store.revision(), visit); !ok) return fail(ok);
   return mix(hash, items);
 }
 

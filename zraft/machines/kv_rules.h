@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The semantics of the key-value store, shared by all backends. A backend implements KvStore, an ordered map, and
-// passes the calls of node::StateMachine to the functions here.
+// The native messages of the key-value store (kv/messages.h), shared by all backends. A backend implements KvStore, an
+// ordered map, and passes the calls of node::StateMachine to the functions here. They translate each message to
+// operations for the Evaluator, and its result back.
 //
 // The result of a command depends only on the commands before it. Limits are settings of one process, so they are
 // checked before a command enters the log (admit), and never when it is applied. So members with different limits
@@ -9,47 +10,20 @@
 // settings.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <memory>
-#include <optional>
-#include <vector>
 
 #include "zraft/kv/messages.h"
 #include "zraft/machines/kv_limits.h"
+#include "zraft/machines/kv_store.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::machines {
 
-// An item of a store. Valid only during the call that passes it.
-struct KvItem {
-  std::uint64_t version = 0;
-  BytesView key;
-  BytesView value;
-  std::uint64_t owner = 0;  // the session that owns the key; 0: none
-  std::shared_ptr<const void> buffer = {};  // keeps the value valid, and holds little else; may be null
-};
+// The error of a backend without revisions for the messages of kv/revisions.h.
+[[nodiscard]] std::unexpected<Error> no_revisions();
 
-// Errors of all calls: those of the underlying storage. A store in memory has none.
-class KvStore {
- public:
-  virtual ~KvStore() = default;
-  [[nodiscard]] virtual Result<std::optional<kv::Found>> get(BytesView key) const = 0;
-  // Both return whether the key existed before. One log entry writes or deletes a key at most once and does not read
-  // it afterwards, so a store may delay the change until the end of the entry.
-  virtual Result<bool> put(const KvItem& item) = 0;
-  virtual Result<bool> erase(BytesView key) = 0;
-  // Returns the keys that the session owns, in byte order. The time depends only on their number.
-  [[nodiscard]] virtual Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const = 0;
-  // Calls `visit` for the items whose keys start with `prefix` and come after `start_after` (empty: from the first),
-  // in order, until it returns false.
-  virtual Result<> walk(BytesView prefix, BytesView start_after,
-                        const std::function<bool(const KvItem&)>& visit) const = 0;
-  [[nodiscard]] virtual Result<std::uint64_t> count(BytesView prefix) const = 0;
-};
-
-// Errors: bad_request (invalid command), too_large (above a limit, which the text names).
+// Checks a command of either kind. Errors: bad_request (invalid command), too_large (above a limit, which the text
+// names).
 [[nodiscard]] Result<> admit_command(BytesView command, const KvLimits& limits);
 // Returns an encoded kv::Outcome, and an encoded kv::Event for each key that was written or deleted. A write replaces
 // the owner of the key: an ephemeral write sets its session, other writes remove the owner. Errors: those of the store.

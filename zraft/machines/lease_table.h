@@ -18,6 +18,7 @@ namespace zraft::machines {
 
 // The same at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
+constexpr std::int64_t lease_bytes = 128;  // for the quota
 
 class LeaseTable {
  public:

@@ -4,38 +4,43 @@
 // fail.
 #include "zraft/machines/memory_kv.h"
 
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "zraft/kv/key_finder.h"
-#include "zraft/machines/history_file.h"
-#include "zraft/machines/kv_file.h"
+#include "zraft/machines/kv_rules.h"
+#include "zraft/machines/long_work.h"
 #include "zraft/machines/memory_store.h"
 #include "zraft/machines/revision_rules.h"
 
 namespace zraft::machines {
+namespace {
 
-MemoryKv::MemoryKv(KvLimits limits) : limits_(limits), store_(std::make_unique<MemoryStore>()) {}
+// Each command frees so many compacted changes, and one more for each of so many bytes that it may add.
+constexpr std::size_t freed_by_command = 512;
+constexpr std::size_t bytes_of_freed_change = 64;
+
+}  // namespace
+
+MemoryKv::MemoryKv(KvLimits limits, Revisions revisions)
+    : limits_(limits),
+      store_(std::make_unique<MemoryStore>(revisions == Revisions::counted)),
+      work_(std::make_unique<LongWork>(*store_, limits.steps_on_loop_max)) {}
 MemoryKv::~MemoryKv() = default;
 
 KeyFinder MemoryKv::key_finder() const noexcept { return kv::key_finder(); }
 
-Result<> MemoryKv::admit(BytesView command) const {
-  return kv::is_revision_command(command) ? admit_revision_command(command, limits_) : admit_command(command, limits_);
-}
+Result<> MemoryKv::admit(BytesView command) const { return admit_command(command, limits_); }
 
 void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
 
 node::Applied MemoryKv::apply(const node::Command& command) {
-  store_->values().begin_entry(command.index.value);
-  store_->values().forget(command.time);
+  store_->forget(command.time, freed_by_command + command.data.size() / bytes_of_freed_change);
   return kv::is_revision_command(command.data) ? apply_revision_command(*store_, command)
                                                : apply_command(*store_, command).value();
 }
 
 node::Applied MemoryKv::expire(raft::Index index, node::SessionId session) {
-  store_->values().begin_entry(index.value);
+  if (store_->quota().has_begun()) store_->forget(store_->entry().time, freed_by_command);
   return expire_session(*store_, index, session).value();
 }
 
@@ -43,28 +48,17 @@ Result<node::Queried> MemoryKv::query(BytesView query) const {
   return kv::is_revision_query(query) ? answer_revision_query(*store_, query) : answer_query(*store_, query, limits_);
 }
 
-Result<node::SnapshotTask> MemoryKv::snapshot() {
-  return [values = store_->values().copy()](node::SnapshotWriter& writer) mutable {
-    // Frees the memory here, and not on the thread that destroys the task.
-    const VersionedMap here = std::move(values);
-    return here.has_history() ? write_history_file(here, writer) : write_kv_file(here.now(), writer);
-  };
-}
+Result<node::SnapshotTask> MemoryKv::snapshot() { return store_->snapshot(); }
 
 Result<> MemoryKv::restore(node::SnapshotReader& reader) {
-  if (reader.files() == std::vector<std::string>{history_file_name}) {
-    Result<VersionedMap> values = read_history_file(reader);
-    if (!values) return fail(values);
-    store_->replace(std::move(*values));
-    return {};
-  }
-  Result<CowMap> values = read_kv_file(reader);
-  if (!values) return fail(values);
-  store_->replace(VersionedMap(std::move(*values)));
+  Result<MemoryStore> store = MemoryStore::restored(reader);
+  if (!store) return fail(store);
+  *store_ = std::move(*store);
   return {};
 }
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
+  if (kv::is_configure(command)) return kv::version_of_settings;
   return kv::is_revision_command(command) ? kv::version_of_revisions : std::uint16_t{0};
 }
 

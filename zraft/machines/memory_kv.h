@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The built-in backend `memory`: a key-value store in an ordered map, without a copy on disk. A snapshot copies the
-// map in constant time and writes it on another thread. It understands the commands and queries of kv/messages.h, and
-// those of kv/revisions.h, the first of which begins the history of the keys.
+// The built-in backend `memory`: a key-value store in an ordered map, without a copy on disk. A snapshot shares the
+// map and writes it on another thread. It understands the commands and queries of kv/messages.h, and those of
+// kv/revisions.h, the first of which begins the history of the keys.
 //
 // An index lists the keys that each session owns. It is not part of snapshots. It takes about 100 bytes plus the key
 // for each key with an owner.
@@ -19,10 +19,16 @@ namespace zraft::machines {
 
 class MemoryStore;
 
+// How a store numbers the versions of its keys. All members of a group must do it alike.
+enum class Revisions : std::uint8_t {
+  index,    // the index of the log entry
+  counted,  // as in etcd: 1 when empty, and one more for each request that changes a key. The backend `memory-counted`
+};
+
 class MemoryKv : public node::StateMachine {
  public:
   // Creates an empty store.
-  explicit MemoryKv(KvLimits limits = {});
+  explicit MemoryKv(KvLimits limits = {}, Revisions revisions = Revisions::index);
   ~MemoryKv() override;
 
   [[nodiscard]] Result<> admit(BytesView command) const override;
@@ -31,16 +37,17 @@ class MemoryKv : public node::StateMachine {
   void begin_entry(const node::LogEntry& entry) override;
   node::Applied apply(const node::Command& command) override;
   node::Applied expire(raft::Index index, node::SessionId session) override;
-  // Counting reads only a few keys, but its time grows with the number of counted keys.
+  // Counting reads only a few keys, however many it counts.
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override;
 
-  // Takes constant time. Members with the same contents write the same bytes.
+  // Copies only the leases. Members with the same contents write the same bytes.
   Result<node::SnapshotTask> snapshot() override;
   // After an error the previous contents remain.
   Result<> restore(node::SnapshotReader& reader) override;
 
   [[nodiscard]] std::uint64_t state_digest() const override;
   [[nodiscard]] bool may_block() const override { return false; }
+  [[nodiscard]] node::LargeState* large_state() noexcept override { return work_.get(); }
   // Stores with the same contents have the same digest, also with different backends. Reads all data.
   [[nodiscard]] std::uint64_t digest() const;
   [[nodiscard]] std::size_t size() const;  // number of keys
@@ -48,6 +55,7 @@ class MemoryKv : public node::StateMachine {
  private:
   const KvLimits limits_;
   const std::unique_ptr<MemoryStore> store_;
+  const std::unique_ptr<node::LargeState> work_;
 };
 
 }  // namespace zraft::machines

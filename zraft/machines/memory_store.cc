@@ -1,33 +1,114 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See memory_store.h. Nothing here can fail.
+// See memory_store.h. Only a restore can fail.
 #include "zraft/machines/memory_store.h"
 
+#include <algorithm>
+#include <string>
 #include <utility>
 
-namespace zraft::machines {
+#include "zraft/base/fields.h"
+#include "zraft/machines/history_file.h"
+#include "zraft/machines/kv_file.h"
+#include "zraft/raft/record.h"
 
-void MemoryStore::begin_entry(const node::LogEntry& entry) {
-  entry_ = entry;
-  if (entry.begins_term) term_began_ = entry.time;
-  values_.begin_entry(entry.index.value);
-  if (entry.version >= kv::version_of_restores) values_.compact_if_restored();
+namespace zraft::machines {
+namespace {
+
+constexpr std::uint16_t settings_file_version = 1;
+constexpr std::size_t settings_file_bytes_max = 1024;
+constexpr std::size_t leases_copied_quickly = 10'000;
+constexpr Duration free_interval = Duration::seconds(1);
+
+}  // namespace
+
+KvItem view_of(const CowMap::Item& item) {
+  return {.key = item.key(),
+          .value = item.value(),
+          .version = item.version(),
+          .owner = item.owner(),
+          .created = item.created(),
+          .writes = item.writes()};
 }
 
-void MemoryStore::begin_history() {
+MemoryStore::MemoryStore(bool is_counted) : is_counted_(is_counted) {
+  if (!is_counted) return;
+  values_.begin_history();
+  quota_.begin(values_);
+}
+
+// --- revisions ---
+
+// A restore skips many indexes. Clients may have seen changes of the former group that the backup lacks. So the
+// revisions skip as many, and the earlier ones can no longer be read.
+void MemoryStore::begin_entry(const node::LogEntry& entry) {
+  const std::uint64_t step = entry.index.value - std::min(entry.index, std::exchange(entry_, entry).index).value;
+  if (entry.begins_term) term_began_ = entry.time;
+  if (!quota_.has_begun()) {
+    if (entry.version >= kv::version_of_restores) compact_if_restored(entry.index.value);
+    if (entry.version >= kv::version_of_settings) quota_.begin(values_);
+  } else if (step >= raft::indexes_skipped_min && values_.has_history()) {
+    values_.skip_to(kv::revision_of_version(is_counted_ ? kv::version_of(revision()) + step : entry.index.value));
+  }
+}
+
+// Without the index of the entry before the restore: it skips more indexes than a history of ten minutes can span.
+void MemoryStore::compact_if_restored(std::uint64_t entry) {
+  const std::uint64_t oldest = kv::version_of(std::max<kv::Revision>(compacted(), 0));
+  const bool is_restored = values_.has_history() && entry >= oldest + raft::indexes_skipped_min;
+  if (is_restored) values_.skip_to(kv::revision_of_version(entry));
+}
+
+// Keys that exist already have no known past. So their revisions before this entry cannot be read.
+void MemoryStore::begin_history(raft::Index entry) {
   if (values_.has_history()) return;
   values_.begin_history();
-  if (entry_.version >= kv::version_of_restores) values_.compact_if_restored();
+  if (values_.now().size() != 0) values_.skip_to(kv::revision_of_version(entry.value));
+  if (entry_.version >= kv::version_of_restores) compact_if_restored(entry.value);
 }
 
-Result<std::optional<kv::Found>> MemoryStore::get(BytesView key) const {
-  const CowMap::Item* item = values_.now().find(key);
-  if (item == nullptr) return std::nullopt;
-  return kv::Found{.version = item->version(), .value = Bytes(item->value()), .owner = item->owner()};
+std::uint64_t MemoryStore::begin_change(raft::Index entry) {
+  const std::uint64_t version = is_counted_ ? kv::version_of(revision() + 1) : entry.value;
+  values_.begin_change(version);
+  return version;
 }
 
-Result<bool> MemoryStore::put(const KvItem& item) {
-  const auto owner_before = values_.put(item.key, item.value, item.owner, item.buffer);
+std::uint64_t MemoryStore::version_after(raft::Index entry) const {
+  return is_counted_ ? kv::version_of(revision()) : entry.value;
+}
+
+void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
+  last_command_ = time;
+  quota_.forget(values_, time);
+  values_.free_compacted(changes_max);
+}
+
+node::StateUsage MemoryStore::usage() const {
+  node::StateUsage usage{.data_bytes = values_.data_bytes(),
+                         .history_bytes = quota_.history_bytes(values_),
+                         .quota_bytes = quota_.settings().quota(),
+                         .is_slow_to_copy = values_.has_history() && values_.leases().size() > leases_copied_quickly};
+  usage.counted_bytes = quota_.counted_bytes(values_);
+  if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
+  if (is_counted_) usage.revision = kv::version_of(revision());
+  usage.upkeep_at = values_.has_compacted_changes() ? ClusterTime{last_command_.ns + free_interval.ns}
+                                                    : quota_.next_forget(values_, last_command_);
+  return usage;
+}
+
+// --- keys ---
+
+Result<> MemoryStore::visit(Keys keys, kv::Revision revision, const Visit& visit) const {
+  values_.visit(keys, revision, [&visit](const CowMap::Item& item) { return visit(view_of(item)); });
+  return {};
+}
+
+Result<std::int64_t> MemoryStore::count(Keys keys, kv::Revision revision) const {
+  return values_.count(keys, revision);
+}
+
+Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> buffer) {
+  const auto owner_before = values_.put(item.key, item.value, item.owner, std::move(buffer));
   if (owner_before.value_or(0) != item.owner) {
     lose(owner_before.value_or(0), item.key);
     gain(item.owner, item.key);
@@ -40,6 +121,8 @@ Result<bool> MemoryStore::erase(BytesView key) {
   lose(owner_before.value_or(0), key);
   return owner_before.has_value();
 }
+
+// --- owners ---
 
 void MemoryStore::gain(std::uint64_t owner, BytesView key) {
   if (owner != 0) owned_[owner].emplace(key);
@@ -58,27 +141,71 @@ Result<std::vector<Bytes>> MemoryStore::owned_by(std::uint64_t owner) const {
   return std::vector<Bytes>(keys->second.begin(), keys->second.end());
 }
 
-void MemoryStore::replace(VersionedMap values) {
-  values_ = std::move(values);
-  owned_.clear();
-  for (auto cursor = values_.now().begin(); const CowMap::Item* item = cursor.item(); cursor.advance()) {
-    gain(item->owner(), item->key());
-  }
+std::size_t MemoryStore::count_owned_by(std::uint64_t owner) const {
+  const auto keys = owned_.find(owner);
+  return keys == owned_.end() ? 0 : keys->second.size();
 }
 
-Result<> MemoryStore::walk(BytesView prefix, BytesView start_after,
-                           const std::function<bool(const KvItem&)>& visit) const {
-  const bool from_first = start_after < prefix || start_after.empty();
-  auto cursor = from_first ? values_.now().lower_bound(prefix) : values_.now().upper_bound(start_after);
-  for (; const CowMap::Item* item = cursor.item(); cursor.advance()) {
-    if (!item->key().starts_with(prefix)) break;
-    const bool goes_on =
-        visit({.version = item->version(), .key = item->key(), .value = item->value(), .owner = item->owner()});
-    if (!goes_on) break;
-  }
-  return {};
+std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
+  if (!values_.has_history() || !values_.leases().find(lease)) return std::nullopt;
+  return kv::owner_of_lease(lease, entry_.version);
 }
 
-Result<std::uint64_t> MemoryStore::count(BytesView prefix) const { return values_.now().count(prefix); }
+// --- copies ---
+
+MemoryStore MemoryStore::frozen() {
+  MemoryStore copy;
+  copy.values_ = values_.frozen();
+  return copy;
+}
+
+node::SnapshotTask MemoryStore::snapshot() {
+  Bytes settings;
+  if (quota_.has_begun()) settings = encode_fields<OwnFields>(settings_file_version, is_counted_, entry_.index, quota_);
+  return [values = values_.copy(), settings = std::move(settings)](node::SnapshotWriter& writer) mutable -> Result<> {
+    // Frees the memory here, and not on the thread that destroys the task.
+    const VersionedMap here = std::move(values);
+    Result<> ok = here.has_history() ? write_history_file(here, writer) : write_kv_file(here.now(), writer);
+    if (!ok || settings.empty()) return ok;
+    ok = writer.begin(settings_file_name);
+    return ok ? writer.append(settings) : ok;
+  };
+}
+
+Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
+  MemoryStore store;
+  std::vector<std::string> files = reader.files();
+  if (std::erase(files, settings_file_name) != 0) {
+    const Result<Bytes> bytes = reader.read(settings_file_name, 0, settings_file_bytes_max);
+    if (!bytes) return fail(bytes);
+    std::uint16_t version = 0;
+    const bool is_valid =
+        decode_fields<OwnFields>(*bytes, version, store.is_counted_, store.entry_.index, store.quota_);
+    if (version > settings_file_version) {
+      return fail(Code::unsupported, "the file settings of the snapshot has version " + std::to_string(version) +
+                                         ": run a newer build");
+    }
+    if (!is_valid || (store.is_counted_ && files != std::vector<std::string>{history_file_name})) {
+      return fail(Code::corrupt, "the file settings of the snapshot is invalid: fetch or take another snapshot");
+    }
+  }
+  if (files == std::vector<std::string>{history_file_name}) {
+    Result<VersionedMap> values = read_history_file(reader);
+    if (!values) return fail(values);
+    store.values_ = std::move(*values);
+  } else if (files == std::vector<std::string>{kv_file_name}) {
+    Result<CowMap> values = read_kv_file(reader);
+    if (!values) return fail(values);
+    store.values_ = VersionedMap(std::move(*values));
+  } else {
+    return fail(Code::corrupt,
+                "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
+                "wrote it");
+  }
+  for (auto cursor = store.values_.now().begin(); const CowMap::Item* item = cursor.item(); cursor.advance()) {
+    store.gain(item->owner(), item->key());
+  }
+  return store;
+}
 
 }  // namespace zraft::machines

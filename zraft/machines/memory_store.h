@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The items of the backend `memory`. A snapshot holds the map by one reference (versioned_map.h) and writes it away
-// from the loop, in the format of kv_file.h, or with a history in that of history_file.h. Each item names its owner.
-// An index of the keys of each owner stands beside them and is not part of a snapshot. It takes some 100 bytes and the
-// key again for each key that has an owner.
+// The store of the backend `memory`: the keys with their history (versioned_map.h), the quota (quota.h), and the rule
+// that numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot.
+//
+// A snapshot has the file of kv_file.h, or with a history that of history_file.h. Since version 7 of the group it has a
+// second file, `settings`, with these fields (base/fields.h):
+//
+//   u16 1 (the format's version), boolean: revisions are counted, u64 index of the last entry, the fields of Quota
 #pragma once
 
 #include <cstdint>
@@ -13,40 +16,67 @@
 #include <set>
 #include <vector>
 
-#include "zraft/machines/kv_rules.h"
+#include "zraft/machines/kv_store.h"
+#include "zraft/machines/quota.h"
 #include "zraft/machines/versioned_map.h"
+#include "zraft/node/large_state.h"
 
 namespace zraft::machines {
 
-// Before the changes of an entry, call values().begin_entry().
+constexpr const char* settings_file_name = "settings";
+
+[[nodiscard]] KvItem view_of(const CowMap::Item& item);
+
 class MemoryStore final : public KvStore {
  public:
-  [[nodiscard]] Result<std::optional<kv::Found>> get(BytesView key) const override;
-  Result<bool> put(const KvItem& item) override;
-  Result<bool> erase(BytesView key) override;
+  // A store that counts its revisions has a history from its start.
+  explicit MemoryStore(bool is_counted = false);
+
+  Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const override;
+  [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision revision) const override;
   [[nodiscard]] Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const override;
-  Result<> walk(BytesView prefix, BytesView start_after,
-                const std::function<bool(const KvItem&)>& visit) const override;
-  [[nodiscard]] Result<std::uint64_t> count(BytesView prefix) const override;
+  Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) override;
+  Result<bool> erase(BytesView key) override;
+  std::uint64_t begin_change(raft::Index entry) override;
+  [[nodiscard]] std::uint64_t version_after(raft::Index entry) const override;
+  [[nodiscard]] kv::Revision revision() const override { return values_.revision(); }
+  [[nodiscard]] kv::Revision compacted() const override { return values_.compacted(); }
+  [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
+  [[nodiscard]] bool has_room(std::int64_t growth) const override { return quota_.has_room(values_, growth); }
 
   // See node::StateMachine::begin_entry().
   void begin_entry(const node::LogEntry& entry);
-  void begin_history();  // does nothing if there is one
+  // Compacts the history as the retention says, and frees at most so many old versions.
+  void forget(ClusterTime time, std::size_t changes_max);
+  void begin_history(raft::Index entry);  // does nothing if there is one
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
   [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
+  [[nodiscard]] bool is_counted() const { return is_counted_; }
+  [[nodiscard]] std::size_t count_owned_by(std::uint64_t owner) const;
+  [[nodiscard]] node::StateUsage usage() const;
 
   [[nodiscard]] VersionedMap& values() { return values_; }
   [[nodiscard]] const VersionedMap& values() const { return values_; }
-  // Visits all keys, to find those with an owner.
-  void replace(VersionedMap values);
+  [[nodiscard]] Quota& quota() { return quota_; }
+  [[nodiscard]] const Quota& quota() const { return quota_; }
+
+  // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
+  [[nodiscard]] MemoryStore frozen();
+  [[nodiscard]] node::SnapshotTask snapshot();
+  // Errors: corrupt, unsupported, those of the reader.
+  [[nodiscard]] static Result<MemoryStore> restored(node::SnapshotReader& reader);
 
  private:
+  void compact_if_restored(std::uint64_t entry);
   void gain(std::uint64_t owner, BytesView key);
   void lose(std::uint64_t owner, BytesView key);
 
   VersionedMap values_;
+  Quota quota_;
+  bool is_counted_;
   node::LogEntry entry_;
   ClusterTime term_began_;
+  ClusterTime last_command_;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See ranges.h. Items are chosen and sorted as pointers, and only those of the result are copied.
+// See ranges.h. Items are chosen and sorted as views, and only those of the result are copied.
 #include "zraft/machines/ranges.h"
 
 #include <algorithm>
@@ -16,125 +16,141 @@ using SortedBy = kv::RangeOperation::SortedBy;
 
 constexpr std::ptrdiff_t sorted_at_least = 100;  // items at a time
 
-struct Chosen {
-  std::vector<const CowMap::Item*> items;
+// Why the chosen items are not all items of the range.
+struct Rest {
   bool has_more = false;  // than the limit
   bool is_cut = false;    // at the end of a page
 };
 
-kv::Revision revision_of(const VersionedMap& values, const kv::RangeOperation& range) {
-  return range.revision <= 0 ? values.revision() : range.revision;
+kv::Revision revision_of(const KvStore& store, const kv::RangeOperation& range) {
+  return range.revision <= 0 ? store.revision() : range.revision;
 }
 
-bool is_wanted(const kv::RangeOperation& range, const CowMap::Item& item) {
-  const auto changed = kv::revision_of_version(item.version());
-  const auto created = kv::revision_of_version(item.created());
+std::size_t limit_of(const kv::RangeOperation& range) {
+  return range.limit > 0 ? static_cast<std::size_t>(range.limit) : SIZE_MAX;
+}
+
+bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
+  const kv::Revision changed = kv::revision_of_version(item.version);
+  const kv::Revision created = kv::revision_of_version(item.created);
   return (range.changed_max == 0 || changed <= range.changed_max) &&
          (range.changed_min == 0 || changed >= range.changed_min) &&
          (range.created_max == 0 || created <= range.created_max) &&
          (range.created_min == 0 || created >= range.created_min);
 }
 
-std::strong_ordering compare(const CowMap::Item& a, const CowMap::Item& b, SortedBy by) {
+std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by) {
   switch (by) {
-    case SortedBy::key: return a.key() <=> b.key();
-    case SortedBy::writes: return a.writes() <=> b.writes();
-    case SortedBy::created: return a.created() <=> b.created();
-    case SortedBy::changed: return a.version() <=> b.version();
-    case SortedBy::value: return a.value() <=> b.value();
+    case SortedBy::key: return a.key <=> b.key;
+    case SortedBy::writes: return a.writes <=> b.writes;
+    case SortedBy::created: return a.created <=> b.created;
+    case SortedBy::changed: return a.version <=> b.version;
+    case SortedBy::value: return a.value <=> b.value;
   }
   return std::strong_ordering::equal;
 }
 
-// Keeps the first `count` items of an order.
-template <class IsBefore>
-void keep_first(std::vector<const CowMap::Item*>& items, std::size_t count, IsBefore is_before) {
-  std::ranges::sort(items, [&is_before](const CowMap::Item* a, const CowMap::Item* b) { return is_before(*a, *b); });
-  items.resize(std::min(items.size(), count));
+// Calls `take` for the first `limit` wanted items in the order of their keys, as far as the page reaches.
+template <class Take>
+Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& range, std::size_t limit,
+                               std::size_t overhead, Take take) {
+  Rest rest;
+  std::size_t taken = 0;
+  std::size_t bytes = 0;
+  const auto visit = [&](const KvItem& item) {
+    if (!is_wanted(range, item)) return true;
+    bytes += overhead + item.key.size() + item.value.size();
+    rest.has_more = taken == limit;
+    rest.is_cut = !rest.has_more && range.page_bytes != 0 && bytes > range.page_bytes && taken != 0;
+    if (rest.has_more || rest.is_cut) return false;
+    ++taken;
+    return take(item);
+  };
+  if (auto ok = store.visit(range.keys, revision_of(store, range), std::ref(visit)); !ok) return fail(ok);
+  return rest;
 }
 
-// `is_before` is ignored if `is_in_order`, the order of the keys. `has_limit_first`: see RangeOperation.
-template <class IsBefore>
-Chosen choose(const VersionedMap& values, const kv::RangeOperation& range, bool is_in_order, bool has_limit_first,
-              IsBefore is_before) {
-  Chosen chosen;
-  auto& items = chosen.items;
-  const bool has_limit = range.limit > 0;
-  const std::size_t limit = has_limit ? static_cast<std::size_t>(range.limit) : SIZE_MAX;
-  std::size_t bytes = 0;
-  values.visit(range.keys, revision_of(values, range), [&](const CowMap::Item& item) {
-    if (!is_wanted(range, item)) return true;
-    if (is_in_order && items.size() == limit) {
-      chosen.has_more = true;
-      return false;
-    }
-    bytes += size_of(item);
-    if (range.page_bytes != 0 && bytes > range.page_bytes && !items.empty()) {
-      chosen.is_cut = true;
-      return false;
-    }
-    items.push_back(&item);
+// The same in the order of `is_before`. `has_limit_first`: see RangeOperation.
+template <class IsBefore, class Take>
+Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, bool has_limit_first,
+                         IsBefore is_before, Take take) {
+  std::vector<KvItem> items;
+  const auto keep_first = [&](std::size_t count) {
+    std::ranges::sort(items, is_before);
+    items.resize(std::min(items.size(), count));
+  };
+  const std::size_t limit = limit_of(range);
+  Result<Rest> rest = take_in_key_order(store, range, SIZE_MAX, item_overhead, [&](const KvItem& item) {
+    items.push_back(item);
     // Of many keys, few may be wanted. One more than the limit shows that there are more.
-    if (has_limit && (std::ssize(items) - sorted_at_least) / 2 > range.limit) keep_first(items, limit + 1, is_before);
+    if (range.limit > 0 && (std::ssize(items) - sorted_at_least) / 2 > range.limit) keep_first(limit + 1);
     return !has_limit_first || items.size() <= limit;
   });
-  if (is_in_order) return chosen;
-  chosen.has_more = items.size() > limit;
-  keep_first(items, limit, is_before);
-  return chosen;
+  if (!rest) return rest;
+  rest->has_more = items.size() > limit;
+  keep_first(limit);
+  std::ranges::for_each(items, take);
+  return rest;
 }
 
 // Equal items stay in the order of their keys.
-Chosen choose(const VersionedMap& values, const kv::RangeOperation& range) {
-  const bool is_in_order = range.sorted_by == SortedBy::key && !range.is_descending;
-  const auto is_before = [&range](const CowMap::Item& a, const CowMap::Item& b) {
+template <class Take>
+Result<Rest> take_chosen(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead, Take take) {
+  if (is_in_key_order(range)) return take_in_key_order(store, range, limit_of(range), overhead, take);
+  const auto is_before = [&range](const KvItem& a, const KvItem& b) {
     const std::strong_ordering order = compare(a, b, range.sorted_by);
-    return std::is_eq(order) ? a.key() < b.key() : std::is_lt(order) != range.is_descending;
+    return std::is_eq(order) ? a.key < b.key : std::is_lt(order) != range.is_descending;
   };
-  return choose(values, range, is_in_order, range.has_limit_first, is_before);
+  return take_sorted(store, range, range.has_limit_first, is_before, take);
 }
 
 }  // namespace
 
-kv::Stored stored_of(const CowMap::Item& item, bool without_value) {
-  return {.key = Bytes(item.key()),
-          .value = without_value ? Bytes() : Bytes(item.value()),
-          .created = kv::revision_of_version(item.created()),
-          .changed = kv::revision_of_version(item.version()),
-          .writes = static_cast<std::int64_t>(item.writes()),
-          .owner = item.owner()};
+kv::Stored stored_of(const KvItem& item, bool without_value) {
+  return {.key = Bytes(item.key),
+          .value = without_value ? Bytes() : Bytes(item.value),
+          .created = kv::revision_of_version(item.created),
+          .changed = kv::revision_of_version(item.version),
+          .writes = static_cast<std::int64_t>(item.writes),
+          .owner = item.owner};
 }
 
-std::size_t size_of(const CowMap::Item& item) { return item_overhead + item.key().size() + item.value().size(); }
+std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value.size(); }
 
-kv::RangeResult read(const VersionedMap& values, const kv::RangeOperation& range) {
-  kv::RangeResult result{.revision = values.revision()};
-  if (!range.without_count) result.count = values.count(range.keys, revision_of(values, range));
+bool is_in_key_order(const kv::RangeOperation& range) {
+  return range.sorted_by == SortedBy::key && !range.is_descending;
+}
+
+Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead) {
+  kv::RangeResult result{.revision = store.revision()};
+  if (!range.without_count) {
+    const Result<std::int64_t> count = store.count(range.keys, revision_of(store, range));
+    if (!count) return fail(count);
+    result.count = *count;
+  }
   if (range.only_count) return result;
-  const Chosen chosen = choose(values, range);
-  result.has_more = chosen.has_more;
-  result.is_cut = chosen.is_cut;
-  result.items.reserve(chosen.items.size());
-  for (const CowMap::Item* item : chosen.items) result.items.push_back(stored_of(*item, range.without_values));
+  const Result<Rest> rest = take_chosen(store, range, overhead, [&](const KvItem& item) {
+    result.items.push_back(stored_of(item, range.without_values));
+    return true;
+  });
+  if (!rest) return fail(rest);
+  result.has_more = rest->has_more;
+  result.is_cut = rest->is_cut;
   return result;
 }
 
-std::size_t result_size(const VersionedMap& values, const kv::RangeOperation& range, bool may_change,
-                        std::size_t enough) {
-  const auto size = [&range](const CowMap::Item& item) {
-    return size_of(item) - (range.without_values ? item.value().size() : 0);
+Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range, bool may_change,
+                                std::size_t enough) {
+  const auto size = [&range](const KvItem& item) {
+    return size_of(item) - (range.without_values ? item.value.size() : 0);
   };
   std::size_t bytes = 0;
-  if (range.limit <= 0) {
-    values.visit(range.keys, revision_of(values, range), [&](const CowMap::Item& item) {
-      if (is_wanted(range, item)) bytes += size(item);
-      return bytes <= enough;
-    });
-    return bytes;
-  }
-  const auto is_larger = [&size](const CowMap::Item& a, const CowMap::Item& b) { return size(a) > size(b); };
-  const Chosen chosen = may_change ? choose(values, range, false, false, is_larger) : choose(values, range);
-  for (const CowMap::Item* item : chosen.items) bytes += size(*item);
+  const auto add = [&](const KvItem& item) { return (bytes += size(item)) <= enough; };
+  const auto is_larger = [&size](const KvItem& a, const KvItem& b) { return size(a) > size(b); };
+  const Result<Rest> rest = range.limit <= 0 ? take_in_key_order(store, range, SIZE_MAX, item_overhead, add)
+                            : may_change     ? take_sorted(store, range, false, is_larger, add)
+                                             : take_chosen(store, range, item_overhead, add);
+  if (!rest) return fail(rest);
   return bytes;
 }
 

@@ -1,25 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads a range of etcd: filters, sorts and limits its keys, and tells the size of the result without making it.
+// Reads a range of keys: filters, sorts and limits them, and tells the size of the result without making it. Only
+// stores with revisions can be read in another order than that of the keys. Errors: those of the store.
 #pragma once
 
 #include <cstddef>
 
-#include "zraft/kv/revisions.h"
-#include "zraft/machines/versioned_map.h"
+#include "zraft/machines/kv_store.h"
 
 namespace zraft::machines {
 
 constexpr std::size_t item_overhead = 64;  // of an item in a result, besides its key and value
 
-[[nodiscard]] kv::Stored stored_of(const CowMap::Item& item, bool without_value = false);
-[[nodiscard]] std::size_t size_of(const CowMap::Item& item);
+[[nodiscard]] kv::Stored stored_of(const KvItem& item, bool without_value = false);
+[[nodiscard]] std::size_t size_of(const KvItem& item);
+[[nodiscard]] bool is_in_key_order(const kv::RangeOperation& range);
 
-// Both require: `values` has the revision of the range.
-[[nodiscard]] kv::RangeResult read(const VersionedMap& values, const kv::RangeOperation& range);
+// Both require: the store has the revision of the range. `overhead`: of an item in a page.
+[[nodiscard]] Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range,
+                                           std::size_t overhead = item_overhead);
 // The size of the items that read() returns, or any number above `enough`. `may_change`: keys are written or deleted
 // before the read. Then the limit may choose any of the present items, so the largest ones count.
-[[nodiscard]] std::size_t result_size(const VersionedMap& values, const kv::RangeOperation& range, bool may_change,
-                                      std::size_t enough);
+[[nodiscard]] Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range, bool may_change,
+                                              std::size_t enough);
 
 }  // namespace zraft::machines

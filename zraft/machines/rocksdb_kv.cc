@@ -107,13 +107,11 @@ class Database final : public KvStore {
   // Errors: corrupt, unsupported, no_space, io.
   static Result<std::unique_ptr<Database>> open(const std::string& path, bool must_exist);
 
-  [[nodiscard]] Result<std::optional<kv::Found>> get(BytesView key) const override;
-  Result<bool> put(const KvItem& item) override;
-  Result<bool> erase(BytesView key) override;
+  Result<> visit(Keys keys, kv::Revision, const Visit& visit) const override;
+  [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision) const override;
   [[nodiscard]] Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const override;
-  Result<> walk(BytesView prefix, BytesView start_after,
-                const std::function<bool(const KvItem&)>& visit) const override;
-  [[nodiscard]] Result<std::uint64_t> count(BytesView prefix) const override;
+  Result<bool> put(const KvItem& item, std::shared_ptr<const void>) override;
+  Result<bool> erase(BytesView key) override;
 
   // Writes the pending changes, the session records and the index of the entry atomically.
   Result<> commit(raft::Index index, const std::vector<node::SessionRecord>& records);
@@ -128,7 +126,7 @@ class Database final : public KvStore {
   explicit Database(std::string path) : path_(std::move(path)) {}
   Result<> read_applied();
   // Returns the owner of the key, 0 if it has none, or nothing if the key does not exist.
-  [[nodiscard]] Result<std::optional<std::uint64_t>> owner_of(BytesView key) const;
+  [[nodiscard]] Result<std::optional<std::uint64_t>> owner_of_key(BytesView key) const;
   [[nodiscard]] Result<KvItem> item_of(BytesView key, BytesView stored_value) const;
   Result<> stage_put(const Bytes& stored, const Bytes& value);
   Result<> stage_erase(const Bytes& stored);
@@ -182,29 +180,14 @@ Result<KvItem> Database::item_of(BytesView key, BytesView stored_value) const {
   const std::uint64_t version = in.u64();
   const std::uint64_t owner = in.u64();
   if (in.failed()) return damaged(path_, "a value is too short");
-  return KvItem{.version = version, .key = key, .value = in.rest(), .owner = owner};
+  return KvItem{.key = key, .value = in.rest(), .version = version, .owner = owner, .created = version, .writes = 1};
 }
 
-Result<std::optional<kv::Found>> Database::get(BytesView key) const {
-  const Bytes stored = stored_key(key);
-  rocksdb::PinnableSlice value;
-  const rocksdb::Status status = db_->Get({}, db_->DefaultColumnFamily(), slice_of(stored), &value);
-  if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return fail_as(status, path_);
-  const Result<KvItem> item = item_of(key, view_of(value));
-  if (!item) return fail(item);
-  return kv::Found{.version = item->version, .value = Bytes(item->value), .owner = item->owner};
-}
-
-Result<std::optional<std::uint64_t>> Database::owner_of(BytesView key) const {
-  const Bytes stored = stored_key(key);
-  rocksdb::PinnableSlice value;
-  const rocksdb::Status status = db_->Get({}, db_->DefaultColumnFamily(), slice_of(stored), &value);
-  if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return fail_as(status, path_);
-  const Result<KvItem> item = item_of(key, view_of(value));
-  if (!item) return fail(item);
-  return item->owner;
+Result<std::optional<std::uint64_t>> Database::owner_of_key(BytesView key) const {
+  std::optional<std::uint64_t> owner;
+  const auto take = [&owner](const KvItem& item) { return (owner = item.owner).has_value(); };
+  if (auto ok = visit(Keys(key), revision(), take); !ok) return fail(ok);
+  return owner;
 }
 
 Result<> Database::stage_put(const Bytes& stored, const Bytes& value) {
@@ -214,8 +197,8 @@ Result<> Database::stage_put(const Bytes& stored, const Bytes& value) {
 Result<> Database::stage_erase(const Bytes& stored) { return checked(batch_.Delete(slice_of(stored)), path_); }
 
 // An entry writes or deletes a key at most once, so the pending batch need not be read.
-Result<bool> Database::put(const KvItem& item) {
-  const Result<std::optional<std::uint64_t>> before = owner_of(item.key);
+Result<bool> Database::put(const KvItem& item, std::shared_ptr<const void>) {
+  const Result<std::optional<std::uint64_t>> before = owner_of_key(item.key);
   if (!before) return fail(before);
   Bytes value;
   value.reserve(numbers_size + item.value.size());
@@ -235,7 +218,7 @@ Result<bool> Database::put(const KvItem& item) {
 }
 
 Result<bool> Database::erase(BytesView key) {
-  const Result<std::optional<std::uint64_t>> before = owner_of(key);
+  const Result<std::optional<std::uint64_t>> before = owner_of_key(key);
   if (!before) return fail(before);
   if (!*before) return false;
   if (auto ok = stage_erase(stored_key(key)); !ok) return fail(ok);
@@ -256,17 +239,20 @@ Result<> Database::walk_stored(BytesView prefix, BytesView from,
   return checked(at->status(), path_);
 }
 
-Result<> Database::walk(BytesView prefix, BytesView start_after,
-                        const std::function<bool(const KvItem&)>& visit) const {
-  const bool from_first = start_after < prefix || start_after.empty();
-  const Bytes stored_prefix = stored_key(prefix);
-  const Bytes from = from_first ? stored_prefix : stored_key(start_after);
-  return walk_stored(stored_prefix, from, [&](BytesView stored, BytesView value) -> Result<bool> {
-    if (!from_first && stored == from) return true;
+Result<> Database::visit(Keys keys, kv::Revision, const Visit& visit) const {
+  const Bytes first = stored_key(keys.key);
+  const auto take = [&](BytesView stored, BytesView value) -> Result<bool> {
+    if (keys.ends_before(stored.substr(1))) return false;
     const Result<KvItem> item = item_of(stored.substr(1), value);
     if (!item) return fail(item);
     return visit(*item);
-  });
+  };
+  if (!keys.is_one_key()) return walk_stored(stored_key({}), first, take);
+  rocksdb::PinnableSlice value;
+  const rocksdb::Status status = db_->Get({}, db_->DefaultColumnFamily(), slice_of(first), &value);
+  if (!status.ok()) return status.IsNotFound() ? Result<>() : fail_as(status, path_);
+  const Result<bool> taken = take(first, view_of(value));
+  return taken ? Result<>() : fail(taken);
 }
 
 Result<std::vector<Bytes>> Database::owned_by(std::uint64_t owner) const {
@@ -280,10 +266,9 @@ Result<std::vector<Bytes>> Database::owned_by(std::uint64_t owner) const {
   return keys;
 }
 
-Result<std::uint64_t> Database::count(BytesView prefix) const {
-  std::uint64_t counted = 0;
-  const auto visit = [&counted](const KvItem&) { return ++counted, true; };
-  if (auto ok = walk(prefix, {}, visit); !ok) return fail(ok);
+Result<std::int64_t> Database::count(Keys keys, kv::Revision revision) const {
+  std::int64_t counted = 0;
+  if (auto ok = visit(keys, revision, [&counted](const KvItem&) { return ++counted, true; }); !ok) return fail(ok);
   return counted;
 }
 
@@ -431,7 +416,9 @@ Result<std::unique_ptr<RocksKv>> RocksKv::open(const std::string& directory, KvL
 
 KeyFinder RocksKv::key_finder() const noexcept { return kv::key_finder(); }
 
-Result<> RocksKv::admit(BytesView command) const { return admit_command(command, state_->limits); }
+Result<> RocksKv::admit(BytesView command) const {
+  return kv::is_revision_command(command) ? no_revisions() : admit_command(command, state_->limits);
+}
 
 node::Applied RocksKv::apply(const node::Command& command) {
   Result<node::Applied> applied = apply_command(*state_->database, command);
@@ -454,6 +441,7 @@ Result<> RocksKv::load_session_records(const std::function<void(BytesView key, B
 }
 
 Result<node::Queried> RocksKv::query(BytesView query) const {
+  if (kv::is_revision_query(query)) return no_revisions();
   return answer_query(*state_->database, query, state_->limits);
 }
 

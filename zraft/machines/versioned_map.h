@@ -5,13 +5,12 @@
 // write costs about the same with and without a history. Deleted keys are in a map of their own until their deletion is
 // compacted.
 //
-// The history has an end by age and by size. Both follow from the entries of the log, so all members forget the same.
-// Memory is freed in small steps with the next entries. Laws:
+// After a compaction, memory is freed in small steps with the next entries. Laws:
 //   1. Revisions from compacted() on can be read. Nothing outside this class depends on older ones, or on how much of
 //      them is freed already.
 //   2. Members with the same entries have the same digest, whichever snapshots they have restored.
 //
-// A copy for a snapshot takes constant time, and can be read on another thread.
+// A copy shares the keys and their history, and can be read on another thread.
 #pragma once
 
 #include <algorithm>
@@ -24,13 +23,10 @@
 #include "zraft/base/time.h"
 #include "zraft/machines/change_log.h"
 #include "zraft/machines/cow_map.h"
+#include "zraft/machines/kv_store.h"
 #include "zraft/machines/lease_table.h"
 
 namespace zraft::machines {
-
-// Long enough for clients that read a long list page by page. A store that changes faster keeps less.
-constexpr Duration history_age = Duration::seconds(600);
-constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
 
 class VersionedMap {
  public:
@@ -47,11 +43,11 @@ class VersionedMap {
   VersionedMap(VersionedMap&&) = default;
   VersionedMap& operator=(VersionedMap&&) = default;
   [[nodiscard]] VersionedMap copy();
+  // A copy without the leases and moments, and in which changes() is 0. Only its ranges can be read.
+  [[nodiscard]] VersionedMap frozen();
 
-  // An entry of the log begins. All changes until the next call have its index as version.
-  void begin_entry(std::uint64_t index) { entry_ = index; }
-  // Drops the history that is too old or too large. Call it for each command.
-  void forget(ClusterTime time);
+  // All changes until the next call have this version.
+  void begin_change(std::uint64_t version) { version_ = version; }
   void begin_history();  // does nothing if there is one
   [[nodiscard]] bool has_history() const { return history_ != nullptr; }
 
@@ -62,6 +58,8 @@ class VersionedMap {
   std::optional<std::uint64_t> erase(BytesView key);
 
   [[nodiscard]] const CowMap& now() const { return now_; }
+  // Of the keys and leases, as the quota counts them.
+  [[nodiscard]] std::uint64_t data_bytes() const;
   // A number for the whole state, in constant time.
   [[nodiscard]] std::uint64_t digest() const;
 
@@ -73,8 +71,9 @@ class VersionedMap {
   [[nodiscard]] const Item* find(BytesView key, kv::Revision revision) const;
   // Calls `visit` for the items of a range, in order, until it returns false.
   template <class Visit>
-  void visit(const kv::KeyRange& keys, kv::Revision revision, Visit visit) const;
-  [[nodiscard]] std::int64_t count(const kv::KeyRange& keys, kv::Revision revision) const;
+  void visit(Keys keys, kv::Revision revision, Visit visit) const;
+  // The time depends on the keys of the range that were created or deleted since the revision, and not on the others.
+  [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
   // Calls `visit` for the changes from this revision on, until it returns false.
   template <class Visit>
   void visit_changes(kv::Revision from, Visit visit) const {
@@ -83,9 +82,11 @@ class VersionedMap {
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   // Requires: compacted() < revision <= revision().
   void compact(kv::Revision revision);
-  // Compacts up to the present entry if the history reaches back before a restore. Clients may have seen changes of the
-  // former group that the backup lacks, so they must not continue from its revisions.
-  void compact_if_restored();
+  // Makes this later revision the present one, and the lowest that can be read.
+  void skip_to(kv::Revision revision) { history_->numbers.revision = history_->numbers.compacted = revision; }
+  // At least the number of items that a read of the range at this revision passes, besides those that it finds.
+  [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
+  [[nodiscard]] bool has_compacted_changes() const;
   // Frees at most this many old versions.
   void free_compacted(std::size_t changes_max);
 
@@ -102,10 +103,11 @@ class VersionedMap {
   };
   [[nodiscard]] const Numbers& numbers() const { return history_->numbers; }
   [[nodiscard]] const std::deque<Moment>& moments() const { return history_->moments; }
+  [[nodiscard]] std::deque<Moment>& moments() { return history_->moments; }
   // The state before the first change that is kept.
   template <class Visit>
   void visit_first_state(Visit visit) const {
-    this->visit({.key = {}, .end = Bytes(kv::no_end)}, first_state(), visit);
+    this->visit({{}, kv::no_end}, first_state(), visit);
   }
   // Restores a map from the same parts: first its items without their changes, then put() and erase() for each change.
   void add_first(const CowMap::NewItem& item) { now_.exchange(item); }
@@ -125,15 +127,16 @@ class VersionedMap {
 
   CowMap now_;
   std::unique_ptr<History> history_;
-  std::uint64_t entry_ = 0;
+  std::uint64_t version_ = 0;
 };
 
 template <class Visit>
-void VersionedMap::visit(const kv::KeyRange& keys, kv::Revision revision, Visit visit) const {
-  const auto is_over = [&keys](const Item* item) {
-    return item == nullptr ||
-           (keys.end.empty() ? item->key() != keys.key : keys.end != kv::no_end && item->key() >= keys.end);
-  };
+void VersionedMap::visit(Keys keys, kv::Revision revision, Visit visit) const {
+  if (keys.is_one_key()) {
+    if (const Item* item = find(keys.key, revision)) visit(*item);
+    return;
+  }
+  const auto is_over = [&keys](const Item* item) { return item == nullptr || keys.ends_before(item->key()); };
   CowMap::Cursor now = now_.lower_bound(keys.key);
   if (history_ == nullptr || revision >= this->revision()) {
     for (; !is_over(now.item()); now.advance()) {

@@ -63,7 +63,8 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   [[nodiscard]] const std::string& address() const { return status_.address; }
   [[nodiscard]] bool is_up() const { return status_.is_up; }
   [[nodiscard]] std::uint16_t version() const { return version_; }
-  void beat(const Bytes& body);
+  [[nodiscard]] std::optional<node::Room> room() const { return room_; }
+  void beat(Beat beat);
   // Returns true if the process at the other side was lost, came back or was restarted since the last call.
   [[nodiscard]] bool review();
   // Returns nothing if the host was lost at the last review().
@@ -104,6 +105,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   std::uint64_t run_ = 0;            // `run` of the process at the other side, while the link is up
   std::uint16_t version_ = 0;        // the latest that the other side supports, while the link is up
   std::uint64_t lives_as_ = 0;       // `run` of the process that was alive at the last review(); 0: none
+  std::optional<node::Room> room_;  // of that process, or of the last one that was alive
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
@@ -239,7 +241,9 @@ void PeerMesh::HostLink::send(const PeerFrame& frame) {
   ++status_.dropped;
 }
 
-void PeerMesh::HostLink::beat(const Bytes& body) {
+void PeerMesh::HostLink::beat(Beat beat) {
+  if (std::min(version_, mesh_.settings_.version) < version_of_room) beat.room.reset();
+  const Bytes body = encode(beat);
   if (status_.is_up && has_room(body.size())) link_->send(node::FrameKind::beat, {piece_of(body)});
 }
 
@@ -248,6 +252,7 @@ bool PeerMesh::HostLink::review() {
   const auto beat = mesh_.heard_.find(run_);
   const bool lives = run_ != 0 && beat != mesh_.heard_.end() &&
                      mesh_.loop_.now() - beat->second.when < mesh_.settings_.lost_after;
+  if (lives) room_ = beat->second.room;
   const std::uint64_t before = std::exchange(lives_as_, lives ? run_ : 0);
   return before != lives_as_;
 }
@@ -292,6 +297,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   // for `member`, answers are sent to `address`.
   void hear(raft::NodeId member, const std::string& address) override;
   [[nodiscard]] std::optional<Instant> heard(raft::NodeId member) const override;
+  [[nodiscard]] std::optional<node::Room> least_room() const override;
   [[nodiscard]] bool may_campaign() override { return mesh_.may_campaign(); }
   [[nodiscard]] bool uses(const std::vector<const HostLink*>& links) const;
 
@@ -346,6 +352,15 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
   if (is_here(member)) return mesh_.loop_.now();
   const HostLink* link = link_to(member);
   return link == nullptr ? std::nullopt : link->heard();
+}
+
+std::optional<node::Room> PeerMesh::GroupTransport::least_room() const {
+  std::optional<node::Room> least;
+  for (const Route& route : routes_) {
+    const std::optional<node::Room> room = is_here(route.member) ? std::nullopt : link_to(route.member)->room();
+    if (room) least = room->least(least.value_or(*room));
+  }
+  return least;
 }
 
 bool PeerMesh::GroupTransport::uses(const std::vector<const HostLink*>& links) const {
@@ -418,10 +433,9 @@ void PeerMesh::heard_at(const std::string& address) {
   if (const auto found = links_.find(address); found != links_.end()) found->second->retry_now();
 }
 
-std::vector<PeerMesh::MemberKey> PeerMesh::beat() {
+std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) {
   // Each shard of a process sends its own beats. Basing the numbers on the shared clock puts them in one order.
   beats_ = std::max(beats_ + 1, static_cast<std::uint64_t>(loop_.now().ns));
-  const Bytes body = encode(Beat{.run = settings_.run, .number = beats_});
   const Instant now = loop_.now();
   // After a break, the beats of the other hosts may wait in the sockets. So this loop first reads them.
   const bool was_away = reviewed_ != Instant{} && settings_.lost_after / 2 < now - reviewed_;
@@ -429,7 +443,7 @@ std::vector<PeerMesh::MemberKey> PeerMesh::beat() {
   was_late_ = was_away && !was_late_;
   std::vector<const HostLink*> changed;
   for (const auto& [address, link] : links_) {
-    link->beat(body);
+    link->beat({.run = settings_.run, .number = beats_, .room = room});
     if (!was_late_ && link->review()) changed.push_back(link.get());
   }
   std::erase_if(heard_, [&](const auto& one) { return forget_after < now - one.second.when; });
@@ -465,8 +479,8 @@ bool PeerMesh::may_campaign() {
 
 // Ignores late and repeated beats, because they do not show that the host is alive now.
 void PeerMesh::heard_beat(const Beat& beat) {
-  const auto [known, is_new] = heard_.try_emplace(beat.run, LastBeat{loop_.now(), beat.number});
-  if (!is_new && known->second.number < beat.number) known->second = {loop_.now(), beat.number};
+  const auto [known, is_new] = heard_.try_emplace(beat.run, LastBeat{loop_.now(), beat.number, beat.room});
+  if (!is_new && known->second.number < beat.number) known->second = {loop_.now(), beat.number, beat.room};
 }
 
 PeerMesh::Route PeerMesh::use(raft::NodeId member, const PeerName& peer) {

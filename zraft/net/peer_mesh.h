@@ -97,9 +97,9 @@ class PeerMesh {
 
   // Call at regular intervals, several times in `lost_after`. Sends a beat to all other hosts and checks theirs.
   // Returns the members in this process (group and id) that have a link to a host that was lost, came back or was
-  // restarted since the last call. They must be woken.
+  // restarted since the last call. They must be woken. `room`: see Beat.
   using MemberKey = std::pair<raft::GroupId, raft::NodeId>;
-  [[nodiscard]] std::vector<MemberKey> beat();
+  [[nodiscard]] std::vector<MemberKey> beat(std::optional<node::Room> room = {});
   // Call when a beat of another host has arrived.
   void heard_beat(const Beat& beat);
 
@@ -129,6 +129,7 @@ class PeerMesh {
   struct LastBeat {
     Instant when;
     std::uint64_t number = 0;
+    std::optional<node::Room> room;
   };
   std::uint64_t beats_ = 0;
   std::map<std::uint64_t, LastBeat> heard_;  // by `run`, the number of the sending process

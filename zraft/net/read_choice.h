@@ -36,7 +36,9 @@ struct ReadChoice {
     choice.staleness_max = staleness_max;
     return choice;
   }
-  // Sees what was written up to this log entry, for example the last write of this client, without the leader.
+  // Sees what was written up to this log entry, for example the last write of this client, without the leader. The
+  // version of the write may stand for its index. In a group with counted revisions, a member that has not reached the
+  // number, both as an index and as a version, asks the leader.
   [[nodiscard]] static ReadChoice after(std::uint64_t index) {
     ReadChoice choice(Consistency::after);
     choice.index = index;

@@ -76,6 +76,10 @@ struct PeerStatus {
   std::uint16_t version = 0;
   std::uint16_t version_newest = 0;
   std::string etcd_address;  // where this host serves the API of etcd, "host:port"; empty: nowhere
+  // The store of the backend `memory`, in bytes (docs/store.md). 0: another backend, or a host before version 7.
+  std::uint64_t data_bytes = 0;
+  std::uint64_t history_bytes = 0;
+  std::uint64_t quota_bytes = 0;  // 0: none
   // Only reported if the request names the group.
   std::vector<LeaderChange> leader_changes;   // oldest first
   std::vector<SessionStatus> first_sessions;  // of a leader: up to 100 open sessions

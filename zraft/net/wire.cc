@@ -30,6 +30,11 @@ static_assert(is_alternative<1, raft::Body, raft::RequestPreVote> && is_alternat
               is_alternative<16, raft::Body, raft::LostEntries> && std::variant_size_v<raft::Body> == 16);
 
 struct PeerFields {
+  static void list(Is<node::Room> auto& self, auto& fields) { fields(self.total, self.left); }
+  static void list(Is<Beat> auto& self, auto& fields) {
+    fields(self.run, self.number);
+    fields.ending(self.room, [](const auto& room) { return room.has_value(); });
+  }
   static void list(Is<raft::Position> auto& self, auto& fields) { fields(self.term, self.index); }
   static void list(Is<raft::RequestPreVote> auto& self, auto& fields) {
     fields(self.proposed, self.last, self.membership);
@@ -140,11 +145,11 @@ Result<TurnedAway> decode_turned_away(BytesView bytes) {
   return turned_away;
 }
 
-Bytes encode(const Beat& beat) { return encode_fields<PeerFields>(beat.run, beat.number); }
+Bytes encode(const Beat& beat) { return encode_fields<PeerFields>(beat); }
 
 Result<Beat> decode_beat(BytesView bytes) {
   Beat beat;
-  if (!decode_fields<PeerFields>(bytes, beat.run, beat.number)) return fail(Code::corrupt, "beat: invalid format");
+  if (!decode_fields<PeerFields>(bytes, beat)) return fail(Code::corrupt, "beat: invalid format");
   return beat;
 }
 

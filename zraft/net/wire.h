@@ -18,6 +18,7 @@
 #include "zraft/net/status.h"
 #include "zraft/node/network.h"
 #include "zraft/node/state_machine.h"
+#include "zraft/node/transport.h"
 #include "zraft/raft/message.h"
 
 namespace zraft::net {
@@ -47,7 +48,9 @@ struct Hello {
 struct Beat {
   std::uint64_t run = 0;
   std::uint64_t number = 0;
+  std::optional<node::Room> room = {};  // since version 7
 };
+constexpr std::uint16_t version_of_room = 7;
 
 // The answer to a Raft message for a member that does not run on this host.
 struct TurnedAway {

@@ -135,6 +135,7 @@ struct ServiceFields {
       fields(peer.log_syncs, peer.log_sync_us, peer.leader_changes, peer.first_sessions);
       fields(peer.version, peer.version_newest);
       if (version >= 5) fields(peer.etcd_address);
+      if (version >= 7) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes);
     }
   }
 };

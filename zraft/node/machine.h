@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "zraft/node/large_state.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/record.h"
 
@@ -55,6 +56,9 @@ class Machine {
   virtual Result<SnapshotTask> snapshot() = 0;
   virtual Result<> restore(SnapshotReader& reader) = 0;
   [[nodiscard]] virtual bool may_block() const = 0;
+  // See large_state.h.
+  [[nodiscard]] virtual LargeState* large_state() { return nullptr; }
+  [[nodiscard]] virtual bool is_long(const raft::Record& /*record*/) const { return false; }
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };
 

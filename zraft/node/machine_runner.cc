@@ -49,6 +49,7 @@ struct MachineRunner::Batch {
   std::vector<raft::Record> records;
   std::vector<Outcome> outcomes;  // of the applied entries; fewer than `records` if the time was up
   std::optional<Error> failure;   // of the entry after them
+  bool is_next_long = false;      // the entry after them must not run on the loop
 };
 
 MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raft::GroupId group, raft::Index applied,
@@ -58,9 +59,12 @@ MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raf
       rules_(rules),
       group_(group),
       may_block_(seams_.machine->may_block()),
+      large_state_(seams_.machine->large_state()),
       applied_(applied),
       snapshot_(snapshot),
-      retry_after_(rules.retry_min) {}
+      retry_after_(rules.retry_min) {
+  read_usage();
+}
 
 MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
 
@@ -72,9 +76,9 @@ void MachineRunner::feed(std::vector<raft::Record> records, bool may_wait) {
   if (!may_wait && !queue_.empty()) pump();
 }
 
-void MachineRunner::ask(Bytes query, Answer answer) {
-  if (state_ == State::stopped) return answer(fail(Code::stopped, why_stopped_));
-  questions_.emplace_back(std::move(query), std::move(answer));
+void MachineRunner::ask(Bytes query, Answer answer, Instant deadline) {
+  if (state_ == State::stopped) return answer(fail(Code::stopped, why_stopped_), applied_);
+  questions_.push_back({.query = std::move(query), .answer = std::move(answer), .deadline = deadline});
   pump();
 }
 
@@ -122,8 +126,11 @@ void MachineRunner::stop(const std::string& why) {
   queue_.clear();
   looks_.clear();
   to_install_.reset();
-  for (Answer& answer : std::exchange(asked_, {})) answer(fail(Code::stopped, why));
-  for (auto& [query, answer] : std::exchange(questions_, {})) answer(fail(Code::stopped, why));
+  if (frozen_answer_ != nullptr) asked_.push_back(std::exchange(frozen_answer_, nullptr));
+  for (Answer& answer : std::exchange(asked_, {})) answer(fail(Code::stopped, why), applied_);
+  for (auto* all : {&long_questions_, &questions_}) {
+    for (Question& one : std::exchange(*all, {})) one.answer(fail(Code::stopped, why), applied_);
+  }
   for (auto* all : {&served_, &waiting_}) {
     for (Saved& saved : std::exchange(*all, {})) saved(fail(Code::stopped, why));
   }
@@ -139,7 +146,7 @@ void MachineRunner::pump() {
   if (is_resting_) return;
   const auto life = lifetime_.watch();
   const auto has_more = [this] {
-    return to_install_ || !looks_.empty() || !questions_.empty() || !queue_.empty() || must_take();
+    return to_install_ || !looks_.empty() || !questions_.empty() || !queue_.empty() || must_take() || may_answer_long();
   };
   const Instant end = seams_.loop.now() + batch_time_on_loop;
   while (!life.is_over() && state_ == State::idle && has_more()) {
@@ -164,22 +171,24 @@ void MachineRunner::pump_once() {
   if (to_install_) return restore();
   if (must_take()) return take();
   if (!looks_.empty()) return look();
-  const bool is_turn_of_queue = questions_.empty() || (answered_last_ && !queue_.empty());
+  const bool is_turn_of_queue = (questions_.empty() && !may_answer_long()) || (answered_last_ && !queue_.empty());
   answered_last_ = !is_turn_of_queue;
   if (is_turn_of_queue) return apply_batch();
-  answer_some();
+  if (may_answer_long()) return answer_long();
+  may_block_ ? answer_some() : answer_on_loop();
 }
 
 // Requires: called by pump(), which continues with the next task.
 template <class T>
-void MachineRunner::on_machine(std::move_only_function<T(Machine&)> work, std::move_only_function<void(T)> then) {
+void MachineRunner::on_machine(bool is_long, std::move_only_function<T(Machine&)> work,
+                               std::move_only_function<void(T)> then) {
   state_ = State::busy;
   const auto end = [this](auto& told, T result) {
     if (state_ == State::stopped) return;
     state_ = State::idle;
     told(std::move(result));
   };
-  if (!may_block_) {
+  if (!may_block_ && !is_long) {
     T result = work(*seams_.machine);
     return end(then, std::move(result));
   }
@@ -208,9 +217,13 @@ void MachineRunner::apply_batch() {
   batch.outcomes.reserve(batch.records.size());
   last_batch_.begun = seams_.loop.now();
   const Instant end = last_batch_.begun + (may_block_ ? batch_time_on_worker : batch_time_on_loop);
+  const bool is_on_worker = may_block_ || std::exchange(is_next_long_, false);
   on_machine<Batch>(
-      [batch = std::move(batch), &loop = seams_.loop, end](Machine& machine) mutable {
+      is_on_worker,
+      [batch = std::move(batch), &loop = seams_.loop, end, is_on_worker](Machine& machine) mutable {
         for (const raft::Record& record : batch.records) {
+          batch.is_next_long = !is_on_worker && machine.is_long(record);
+          if (batch.is_next_long) break;
           Result<Outcome> outcome = apply_one(machine, record);
           if (!outcome) {
             batch.failure = outcome.error();
@@ -226,6 +239,8 @@ void MachineRunner::apply_batch() {
 
 void MachineRunner::end_batch(Batch batch) {
   last_batch_.ended = seams_.loop.now();
+  is_next_long_ = batch.is_next_long;
+  if (!batch.failure) read_usage();
   for (std::size_t at = 0; at < batch.outcomes.size(); ++at) queue_.pop_front();
   const auto life = lifetime_.watch();
   for (std::size_t at = 0; at < batch.outcomes.size(); ++at) {
@@ -242,19 +257,69 @@ void MachineRunner::end_batch(Batch batch) {
 void MachineRunner::look() {
   auto [now, then] = std::move(looks_.front());
   looks_.pop_front();
-  on_machine<Sessions>([now](Machine& machine) { return machine.sessions(now); }, std::move(then));
+  on_machine<Sessions>(false, [now](Machine& machine) { return machine.sessions(now); }, std::move(then));
+}
+
+void MachineRunner::read_usage() {
+  if (large_state_ != nullptr) usage_ = large_state_->usage();
+}
+
+// --- queries ---
+
+void MachineRunner::answer_on_loop() {
+  const auto life = lifetime_.watch();
+  const Instant end = seams_.loop.now() + batch_time_on_loop;
+  do {
+    Question question = std::move(questions_.front());
+    questions_.pop_front();
+    if (large_state_ != nullptr && large_state_->is_long_query(question.query)) {
+      long_questions_.push_back(std::move(question));
+      continue;
+    }
+    state_ = State::busy;
+    Result<Queried> result = guarded([&] { return seams_.machine->query(question.query); });
+    if (state_ == State::busy) state_ = State::idle;
+    question.answer(std::move(result), applied_);
+  } while (!life.is_over() && state_ == State::idle && !questions_.empty() && seams_.loop.now() <= end);
+}
+
+void MachineRunner::answer_long() {
+  std::vector<Question> one;
+  Question& question = one.emplace_back(std::move(long_questions_.front()));
+  long_questions_.pop_front();
+  if (question.deadline <= seams_.loop.now()) {
+    return question.answer(fail(Code::timeout, "the query waited too long for other ones: try again"), applied_);
+  }
+  FrozenQuery frozen = large_state_->freeze(question.query);
+  if (frozen == nullptr) return answer_on_worker(std::move(one));
+  frozen_answer_ = std::move(question.answer);
+  auto result = std::make_shared<Result<Queried>>();
+  seams_.worker.run([frozen = std::move(frozen), result]() mutable { *result = guarded([&] { return frozen(); }); },
+                    [this, result, seen = applied_, life = lifetime_.watch()] {
+                      if (life.is_over() || state_ == State::stopped) return;
+                      std::exchange(frozen_answer_, nullptr)(std::move(*result), seen);
+                      if (!life.is_over()) pump();
+                    });
+}
+
+void MachineRunner::answer_some() {
+  std::vector<Question> some;
+  for (; !questions_.empty() && some.size() < questions_max; questions_.pop_front()) {
+    some.push_back(std::move(questions_.front()));
+  }
+  answer_on_worker(std::move(some));
 }
 
 // The callbacks are kept in asked_, so that stop() can answer them.
-void MachineRunner::answer_some() {
+void MachineRunner::answer_on_worker(std::vector<Question> questions) {
   using Results = std::vector<Result<Queried>>;
   std::vector<Bytes> queries;
-  while (!questions_.empty() && queries.size() < questions_max) {
-    queries.push_back(std::move(questions_.front().first));
-    asked_.push_back(std::move(questions_.front().second));
-    questions_.pop_front();
+  for (Question& question : questions) {
+    queries.push_back(std::move(question.query));
+    asked_.push_back(std::move(question.answer));
   }
   on_machine<Results>(
+      true,
       [queries = std::move(queries)](Machine& machine) {
         Results out;
         for (const Bytes& query : queries) out.push_back(guarded([&] { return machine.query(query); }));
@@ -263,8 +328,9 @@ void MachineRunner::answer_some() {
       [this](Results results) {
         const auto life = lifetime_.watch();
         std::vector<Answer> answers = std::exchange(asked_, {});
+        const raft::Index seen = applied_;
         for (std::size_t at = 0; at < answers.size(); ++at) {
-          answers[at](std::move(results[at]));
+          answers[at](std::move(results[at]), seen);
           if (life.is_over()) return;
         }
       });
@@ -312,7 +378,8 @@ void MachineRunner::take() {
   }
   is_saving_ = true;
   served_ = std::move(waiting);
-  on_machine<Result<SnapshotTask>>([](Machine& machine) { return guarded([&] { return machine.snapshot(); }); },
+  on_machine<Result<SnapshotTask>>(usage_.is_slow_to_copy,
+                                   [](Machine& machine) { return guarded([&] { return machine.snapshot(); }); },
                                    [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
 }
 
@@ -393,6 +460,7 @@ void MachineRunner::restore() {
     applied_ = snapshot_ = meta.last.index;
     is_lost_ = false;
     state_ = State::idle;
+    read_usage();
     owner_.on_restored(meta);
     if (!life.is_over()) pump();
   });

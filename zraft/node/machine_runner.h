@@ -2,8 +2,9 @@
 //
 // Drives the state machine of one member: applies committed entries in order, answers queries, writes snapshots, and
 // restores the machine from snapshots of other members, one task at a time. A machine that may block runs on the
-// Worker, in batches, so the loop never waits for it. Any other machine runs on the loop. Exceptions of user code are
-// handled only here (W-29).
+// Worker, in batches, so the loop never waits for it. Any other machine runs on the loop, except for the tasks that it
+// calls long (large_state.h). Long queries run one at a time, on a copy if possible, so that entries and other queries
+// pass them. Exceptions of user code are handled only here (W-29).
 //
 //   committed --> [queue] --> apply --> applied
 //                               '-- a snapshot is due: captured between two commands, written by the Worker meanwhile
@@ -57,7 +58,8 @@ class MachineRunner {
     [[nodiscard]] virtual raft::SnapshotMeta meta_at(raft::Index index) const = 0;
     [[nodiscard]] virtual std::size_t log_bytes_between(raft::Index first, raft::Index last) const = 0;
   };
-  using Answer = std::move_only_function<void(Result<Queried>)>;
+  // `seen`: the last entry that the query has seen.
+  using Answer = std::move_only_function<void(Result<Queried>, raft::Index seen)>;
   using Saved = std::move_only_function<void(Result<raft::SnapshotMeta>)>;
 
   // `applied` is the last entry that the machine contains, `snapshot` the end of the newest snapshot. Requires: `owner`
@@ -71,8 +73,9 @@ class MachineRunner {
   // Adds committed entries, which follow each other. Entries that the machine contains already are skipped. With
   // `may_wait`, they remain in the queue until a call without it, or until the machine is needed for another task.
   void feed(std::vector<raft::Record> records, bool may_wait = false);
-  // Queries the machine, now or after more entries. An exception becomes bad_request.
-  void ask(Bytes query, Answer answer);
+  // Queries the machine, now or after more entries. An exception becomes bad_request. A long query does not begin after
+  // its deadline.
+  void ask(Bytes query, Answer answer, Instant deadline = Instant::never());
   // Checks an entry before it is proposed. Errors: those of the machine.
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data) const;
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
@@ -90,6 +93,8 @@ class MachineRunner {
   void install(const raft::SnapshotMeta& meta);
 
   [[nodiscard]] raft::Index applied() const { return applied_; }
+  // After the last batch of entries. Zeros, unless the machine has a LargeState.
+  [[nodiscard]] const StateUsage& usage() const { return usage_; }
   // When the machine applied the last batch of entries.
   struct Span {
     Instant begun;
@@ -101,7 +106,7 @@ class MachineRunner {
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
   // The number of queries without an answer.
-  [[nodiscard]] std::size_t questions() const { return questions_.size() + asked_.size(); }
+  [[nodiscard]] std::size_t questions() const { return questions_.size() + long_questions_.size() + asked_.size(); }
   // Stops for good. Everyone who waits for an answer gets the error `stopped` with this reason.
   void stop(const std::string& why);
 
@@ -110,17 +115,27 @@ class MachineRunner {
   // on the worker, or a restore is in progress.
   enum class State : std::uint8_t { idle, busy, stopped };
   struct Batch;
+  struct Question {
+    Bytes query;
+    Answer answer;
+    Instant deadline;
+  };
 
   void pump();
   void rest();
   void pump_once();
   // Runs `work` on the worker or the loop, and then `then` on the loop, unless the runner was stopped meanwhile.
   template <class T>
-  void on_machine(std::move_only_function<T(Machine&)> work, std::move_only_function<void(T)> then);
+  void on_machine(bool is_long, std::move_only_function<T(Machine&)> work, std::move_only_function<void(T)> then);
   void apply_batch();
   void end_batch(Batch batch);
   void look();
   void answer_some();
+  void answer_on_loop();
+  void answer_on_worker(std::vector<Question> questions);
+  [[nodiscard]] bool may_answer_long() const { return !long_questions_.empty() && frozen_answer_ == nullptr; }
+  void answer_long();
+  void read_usage();
   void restore();
   [[nodiscard]] bool is_due(raft::Index index) const;
   [[nodiscard]] bool may_take() const;
@@ -137,13 +152,18 @@ class MachineRunner {
   const SnapshotRules rules_;
   const raft::GroupId group_;
   const bool may_block_;
+  LargeState* const large_state_;  // may be null
+  StateUsage usage_;
+  bool is_next_long_ = false;  // the first entry of `queue_`
   State state_ = State::idle;
   bool is_resting_ = false;  // the time on the loop is up; a timer continues
   raft::Index applied_;
   Span last_batch_;
   raft::Index snapshot_;  // the end of the newest one
   Queue<raft::Record> queue_;
-  Queue<std::pair<Bytes, Answer>> questions_;
+  Queue<Question> questions_;
+  Queue<Question> long_questions_;
+  Answer frozen_answer_;  // for the query that the worker answers from a copy; null: none
   Queue<std::pair<ClusterTime, std::move_only_function<void(Sessions)>>> looks_;
   std::vector<Answer> asked_;   // for the queries that the machine is processing
   bool answered_last_ = false;  // the next turn processes `queue_`

@@ -445,13 +445,15 @@ void Node::answer_reads() {
 void Node::answer_query(Requests::node_type request) {
   const raft::RequestId id = request.key().id;
   Bytes query = request.mapped().query;
+  const Instant deadline = request.mapped().deadline;
   move_to({Stage::machine, {}, id}, std::move(request));
-  runner_.ask(std::move(query), [this, id, life = lifetime_.watch()](Result<Queried> answer) {
-    if (!life.is_over()) give_answer(id, std::move(answer));
-  });
+  auto give = [this, id, life = lifetime_.watch()](Result<Queried> answer, raft::Index seen) {
+    if (!life.is_over()) give_answer(id, std::move(answer), seen);
+  };
+  runner_.ask(std::move(query), std::move(give), deadline);
 }
 
-void Node::give_answer(raft::RequestId id, Result<Queried> answer) {
+void Node::give_answer(raft::RequestId id, Result<Queried> answer, raft::Index seen) {
   auto found = requests_.extract({Stage::machine, {}, id});
   if (found.empty()) return;  // its deadline has passed
   Request& request = found.mapped();
@@ -476,7 +478,7 @@ void Node::give_answer(raft::RequestId id, Result<Queried> answer) {
                   .data = std::move(answer->result),
                   .leader = std::nullopt,
                   .watchable = std::move(answer->watchable),
-                  .index = runner_.applied(),
+                  .index = seen,
                   .term = core_.term(),
                   .time = core_.cluster_time(now).value_or(ClusterTime{})});
   }

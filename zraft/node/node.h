@@ -205,7 +205,7 @@ class Node final : private MachineRunner::Owner {
   void take(const raft::Answer& answer);
   void answer_reads();
   void answer_query(Requests::node_type request);
-  void give_answer(raft::RequestId id, Result<Queried> answer);
+  void give_answer(raft::RequestId id, Result<Queried> answer, raft::Index seen);
   [[nodiscard]] Instant next_tick() const;
   [[nodiscard]] bool may_tick(Instant now);
   [[nodiscard]] Instant next_due() const;

@@ -19,6 +19,8 @@
 
 namespace zraft::node {
 
+class LargeState;
+
 // A client's session. The id is the index of the entry that opened it, so it is never reused.
 struct SessionId {
   std::uint64_t value = 0;  // 0: none
@@ -214,6 +216,8 @@ class StateMachine {
   // Return false only if every call takes microseconds. The functions then run on the loop, which saves two switches of
   // threads for each batch of commands and queries.
   [[nodiscard]] virtual bool may_block() const { return true; }
+  // For the built-in store: tells which of its tasks are long, and how much memory it uses. Null: none is long.
+  [[nodiscard]] virtual LargeState* large_state() noexcept { return nullptr; }
 };
 
 }  // namespace zraft::node

@@ -4,6 +4,8 @@
 // net/peer_mesh.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +13,16 @@
 #include "zraft/raft/message.h"
 
 namespace zraft::node {
+
+// The memory that a process has for its stores (host/store_keeper.h), in bytes.
+struct Room {
+  std::int64_t total = 0;
+  std::int64_t left = 0;  // negative if the stores use more than they should
+
+  [[nodiscard]] Room least(const Room& other) const {
+    return {.total = std::min(total, other.total), .left = std::min(left, other.left)};
+  }
+};
 
 class Transport {
  public:
@@ -33,6 +45,10 @@ class Transport {
     static_cast<void>(member);
     return std::nullopt;
   }
+
+  // The least of the processes of the other members. A process that is lost counts with what it said last. Empty: none
+  // has named any.
+  [[nodiscard]] virtual std::optional<Room> least_room() const { return std::nullopt; }
 
   // Whether the member may start an election now. Elections of thousands of groups at once would delay each other's
   // messages, which causes more elections.

@@ -64,6 +64,7 @@ node::Outcome outcome_of(node::Applied applied) {
 SessionMachine::SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval,
                                raft::Version newest)
     : machine_(std::move(machine)),
+      large_state_(machine_->large_state()),
       table_(machine_->is_on_disk()),
       digest_(digest_interval),
       newest_(newest),
@@ -120,6 +121,18 @@ Result<> SessionMachine::admit_command(BytesView command) const {
 }
 
 // --- entries ---
+
+bool SessionMachine::is_long(const raft::Record& record) const {
+  if (large_state_ == nullptr) return false;
+  if (record.type() == raft::EntryType::command) return large_state_->is_long_command(record.payload());
+  if (record.type() != raft::EntryType::session) return false;
+  const auto entry = decode_entry(split(record.payload()).entry);
+  if (!entry) return false;
+  if (const auto* write = std::get_if<Write>(&*entry)) return large_state_->is_long_command(write->command);
+  if (const auto* close = std::get_if<Close>(&*entry)) return large_state_->is_long_expiry(close->session);
+  const auto* expire = std::get_if<Expire>(&*entry);
+  return expire != nullptr && large_state_->is_long_expiry(expire->session);
+}
 
 Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
   if (record.type() == raft::EntryType::version) {

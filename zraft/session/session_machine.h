@@ -45,6 +45,8 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] bool may_block() const override {
     return node::guarded([this]() -> Result<bool> { return machine_->may_block(); }).value_or(true);
   }
+  [[nodiscard]] node::LargeState* large_state() override { return large_state_; }
+  [[nodiscard]] bool is_long(const raft::Record& record) const override;
   [[nodiscard]] node::Sessions sessions(ClusterTime now) const override { return table_.look(now); }
 
   [[nodiscard]] raft::Index durable() const { return machine_->durable(); }
@@ -69,6 +71,7 @@ class SessionMachine final : public node::Machine {
   Result<node::Outcome> end(SessionId session, raft::Index index);
 
   const std::unique_ptr<node::StateMachine> machine_;
+  node::LargeState* const large_state_;  // of the machine; may be null
   SessionTable table_;
   OutcomeDigest digest_;
   const raft::Version newest_;

@@ -92,6 +92,7 @@ void tell_status(const Group& group, kv::Revision revision, const Reply<pb::Stat
   // etcdctl divides by the size.
   answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
   answer.set_dbsizeinuse(answer.dbsize());
+  answer.set_dbsizequota(static_cast<std::int64_t>(member.quota_bytes));
   reply(answer);
 }
 

@@ -17,6 +17,7 @@ Status status_of(const kv::Refusal& refusal) {
     case Why::result_too_large:
       return {Status::Code::resource_exhausted,
               "the result of the transaction is larger than 32 MiB: read less in it, or read outside of it"};
+    case Why::no_space: return statuses::no_space;
     case Why::no_revisions: break;
   }
   return {Status::Code::internal, "the group cannot decode the request: upgrade zraft on all nodes"};

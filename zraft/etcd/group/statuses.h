@@ -26,6 +26,7 @@ inline const Status lease_not_found{Status::Code::not_found, "etcdserver: reques
 inline const Status lease_exists{Status::Code::failed_precondition, "etcdserver: lease already exists"};
 inline const Status lease_too_long{Status::Code::out_of_range, "etcdserver: too large lease TTL"};
 inline const Status too_many_requests{Status::Code::resource_exhausted, "etcdserver: too many requests"};
+inline const Status no_space{Status::Code::resource_exhausted, "etcdserver: mvcc: database space exceeded"};
 inline const Status not_leader{Status::Code::failed_precondition, "etcdserver: not leader"};
 inline const Status bad_target{Status::Code::failed_precondition, "etcdserver: bad leader transferee"};
 inline const Status no_authentication{Status::Code::failed_precondition, "etcdserver: authentication is not enabled"};

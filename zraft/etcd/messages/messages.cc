@@ -228,16 +228,6 @@ kv::Operations operation_of(const pb::TxnRequest& request) {
   return operations;
 }
 
-bool is_read_only(const kv::Operations& operations) {
-  const auto reads = [](const kv::Operation& operation) {
-    const auto* inner = std::get_if<kv::Operations>(&operation.what);
-    return inner == nullptr ? std::holds_alternative<kv::RangeOperation>(operation.what) : is_read_only(*inner);
-  };
-  return std::ranges::all_of(operations.then, reads) && std::ranges::all_of(operations.otherwise, reads);
-}
-
-// --- results ---
-
 void fill(mvccpb::KeyValue& to, kv::Stored&& from) {
   to.set_key(std::move(from.key));
   to.set_value(std::move(from.value));

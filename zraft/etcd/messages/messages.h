@@ -27,8 +27,6 @@ namespace pb = ::etcdserverpb;
 [[nodiscard]] kv::PutOperation operation_of(const pb::PutRequest& request);
 [[nodiscard]] kv::DeleteOperation operation_of(const pb::DeleteRangeRequest& request);
 [[nodiscard]] kv::Operations operation_of(const pb::TxnRequest& request);
-// The transaction writes nothing.
-[[nodiscard]] bool is_read_only(const kv::Operations& operations);
 
 void fill(mvccpb::KeyValue& to, kv::Stored&& from);
 void fill(pb::RangeResponse& to, kv::RangeResult&& from);

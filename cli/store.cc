@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See store.h. The command reads first, so it sends no write to a group that is no store, or is too old for it.
+#include "cli/store.h"
+
+#include <CLI/CLI.hpp>
+#include <array>
+#include <map>
+#include <utility>
+#include <variant>
+
+#include "cli/number_range.h"
+#include "cli/output.h"
+#include "zraft/client/json.h"
+
+namespace zraft::cli {
+namespace {
+
+using By = kv::Retention::By;
+
+// A quota of a few bytes is a forgotten unit, and would stop all writes.
+constexpr std::uint64_t size_min = std::uint64_t{1} << 20;
+
+std::string size_text(std::uint64_t bytes) {
+  constexpr std::array units{"KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+  if (bytes < 1024) return std::to_string(bytes) + " B";
+  std::size_t unit = 0;
+  for (; bytes >= std::uint64_t{1024} * 1024; bytes /= 1024) ++unit;
+  return std::to_string(bytes / 1024) + "." + std::to_string(bytes % 1024 * 10 / 1024) + " " + units.at(unit);
+}
+
+std::string age_text(std::uint64_t seconds) {
+  if (seconds % 3600 == 0) return std::to_string(seconds / 3600) + "h";
+  return seconds % 60 == 0 ? std::to_string(seconds / 60) + "m" : std::to_string(seconds) + "s";
+}
+
+std::string retention_text(const kv::StoreStatus& status) {
+  if (!status.has_settings) return "10m, at most 256 MiB, until `zraft upgrade`";
+  const kv::Retention& retention = status.settings.retention;
+  switch (retention.by) {
+    case By::quota: break;
+    case By::age: return age_text(retention.amount) + ", at most a quarter of the quota";
+    case By::revisions: return std::to_string(retention.amount) + " revisions, at most a quarter of the quota";
+    case By::size: return size_text(retention.amount);
+    case By::off: return "off: only clients compact";
+  }
+  return "default: a quarter of the quota";
+}
+
+std::string store_json(const kv::StoreStatus& status, std::uint64_t quota) {
+  constexpr std::array names{"default", "age", "revisions", "size", "off"};
+  const kv::Retention& retention = status.settings.retention;
+  return client::line_of({{"revisions", status.is_counted ? "counted" : "index"},
+                          {"revision", status.revision.value},
+                          {"compacted", status.compacted.value},
+                          {"keys", status.keys},
+                          {"data_bytes", status.data_bytes},
+                          {"history_bytes", status.history_bytes},
+                          {"quota_bytes", quota},
+                          {"is_default_quota", status.settings.chosen_quota == 0},
+                          {"retention", names.at(static_cast<std::size_t>(retention.by))},
+                          {"retention_amount", retention.amount}});
+}
+
+Result<kv::StoreStatus> read_store(const Command& command, client::Client& client) {
+  const Result<Bytes> bytes = client.query(kv::encode(kv::RevisionQuery(kv::ReadStoreStatus{})), command.timeout);
+  if (!bytes && bytes.error().code != Code::bad_request && bytes.error().code != Code::unsupported) return fail(bytes);
+  const auto answer = bytes ? kv::decode_revision_answer(*bytes) : fail(bytes);
+  if (const auto* status = answer ? std::get_if<kv::StoreStatus>(&*answer) : nullptr) return *status;
+  return fail(Code::unsupported, "the group " + command.group +
+                                     " has no quota and no retention: it needs the backend memory, and a leader with "
+                                     "this version of zraft");
+}
+
+CLI::Validator size_or(const std::string& word) {
+  const auto convert = [word](std::string& text) -> std::string {
+    if (!word.empty() && text == word) return (text = "0", "");
+    const std::string given = text;
+    std::uint64_t bytes = 0;
+    const bool is_good = !text.starts_with('-') && CLI::AsSizeValue(false)(text).empty() &&
+                         CLI::detail::lexical_cast(text, bytes) && bytes >= size_min;
+    return is_good ? "" : "\"" + given + "\" is no size of at least 1M: give a whole number with M or G, such as 512M";
+  };
+  return {convert, ""};
+}
+
+}  // namespace
+
+void add_store_options(CLI::App& command, ConfigureStore& store) {
+  kv::Configure& wanted = store.wanted;
+  command
+      .add_option_function<std::uint64_t>(
+          "--quota", [&wanted](std::uint64_t bytes) { wanted.chosen_quota = bytes; },
+          "Refuse writes above this size, such as 8G; default: from the memory of the nodes.")
+      ->type_name("SIZE|default")
+      ->transform(size_or("default"));
+  auto* retention = command.add_option_group("Retention", "When the history is compacted; one of these.");
+  retention->require_option(0, 1);
+  const auto add = [&](const std::string& name, By by, const std::string& help) {
+    const auto set = [&wanted, by](std::uint64_t amount) { wanted.retention = {.by = by, .amount = amount}; };
+    return retention->add_option_function<std::uint64_t>(name, set, help);
+  };
+  const std::map<std::string, std::uint64_t> seconds{{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86'400}};
+  add("--retention-age", By::age, "Keep the history for this time, such as 30m or 8h.")
+      ->type_name("TIME")
+      ->transform(CLI::AsNumberWithUnit(seconds, CLI::AsNumberWithUnit::UNIT_REQUIRED).description(""))
+      ->transform(not_negative());
+  add("--retention-revisions", By::revisions, "Keep this many revisions.")->type_name("N")->check(not_negative());
+  add("--retention-size", By::size, "Keep this much history, such as 512M.")->type_name("SIZE")->transform(size_or(""));
+  retention
+      ->add_option_function<std::string>(
+          "--retention",
+          [&wanted](const std::string& word) { wanted.retention = {.by = word == "off" ? By::off : By::quota}; },
+          "Keep a quarter of the quota (default), or leave all compactions to clients (off).")
+      ->check(CLI::IsMember({"default", "off"}));
+}
+
+std::string store_text(const kv::StoreStatus& status, std::uint64_t quota) {
+  const bool is_chosen = status.settings.chosen_quota != 0;
+  const std::string no_quota = status.has_settings ? "none" : "none, until `zraft upgrade`";
+  const std::string since = status.compacted < 0 ? "" : ", from revision " + std::to_string(status.compacted.value);
+  return table({{"revision", std::to_string(status.revision.value) + (status.is_counted ? " (counted)" : " (index)")},
+                {"keys", std::to_string(status.keys)},
+                {"data", size_text(status.data_bytes)},
+                {"quota", quota == 0 ? no_quota : size_text(quota) + (is_chosen ? "" : " (default)")},
+                {"history", size_text(status.history_bytes) + since},
+                {"retention", retention_text(status)}});
+}
+
+Outcome run_store(const Command& command, const ConfigureStore& store, client::Client& client) {
+  Result<kv::StoreStatus> status = read_store(command, client);
+  if (status && store.wanted != kv::Configure{}) {
+    if (!status->has_settings) {
+      return failed(command, {Code::unsupported, "the group " + command.group + " has no quota and no retention yet: " +
+                                                     "upgrade all its nodes, then run zraft upgrade " + command.group});
+    }
+    const Result<Bytes> done = client.propose(kv::encode(kv::RevisionCommand(store.wanted)), command.timeout);
+    status = done ? read_store(command, client) : fail(done);
+  }
+  if (!status) return failed(command, status.error());
+  std::uint64_t quota = status->settings.quota();
+  if (quota == 0) {
+    const std::vector<client::MemberStatus> rows = client.status(command.timeout);
+    if (const client::MemberStatus* leader = client::leader_of(rows)) quota = leader->status.quota_bytes;
+  }
+  return {Exit::done, command.format == Format::json ? store_json(*status, quota) : store_text(*status, quota), {}};
+}
+
+}  // namespace zraft::cli

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// `zraft store`: prints how full a store of the backend `memory` is, and changes its quota and retention
+// (zraft/kv/store_settings.h).
+#pragma once
+
+#include <string>
+
+#include "cli/commands.h"
+#include "zraft/client/client.h"
+
+namespace CLI {
+class App;
+}
+
+namespace zraft::cli {
+
+void add_store_options(CLI::App& command, ConfigureStore& store);
+[[nodiscard]] Outcome run_store(const Command& command, const ConfigureStore& store, client::Client& client);
+
+// `quota`: the one that holds, also if the leader has not written it to the log yet.
+[[nodiscard]] std::string store_text(const kv::StoreStatus& status, std::uint64_t quota);
+
+}  // namespace zraft::cli

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See memory_limit.h.
+#include "server/memory_limit.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+#include <sstream>
+
+namespace zraft::server {
+namespace {
+
+// A store and its history take 5/4 of the quota, and twice as much while a member installs a snapshot. The rest is for
+// the log, the connections, and what the allocator wastes.
+constexpr std::uint64_t quota_share = 4;
+constexpr std::uint64_t log_share = 4;
+constexpr std::uint64_t snapshot_interval_share = 16;
+constexpr std::uint64_t uncommitted_share = 32;
+// The code, and the stacks of the threads. They take address space, but hardly any memory.
+constexpr std::uint64_t mapped_bytes = std::uint64_t{256} << 20;
+
+std::string contents_of_file(const std::string& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
+
+}  // namespace
+
+// A line has the form "0::/path" in version 2, and "7:memory:/path" in version 1. In a container, the path may be that
+// of the machine, and the root has the limit.
+std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
+  std::optional<std::uint64_t> least;
+  std::istringstream lines(read("/proc/self/cgroup"));
+  for (std::string number, kinds, path;
+       std::getline(std::getline(std::getline(lines, number, ':'), kinds, ':'), path);) {
+    if (!kinds.empty() && !("," + kinds + ",").contains(",memory,")) continue;
+    for (path += '/'; !path.empty();) {
+      path.resize(std::min(path.rfind('/'), path.size() - 1));
+      const std::string text = kinds.empty() ? read("/sys/fs/cgroup" + path + "/memory.max")
+                                             : read("/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes");
+      std::uint64_t limit = 0;
+      if (std::from_chars(text.data(), text.data() + text.size(), limit).ec != std::errc()) continue;  // "max"
+      least = std::min(least.value_or(limit), limit);
+    }
+  }
+  return least;
+}
+
+std::uint64_t usable_memory() {
+  auto memory = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE));
+  memory = std::min(memory, limit_of_cgroups(contents_of_file).value_or(memory));
+  for (const auto kind : {RLIMIT_AS, RLIMIT_DATA}) {
+    rlimit limit{};
+    if (::getrlimit(kind, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
+    memory =
+        std::min<std::uint64_t>(memory, limit.rlim_cur - std::min<std::uint64_t>(mapped_bytes, limit.rlim_cur / 2));
+  }
+  return memory;
+}
+
+void fit_into_memory(host::Options& options, std::uint64_t memory) {
+  const host::Options usual;
+  options.quota_bytes = memory / quota_share;
+  const auto lower = [](auto& setting, std::uint64_t by_default, std::uint64_t to) {
+    if (setting == by_default) setting = std::min(by_default, to);
+  };
+  const std::uint64_t least = std::uint64_t{options.command_bytes_max} * 4;
+  lower(options.uncommitted_bytes_max, usual.uncommitted_bytes_max, std::max(least, memory / uncommitted_share));
+  lower(options.snapshots.bytes, usual.snapshots.bytes, std::max(least, memory / snapshot_interval_share));
+  // Without a rule for its size, only the operator knows how long the log gets.
+  if (options.snapshots.bytes == 0) return;
+  const std::uint64_t needed =
+      2 * (options.snapshots.bytes + options.uncommitted_bytes_max + options.log_bytes_retained);
+  lower(options.log_bytes_max, usual.log_bytes_max, std::max(needed, memory / log_share));
+}
+
+}  // namespace zraft::server

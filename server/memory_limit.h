@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Fits zraftd into the memory that it may use: the least of the limits of its cgroups, its resource limits, and the
+// memory of the machine.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "zraft/host/options.h"
+
+namespace zraft::server {
+
+// Returns the contents of a file, or nothing if it cannot be read.
+using ReadFile = std::function<std::string(const std::string& path)>;
+
+// The least limit of the cgroups of this process and their parents, in version 1 or 2. Empty: there is none.
+[[nodiscard]] std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read);
+[[nodiscard]] std::uint64_t usable_memory();
+
+// Sets the quota of the stores, and lowers those limits of the log that have their default value and are too large.
+void fit_into_memory(host::Options& options, std::uint64_t memory);
+
+}  // namespace zraft::server

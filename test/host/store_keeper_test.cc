@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Stores on three hosts with different memory: the default quota, its warning, and the history of an idle group.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <memory>
+
+#include "test/host/host_world.h"
+#include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::host::test {
+namespace {
+
+constexpr std::uint64_t small_memory = 200'000;
+
+class StoresOfHosts : public ::testing::Test {
+ protected:
+  StoresOfHosts() {
+    for (const std::string name : {"n2", "n3"}) hosts_.push_back(std::make_unique<HostWorld>(first_, name));
+    for (std::size_t n = 1; n <= 3; ++n) {
+      host(n).options.quota_bytes = n == 3 ? small_memory : 100 * small_memory;
+      host(n).backends["counted"] = [] {
+        return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
+      };
+      host(n).must_start();
+    }
+    create("kv", 1);
+  }
+  ~StoresOfHosts() override {
+    for (const auto& one : hosts_) one->end();
+  }
+
+  HostWorld& host(std::size_t n) { return n == 1 ? first_ : *hosts_[n - 2]; }
+  static raft::Member member(std::size_t n) {
+    const std::string name = "n" + std::to_string(n);
+    return {{100 + n}, name + "@" + name + ":1"};
+  }
+  // The first host leads it.
+  void create(const std::string& group, std::uint64_t id) {
+    for (std::size_t n = 1; n <= 3; ++n) {
+      net::StartPeer start = lone_peer(group, id);
+      start.backend = "counted";
+      start.self = member(n).id;
+      start.peer = member(n).peer;
+      start.version = raft::version_newest;
+      start.membership = raft::membership_of({member(1), member(2), member(3)});
+      EXPECT_EQ(host(n).told(start).error.code, Code::ok);
+    }
+    first_.run(Duration::seconds(2));
+    for (std::size_t n = 2; n <= 3; ++n) host(n).told(net::TransferLeadership{group, member(1).id});
+    first_.run(Duration::seconds(1));
+  }
+  net::PeerStatus status(std::size_t n, const std::string& group = "kv") {
+    return std::get<net::Status>(host(n).told(net::GetStatus{group}).body).peers.at(0);
+  }
+  kv::Outcome write(const kv::Command& command, const std::string& group = "kv") {
+    first_.run(Duration::milliseconds(20));
+    return kv::decode_outcome(std::get<net::Data>(first_.propose(group, kv::encode(command)).body).data).value();
+  }
+  // Returns the number of values of 2,000 bytes that the group has accepted.
+  int fill(const std::string& group = "kv", int values_max = 1'000) {
+    for (int number = 0; number < values_max; ++number) {
+      const kv::Outcome outcome = write(kv::Put{std::to_string(number), Bytes(2'000, 'v')}, group);
+      if (std::holds_alternative<kv::Refused>(outcome)) return number;
+    }
+    return values_max;
+  }
+
+  HostWorld first_;
+  std::vector<std::unique_ptr<HostWorld>> hosts_;
+};
+
+TEST_F(StoresOfHosts, TheMemberWithTheLeastMemoryDecides) {
+  EXPECT_NEAR(fill(), 95, 10);
+  first_.run(Duration::seconds(1));
+  for (std::size_t n = 1; n <= 3; ++n) {
+    EXPECT_NEAR(static_cast<double>(status(n).quota_bytes), small_memory, small_memory / 10.0);
+    EXPECT_LE(status(n).data_bytes, status(n).quota_bytes);
+    EXPECT_EQ(std::ranges::count_if(host(n).said, [](const auto& line) { return has(line, "of its quota"); }), 1);
+  }
+}
+
+TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {
+  host(3).end();
+  first_.run(Duration::seconds(5));
+  EXPECT_LT(fill(), 200);
+}
+
+TEST_F(StoresOfHosts, GroupsShareTheMemory) {
+  create("other", 2);
+  EXPECT_EQ(fill("other", 60), 60);
+  EXPECT_NEAR(fill(), 35, 10);
+}
+
+TEST_F(StoresOfHosts, ASmallStoreGetsNoEntry) {
+  const raft::Index before = status(1).last;
+  write(kv::Put{"a", "b"});
+  first_.run(Duration::seconds(600));
+  EXPECT_EQ(status(1).last, raft::next(before));
+  EXPECT_GT(status(1).quota_bytes, 0U);
+}
+
+TEST_F(StoresOfHosts, AnIdleGroupForgetsInTimeAndIsThenSilent) {
+  const kv::Configure wanted{.retention = kv::Retention{.by = kv::Retention::By::age, .amount = 100}};
+  first_.propose("kv", kv::encode(kv::RevisionCommand(wanted)));
+  for (int i = 0; i < 5; ++i) write(kv::Put{"a", "b"});
+  first_.run(Duration::seconds(300));
+  const net::Query query{.group = "kv", .data = kv::encode(kv::RevisionQuery(kv::ReadOverview{}))};
+  const auto answer = kv::decode_revision_answer(std::get<net::Data>(first_.told(query).body).data);
+  EXPECT_EQ(std::get<kv::Overview>(*answer).compacted, 6);
+  const raft::Index last = status(1).last;
+  first_.run(Duration::seconds(300));
+  EXPECT_EQ(status(1).last, last);
+}
+
+// The member has applied more entries than the version of the write, but not the write.
+TEST_F(StoresOfHosts, AReadAfterACountedVersionSeesTheWrite) {
+  for (int i = 0; i < 5; ++i) write(kv::Delete{"absent"});
+  first_.run(Duration::seconds(1));
+  const std::uint64_t version = std::get<kv::Done>(write(kv::Put{"a", "b"})).version;
+  ASSERT_LT(version, status(2).applied.value);
+  ASSERT_LT(status(2).applied, status(1).applied);
+  const net::Query query{.group = "kv",
+                         .consistency = net::Consistency::after,
+                         .data = kv::encode(kv::Query(kv::Get{"a"})),
+                         .after = {version}};
+  const auto answer = kv::decode_answer(std::get<net::Data>(host(2).told(query).body).data);
+  EXPECT_TRUE(std::holds_alternative<kv::Found>(*answer));
+}
+
+}  // namespace
+}  // namespace zraft::host::test

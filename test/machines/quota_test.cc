@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The quota of a store, and each kind of retention.
+#include "zraft/machines/quota.h"
+
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "test/machines/member.h"
+#include "zraft/base/random.h"
+#include "zraft/machines/memory_store.h"
+
+namespace zraft::machines::test {
+namespace {
+
+using By = Retention::By;
+
+constexpr std::uint64_t quota = 100'000;
+
+class StoreWithQuota : public testing::Test {
+ protected:
+  StoreWithQuota() { configure({.chosen_quota = quota}); }
+
+  void configure(const Configure& wanted) {
+    ASSERT_TRUE(std::holds_alternative<kv::Applied>(member_.apply(RevisionCommand(wanted))));
+  }
+  bool puts(const Bytes& key, std::size_t size = 1'000) {
+    return std::holds_alternative<OperationsResult>(member_.apply(RevisionCommand(put(key, Bytes(size, 'v')))));
+  }
+  // Returns the number of keys that fit.
+  int fill() {
+    int keys = 0;
+    while (keys < 1'000 && puts("key" + std::to_string(keys))) ++keys;
+    return keys;
+  }
+  void wait(Duration time) {
+    member_.time = member_.time + time;
+    member_.apply(RevisionCommand(RenewLeases{}));
+  }
+  [[nodiscard]] node::StateUsage usage() { return member_.machine.large_state()->usage(); }
+
+  Member member_{Revisions::counted};
+};
+
+TEST_F(StoreWithQuota, RefusesWhatAddsDataUntilKeysAreDeleted) {
+  const int keys = fill();
+  EXPECT_EQ(keys, 89);
+  while (puts("small" + std::to_string(member_.index), 0)) continue;
+  const StoreStatus full = member_.status();
+  EXPECT_LE(full.data_bytes, quota);
+  EXPECT_EQ(why(member_.apply(RevisionCommand(put("key0", Bytes(2'000, 'v'))))), Refusal::Why::no_space);
+  EXPECT_EQ(why(member_.apply(RevisionCommand(GrantLease{.lease = 1}))), Refusal::Why::no_space);
+  for (const kv::Command& command : {kv::Command(Put{"new", Bytes(500, 'v')}),
+                                     kv::Command(Transaction().remove("absent").put("new", Bytes(500, 'v')))}) {
+    EXPECT_EQ(std::get<Refused>(member_.apply(command)).error.code, Code::no_space);
+  }
+  EXPECT_EQ(member_.status().revision, full.revision);
+  EXPECT_TRUE(puts("key0")) << "a value of the same size adds nothing";
+  member_.run(erase({.key = "key1"}));
+  EXPECT_TRUE(puts("new", 900));
+}
+
+TEST_F(StoreWithQuota, TheChoiceOfAnOperatorWinsOverTheDefault) {
+  configure({.default_quota = quota / 2});
+  EXPECT_EQ(fill(), 89);
+  configure({.chosen_quota = 0});
+  EXPECT_EQ(member_.status().settings.quota(), quota / 2);
+  EXPECT_TRUE(puts("key0", 10)) << "a store above its quota may shrink";
+  EXPECT_FALSE(puts("new", 0));
+}
+
+TEST_F(StoreWithQuota, KeepsItsHistoryUntilItOutgrowsItsShare) {
+  for (int i = 0; i < 10; ++i) puts("a");
+  for (int day = 0; day < 3; ++day) wait(Duration::seconds(86'400));
+  EXPECT_EQ(member_.status().compacted, -1);
+  EXPECT_FALSE(usage().upkeep_at);
+  for (int i = 0; i < 100; ++i) {
+    puts("a");
+    EXPECT_LE(member_.status().history_bytes, quota / 4 + 1'200);
+  }
+  EXPECT_GE(member_.status().history_bytes, quota / 4 - 1'200);
+  EXPECT_GT(member_.status().compacted, 70);
+}
+
+TEST_F(StoreWithQuota, KeepsALargeDeletionForAMinute) {
+  const int keys = fill();
+  wait(Duration::seconds(3'600));
+  const Revision deleted = member_.run(erase(all)).revision;
+  for (int second = 0; second < 55; ++second) {
+    wait(Duration::milliseconds(800));
+    puts("a", 1);
+  }
+  EXPECT_EQ(member_.read({.keys = all, .revision = deleted - 1}).count, keys);
+  ASSERT_TRUE(usage().upkeep_at);
+  for (int minute = 0; minute < 2; ++minute) wait(Duration::seconds(60));
+  EXPECT_GT(member_.status().compacted, deleted);
+  EXPECT_LT(member_.status().history_bytes, quota / 4);
+}
+
+TEST_F(StoreWithQuota, NewDataTakesTheMemoryOfADeletion) {
+  const int keys = fill();
+  member_.run(erase(all));
+  EXPECT_EQ(fill(), keys);
+  EXPECT_LE(member_.status().data_bytes + member_.status().history_bytes, quota + quota / 4);
+}
+
+TEST_F(StoreWithQuota, RetainsByAge) {
+  configure({.retention = Retention{.by = By::age, .amount = 3'600}});
+  for (int hour = 0; hour < 3; ++hour) {
+    puts("a", 1);
+    wait(Duration::seconds(1));
+    wait(Duration::seconds(3'000));
+  }
+  EXPECT_EQ(member_.status().compacted, 3) << "the state of an hour ago";
+  while (const auto due = usage().upkeep_at) wait(Duration::nanoseconds(due->ns - member_.time.ns));
+  EXPECT_EQ(member_.status().compacted, 4);
+}
+
+TEST_F(StoreWithQuota, RetainsByRevisionsOrSize) {
+  for (int i = 0; i < 20; ++i) puts("a");
+  configure({.retention = Retention{.by = By::revisions, .amount = 15}});
+  EXPECT_EQ(member_.status().compacted, 6);
+  configure({.retention = Retention{.by = By::size, .amount = 5'000}});
+  EXPECT_EQ(member_.status().compacted, 18);
+  configure({.retention = Retention{.by = By::size, .amount = quota}});
+  for (int i = 0; i < 60; ++i) puts("a");
+  EXPECT_EQ(member_.status().compacted, 18) << "more than its share";
+}
+
+TEST_F(StoreWithQuota, WithoutARetentionIsFullUntilAClientCompacts) {
+  configure({.retention = Retention{.by = By::off}});
+  int writes = 0;
+  while (writes < 1'000 && puts("a")) ++writes;
+  EXPECT_EQ(writes, 111);
+  EXPECT_EQ(member_.status().compacted, -1);
+  member_.apply(RevisionCommand(Compact{member_.status().revision}));
+  EXPECT_TRUE(puts("a"));
+}
+
+TEST(StoreSettings, BeginNoHistoryAndSurviveASnapshot) {
+  Member member;
+  member.apply(RevisionCommand(Configure{.chosen_quota = 1'000}));
+  EXPECT_FALSE(std::get<Overview>(member.ask(ReadOverview{})).has_history);
+  Member other;
+  other.restore_from(member);
+  EXPECT_TRUE(std::holds_alternative<Refused>(other.apply(kv::Command(Put{"a", Bytes(1'000, 'v')}))));
+}
+
+TEST(StoreSettings, WaitForVersionSeven) {
+  Member member;
+  member.version = version_of_settings - 1;
+  member.run(put("a", "1"));
+  EXPECT_EQ(member.machine.version_needed(encode(RevisionCommand(Configure{}))), version_of_settings);
+  EXPECT_FALSE(files_of(member.machine).contains(settings_file_name));
+  member.version = version_of_settings;
+  member.run(put("a", "2"));
+  EXPECT_TRUE(files_of(member.machine).contains(settings_file_name));
+}
+
+TEST(StoreSettings, ADamagedFileIsRefused) {
+  Member member(Revisions::counted);
+  auto files = files_of(member.machine);
+  files[settings_file_name].pop_back();
+  EXPECT_EQ(restore(member.machine, files).error().code, Code::corrupt);
+  files[settings_file_name][0] = 2;
+  EXPECT_EQ(restore(member.machine, files).error().code, Code::unsupported);
+}
+
+RevisionCommand draw_command(Random& random, const StoreStatus& status) {
+  const Bytes key = "key" + std::to_string(random.below(20));
+  switch (random.below(40)) {
+    case 0: return Configure{.chosen_quota = random.below(20'000)};
+    case 1: {
+      const auto by = static_cast<By>(random.below(5));
+      return Configure{.retention = Retention{.by = by, .amount = random.below(by == By::size ? 9'000 : 30)}};
+    }
+    case 2: return Compact{status.revision - random.between(0, 9)};
+    case 3: return erase({.key = key, .end = Bytes(no_end)});
+    default: return put(key, Bytes(random.below(900), 'v'));
+  }
+}
+
+TEST(StoreSettings, MembersDecideAlikeWhicheverSnapshotsTheyRestored) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    Random random(seed);
+    const Revisions revisions = seed % 2 == 0 ? Revisions::counted : Revisions::index;
+    Member member(revisions);
+    Member other(revisions);
+    for (int step = 0; step < 400; ++step) {
+      member.version = other.version = step < 50 ? version_of_settings - 1 : version_of_settings;
+      if (random.below(30) == 0) member.time = other.time = member.time + Duration::seconds(random.between(1, 200));
+      if (random.below(10) == 0) other.restore_from(member);
+      const RevisionCommand command = draw_command(random, member.status());
+      ASSERT_EQ(other.apply(command), member.apply(command)) << seed << " " << step;
+      ASSERT_EQ(other.status(), member.status()) << seed << " " << step;
+    }
+    EXPECT_EQ(files_of(other.machine), files_of(member.machine));
+  }
+}
+
+}  // namespace
+}  // namespace zraft::machines::test

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A state machine that runs on the loop, except for its long tasks (zraft/node/large_state.h). A command or query is
+// long if it is written in capitals.
+#include <gtest/gtest.h>
+
+#include "test/node/machine_runner_bench.h"
+
+namespace zraft::node::test {
+namespace {
+
+// Its state is the text of all commands. It notes what runs on the worker.
+class MachineWithLongTasks final : public Machine, public LargeState {
+ public:
+  explicit MachineWithLongTasks(const Place& place) : place_(place) {}
+
+  Result<Outcome> apply(const raft::Record& record) override {
+    note(record.payload());
+    state_ += record.payload();
+    return Outcome{};
+  }
+  [[nodiscard]] Result<Queried> query(BytesView query) const override {
+    note(query);
+    return Queried{state_};
+  }
+  [[nodiscard]] FrozenQuery freeze(BytesView query) override {
+    if (query == "LIVE") return nullptr;
+    return [this, query = Bytes(query), copy = state_]() -> Result<Queried> {
+      note(query);
+      return Queried{copy};
+    };
+  }
+  [[nodiscard]] Result<> admit(raft::EntryType /*type*/, BytesView /*data*/) const override { return {}; }
+  Result<SnapshotTask> snapshot() override { return fail(Code::unsupported, "none"); }
+  Result<> restore(SnapshotReader& /*reader*/) override { return {}; }
+  [[nodiscard]] bool may_block() const override { return false; }
+  [[nodiscard]] Sessions sessions(ClusterTime /*now*/) const override { return {}; }
+  [[nodiscard]] LargeState* large_state() override { return this; }
+  [[nodiscard]] bool is_long(const raft::Record& record) const override { return is_long_command(record.payload()); }
+  [[nodiscard]] bool is_long_command(BytesView command) const override { return command.front() <= 'Z'; }
+  [[nodiscard]] bool is_long_expiry(SessionId /*session*/) const override { return false; }
+  [[nodiscard]] bool is_long_query(BytesView query) const override { return is_long_command(query); }
+  [[nodiscard]] StateUsage usage() const override { return {.data_bytes = state_.size()}; }
+
+  mutable std::string on_worker;
+
+ private:
+  void note(BytesView task) const {
+    if (place_.is_away) on_worker += task;
+  }
+
+  const Place& place_;
+  Bytes state_;
+};
+
+class LongTasks : public MachineRunnerBench {
+ protected:
+  LongTasks() {
+    runner.emplace(MachineRunner::Seams{.loop = loop, .worker = worker, .snapshots = snapshots, .machine = large_},
+                   static_cast<MachineRunner::Owner&>(*this), rules, raft::GroupId{}, raft::Index{}, raft::Index{});
+  }
+  void ask_until(const std::string& query, Instant deadline = Instant::never()) {
+    const auto note = [this, query](const Result<Queried>& answer, raft::Index seen) {
+      const std::string text = answer ? answer->result + "@" + std::to_string(seen.value) : "";
+      answers.push_back(query + ": " + (answer ? text : std::string(name_of(answer.error().code))));
+    };
+    runner->ask(query, note, deadline);
+  }
+
+  using Texts = std::vector<std::string>;
+  std::shared_ptr<MachineWithLongTasks> large_ = std::make_shared<MachineWithLongTasks>(place);
+};
+
+TEST_F(LongTasks, ALongCommandRunsOnTheWorkerAndInItsTurn) {
+  feed("abC");
+  ask_until("q");
+  EXPECT_EQ(runner->applied().value, 2U);
+  EXPECT_TRUE(answers.empty());
+  loop.run();
+  feed("d");
+  EXPECT_EQ(large_->on_worker, "C");
+  EXPECT_EQ(answers, Texts{"q: abC@3"});
+  EXPECT_EQ(runner->usage().data_bytes, 4U);
+}
+
+TEST_F(LongTasks, CommandsAndShortQueriesPassLongQueries) {
+  feed("a");
+  ask_until("P");
+  ask_until("Q");
+  feed("b");
+  ask_until("r");
+  EXPECT_EQ(answers, Texts{"r: ab@2"});
+  loop.run();
+  EXPECT_EQ(answers, (Texts{"r: ab@2", "P: a@1", "Q: ab@2"}));
+  EXPECT_EQ(large_->on_worker, "PQ");
+  EXPECT_EQ(worker.most_at_once, 1);
+}
+
+TEST_F(LongTasks, CommandsWaitForALongQueryWithoutACopy) {
+  ask_until("LIVE");
+  feed("a");
+  EXPECT_EQ(runner->applied().value, 0U);
+  loop.run();
+  EXPECT_EQ(answers, Texts{"LIVE: @0"});
+  EXPECT_EQ(large_->on_worker, "LIVE");
+  EXPECT_EQ(runner->applied().value, 1U);
+}
+
+TEST_F(LongTasks, ALongQueryDoesNotBeginAfterItsDeadline) {
+  ask_until("P", loop.now());
+  loop.run();
+  EXPECT_EQ(answers, Texts{"P: timeout"});
+  EXPECT_EQ(large_->on_worker, "");
+}
+
+TEST_F(LongTasks, AStopAnswersEachOfThemOnce) {
+  ask_until("P");
+  ask_until("Q");
+  runner->stop("over");
+  loop.run();
+  EXPECT_EQ(answers, (Texts{"P: stopped", "Q: stopped"}));
+}
+
+}  // namespace
+}  // namespace zraft::node::test

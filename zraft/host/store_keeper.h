@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Keeps the store of one member within the memory of all members (node/large_state.h).
+//
+// All stores of a host share Options::quota_bytes. Its beats tell the other hosts how much is left. A group may use
+// what it has, and the least that one of its members has left. The leader writes this amount to the log as the default
+// quota, so that all members refuse the same writes. It writes nothing for a small store, and again only when the
+// amount has changed by a sixteenth.
+//
+// A store forgets its history only when it applies a command. So the leader of an idle group proposes one when it is
+// due. Every member logs when its store is nearly full.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/node/node.h"
+
+namespace zraft::host {
+
+// The room of a host, shared by its shards. Null: there is no limit.
+struct SharedRoom {
+  explicit SharedRoom(std::int64_t bytes) : total(bytes), left(bytes) {}
+  [[nodiscard]] node::Room now() const { return {.total = total, .left = left.load(std::memory_order_relaxed)}; }
+
+  const std::int64_t total;
+  std::atomic<std::int64_t> left;
+};
+using StoreRoom = std::shared_ptr<SharedRoom>;
+
+class StoreKeeper {
+ public:
+  using Say = std::function<void(LogLevel, const std::string&)>;
+
+  // The loop, the node and the transport must outlive this object.
+  StoreKeeper(node::Loop& loop, node::Node& node, const node::Transport& transport, StoreRoom room, Say say);
+  ~StoreKeeper();
+  StoreKeeper(const StoreKeeper&) = delete;
+  StoreKeeper& operator=(const StoreKeeper&) = delete;
+
+  // Call when the member has applied entries or a snapshot.
+  void on_applied();
+  // The quota of the store, or the default that the leader would name. 0: none.
+  [[nodiscard]] std::uint64_t quota() const;
+
+ private:
+  [[nodiscard]] std::optional<std::uint64_t> default_quota() const;
+  void count(std::uint64_t bytes);
+  void warn(const node::StateUsage& usage);
+  void tend();
+  void propose(const kv::RevisionCommand& command);
+
+  node::Loop& loop_;
+  node::Node& node_;
+  const node::Transport& transport_;
+  const StoreRoom room_;
+  const Say say_;
+  std::uint64_t bytes_ = 0;  // taken from `room_`
+  bool has_warned_ = false;
+  bool is_proposing_ = false;
+  node::TimerId timer_;
+  Instant timer_due_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

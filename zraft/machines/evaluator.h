@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the operations of kv/revisions.h on a store. Every read and write of a key passes through here, whichever
+// protocol sent it and whichever backend stores it: kv_rules.h translates the native messages to these operations.
+//
+// Operations run in three steps: the comparisons choose the branches, then everything that could be refused is checked,
+// and then nothing is refused. So a refused command has changed nothing. The result depends only on the entries of the
+// log, and not on any setting of this process (P67).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "zraft/kv/put_view.h"
+#include "zraft/machines/kv_store.h"
+#include "zraft/node/state_machine.h"
+
+namespace zraft::machines {
+
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // of operations; the same at all members
+
+// One entry of the log, or one query.
+class Evaluator {
+ public:
+  using Why = kv::Refusal::Why;
+
+  // For a query. Requires: no operation writes.
+  explicit Evaluator(const KvStore& store) : store_(store) {}
+  // `owner`: the session that owns the keys which are put without a lease; 0: none.
+  Evaluator(KvStore& store, raft::Index entry, std::uint64_t owner = 0)
+      : store_(store), writable_(&store), entry_(entry), owner_(owner) {}
+
+  // Each of these three makes at most one revision.
+  [[nodiscard]] std::expected<kv::OperationsResult, Why> run(const kv::Operations& operations);
+  // The most frequent operation, without a copy of the value. `buffer`: see node::Command.
+  [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
+  // Deletes the keys of sessions or leases that have ended.
+  void erase_keys_of(std::span<const std::uint64_t> owners);
+
+  // The number of the last comparison that did not hold.
+  [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
+  // Whether a key that was put or deleted existed before.
+  [[nodiscard]] bool has_replaced() const { return has_replaced_; }
+  // Adds a kv::Event for each change to the result. Errors: the first one of the store.
+  [[nodiscard]] Result<node::Applied> finish(Bytes result);
+
+ private:
+  // What the chosen operations will do.
+  struct Plan {
+    std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
+    std::size_t step = 0;         // in `path`
+    std::size_t bytes_read = 0;
+    std::size_t bytes_written = 0;
+    std::size_t ranges = 0;
+    bool has_written = false;
+  };
+
+  bool holds(const kv::Comparison& comparison);
+  void choose(const kv::Operations& operations);
+  std::optional<Why> check(const kv::Operations& operations);
+  std::optional<Why> check(const kv::RangeOperation& range);
+  std::optional<Why> check(const kv::PutOperation& put);
+  std::optional<Why> check(const kv::DeleteOperation& erase);
+  void add_size(const kv::RangeOperation& range);
+  bool has_room(std::span<const KvItem> puts);
+
+  kv::OperationsResult carry_out(const kv::Operations& operations);
+  kv::RangeResult carry_out(const kv::RangeOperation& range);
+  kv::PutResult carry_out(const kv::PutOperation& put);
+  kv::DeleteResult carry_out(const kv::DeleteOperation& erase);
+  [[nodiscard]] KvItem item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const;
+  void write(KvItem item, std::shared_ptr<const void> buffer = {});
+  void erase_changed_from(std::size_t first, bool has_expired);
+
+  template <class Visit>
+  void visit(Keys keys, Visit visit);
+  std::optional<KvItem> find(BytesView key);
+  // Returns the value, or an empty one after an error of the store.
+  template <class Value>
+  Value take(Result<Value> result);
+
+  const KvStore& store_;
+  KvStore* const writable_ = nullptr;
+  const raft::Index entry_;
+  const std::uint64_t owner_ = 0;
+  std::uint64_t version_ = 0;  // of the changes
+  Plan plan_;
+  std::vector<KvItem> puts_;  // of the plan
+  std::vector<node::Change> changes_;
+  std::size_t failed_comparison_ = 0;
+  bool has_replaced_ = false;
+  Result<> state_;
+};
+
+}  // namespace zraft::machines

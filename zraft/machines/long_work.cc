@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See long_work.h. A step is the time that a read needs to pass one key.
+#include "zraft/machines/long_work.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "zraft/kv/put_view.h"
+#include "zraft/machines/ranges.h"
+#include "zraft/machines/revision_rules.h"
+
+namespace zraft::machines {
+namespace {
+
+constexpr std::uint64_t steps_of_change = 8;  // or of a search in the tree
+
+}  // namespace
+
+std::uint64_t LongWork::keys_in(Keys keys) const {
+  return keys.is_one_key() ? 1 : static_cast<std::uint64_t>(store_.values().count(keys, store_.revision()));
+}
+
+std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
+
+std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_write) const {
+  const bool is_old = range.revision > 0 && range.revision >= store_.compacted();
+  const std::uint64_t detours = is_old ? store_.values().detours(range.keys, range.revision) : 0;
+  if (range.only_count) return detours;
+  std::uint64_t keys = keys_in(range.keys);
+  const bool has_filter =
+      range.changed_min != 0 || range.changed_max != 0 || range.created_min != 0 || range.created_max != 0;
+  if (is_in_key_order(range) && !has_filter && !is_after_write) {
+    if (range.limit > 0) keys = std::min(keys, static_cast<std::uint64_t>(range.limit));
+    if (range.page_bytes != 0) keys = std::min<std::uint64_t>(keys, range.page_bytes / item_overhead);
+  }
+  return detours + keys;
+}
+
+// A range after a write is checked against all its keys (result_size).
+void LongWork::add_steps(const kv::Operations& operations, std::uint64_t& steps) const {
+  for (const kv::Comparison& one : operations.comparisons) {
+    if (steps <= steps_max_) steps += steps_of_change + keys_in(one.keys);
+  }
+  const bool may_write = !kv::is_read_only(operations);
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const kv::Operation& one : *branch) {
+      if (steps > steps_max_) return;
+      steps += steps_of_change;
+      if (const auto* range = std::get_if<kv::RangeOperation>(&one.what)) steps += steps_of(*range, may_write);
+      if (const auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) {
+        steps += steps_of_change * keys_in(erase->keys);
+      }
+      if (const auto* inner = std::get_if<kv::Operations>(&one.what)) add_steps(*inner, steps);
+    }
+  }
+}
+
+bool LongWork::is_long_command(BytesView command) const {
+  if (!kv::is_revision_command(command) || kv::view_put(command)) return false;
+  const auto decoded = kv::decode_revision_command(command);
+  if (!decoded) return false;
+  std::uint64_t steps = 0;
+  if (const auto* operations = std::get_if<kv::Operations>(&*decoded)) add_steps(*operations, steps);
+  if (const auto* revoke = std::get_if<kv::RevokeLease>(&*decoded)) steps = steps_of_change * keys_of(revoke->lease);
+  if (const auto* ends = std::get_if<kv::EndLeases>(&*decoded)) {
+    for (const kv::EndLeases::Overdue& one : ends->leases) steps += steps_of_change * (1 + keys_of(one.lease));
+  }
+  return steps > steps_max_;
+}
+
+bool LongWork::is_long_expiry(node::SessionId session) const {
+  return steps_of_change * store_.count_owned_by(session.value) > steps_max_;
+}
+
+bool LongWork::is_long_query(BytesView query) const {
+  if (!kv::is_revision_query(query)) return false;
+  const auto decoded = kv::decode_revision_query(query);
+  if (!decoded) return false;
+  std::uint64_t steps = 0;
+  if (const auto* operations = std::get_if<kv::Operations>(&*decoded)) add_steps(*operations, steps);
+  const auto* lease = std::get_if<kv::ReadLease>(&*decoded);
+  if (lease != nullptr && lease->wants_keys) steps = keys_of(lease->lease);
+  return steps > steps_max_;
+}
+
+node::FrozenQuery LongWork::freeze(BytesView query) {
+  const auto decoded = kv::decode_revision_query(query);
+  if (!decoded || !std::holds_alternative<kv::Operations>(*decoded)) return nullptr;
+  return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
+    // Frees the memory that only this copy holds here, and not on the loop.
+    const MemoryStore here = std::move(frozen);
+    return answer_revision_query(here, query);
+  };
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tells the node which requests to the backend `memory` are too long for its loop (node/large_state.h). The estimate
+// counts the keys that a request may pass, in both branches of each transaction. It uses the counts of the tree, so it
+// reads no keys itself. Native commands and queries are short, because they name their keys or end with a page.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "zraft/machines/memory_store.h"
+#include "zraft/node/large_state.h"
+
+namespace zraft::machines {
+
+class LongWork final : public node::LargeState {
+ public:
+  // Requires: the store outlives this object.
+  LongWork(MemoryStore& store, std::size_t steps_max) : store_(store), steps_max_(steps_max) {}
+
+  [[nodiscard]] bool is_long_command(BytesView command) const override;
+  [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;
+  [[nodiscard]] bool is_long_query(BytesView query) const override;
+  [[nodiscard]] node::FrozenQuery freeze(BytesView query) override;
+  [[nodiscard]] node::StateUsage usage() const override { return store_.usage(); }
+
+ private:
+  [[nodiscard]] std::uint64_t keys_in(Keys keys) const;
+  [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
+  // Adds to `steps`, and stops early once they are too many.
+  void add_steps(const kv::Operations& operations, std::uint64_t& steps) const;
+  [[nodiscard]] std::uint64_t steps_of(const kv::RangeOperation& range, bool is_after_write) const;
+
+  MemoryStore& store_;
+  const std::size_t steps_max_;
+};
+
+}  // namespace zraft::machines

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See quota.h.
+#include "zraft/machines/quota.h"
+
+#include <algorithm>
+#include <deque>
+
+namespace zraft::machines {
+namespace {
+
+using By = kv::Retention::By;
+using Moment = VersionedMap::Moment;
+
+constexpr std::uint64_t history_share = 4;  // of the quota
+constexpr std::uint64_t moments_in_limit = 64;
+constexpr Duration moment_interval = Duration::seconds(1);
+constexpr Duration minute = Duration::seconds(60);
+// Larger settings count as these, so that no sum overflows.
+constexpr std::uint64_t amount_max = std::uint64_t{1} << 60;
+constexpr std::uint64_t seconds_max = std::uint64_t{100} * 365 * 24 * 3600;
+
+Duration age_of(ClusterTime then, ClusterTime now) { return Duration::nanoseconds(now.ns - then.ns); }
+
+void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
+  std::deque<Moment>& moments = values.moments();
+  const VersionedMap::Numbers& numbers = values.numbers();
+  const bool is_new = moments.empty() || moments.back().revision != numbers.revision;
+  const bool is_due = moments.empty() || age_of(moments.back().time, time) >= moment_interval ||
+                      numbers.bytes - moments.back().bytes >= std::min(limit, history_bytes_max) / moments_in_limit;
+  if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
+}
+
+// Members of earlier builds follow this rule, so it holds until the group has version 7.
+void forget_by_constants(VersionedMap& values, ClusterTime time) {
+  std::deque<Moment>& moments = values.moments();
+  while (!moments.empty() && (age_of(moments.front().time, time) >= history_age ||
+                              values.numbers().bytes - moments.front().bytes > history_bytes_max)) {
+    if (moments.front().revision > values.compacted()) values.compact(moments.front().revision);
+    moments.pop_front();
+  }
+}
+
+}  // namespace
+
+void Quota::begin(const VersionedMap& values) {
+  if (values.has_history()) forgotten_bytes_ = values.numbers().bytes - history_bytes(values);
+  has_begun_ = true;
+}
+
+void Quota::configure(const kv::Configure& wanted) {
+  settings_.chosen_quota = std::min(wanted.chosen_quota.value_or(settings_.chosen_quota), amount_max);
+  settings_.default_quota = std::min(wanted.default_quota.value_or(settings_.default_quota), amount_max);
+  settings_.retention = wanted.retention.value_or(settings_.retention);
+  settings_.retention.amount = std::min(settings_.retention.amount, amount_max);
+}
+
+// Without a retention, a write that only replaces a value adds to the history for good.
+bool Quota::has_room(const VersionedMap& values, std::int64_t growth) const {
+  const bool adds = growth > 0 || (settings_.retention.by == By::off && history_bytes(values) > history_limit());
+  const auto added = static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
+  return settings_.quota() == 0 || !adds || counted_bytes(values) + added <= settings_.quota();
+}
+
+std::uint64_t Quota::counted_bytes(const VersionedMap& values) const {
+  const std::uint64_t history = settings_.retention.by == By::off ? history_bytes(values) : 0;
+  return values.data_bytes() + history - std::min(history, history_limit());
+}
+
+std::uint64_t Quota::history_bytes(const VersionedMap& values) const {
+  if (!values.has_history()) return 0;
+  if (has_begun_) return values.numbers().bytes - forgotten_bytes_;
+  return values.moments().empty() ? 0 : values.numbers().bytes - values.moments().front().bytes;
+}
+
+std::uint64_t Quota::history_limit() const {
+  if (settings_.retention.by == By::size) return settings_.retention.amount;
+  return settings_.quota() == 0 ? history_bytes_max : settings_.quota() / history_share;
+}
+
+std::optional<Duration> Quota::age_limit() const {
+  if (!has_begun_) return history_age;
+  if (settings_.retention.by != By::age) return std::nullopt;
+  return Duration::seconds(static_cast<std::int64_t>(std::min(settings_.retention.amount, seconds_max)));
+}
+
+// The data changes only with commands, so it had the present size during all the time since the last one.
+void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
+  data_peak_ = std::max(data_peak_, bytes);
+  const Duration age = age_of(minute_began_, time);
+  if (age < minute) return;
+  data_peak_before_ = age < minute * 2 ? data_peak_ : bytes;
+  data_peak_ = bytes;
+  minute_began_ = time;
+}
+
+// The changes of the compacted revision itself stay, and so does the moment that counts them.
+void Quota::compact(VersionedMap& values, kv::Revision revision) {
+  if (revision > values.compacted()) values.compact(revision);
+  std::deque<Moment>& moments = values.moments();
+  for (; !moments.empty() && moments.front().revision < values.compacted(); moments.pop_front()) {
+    forgotten_bytes_ = moments.front().bytes;
+  }
+}
+
+void Quota::forget(VersionedMap& values, ClusterTime time) {
+  if (!values.has_history()) return;
+  add_moment(values, time, history_limit());
+  if (!has_begun_) return forget_by_constants(values, time);
+  note_data(values.data_bytes(), time);
+  compact(values, values.compacted());
+  const kv::Retention& retention = settings_.retention;
+  if (retention.by == By::off) return;
+  if (retention.by == By::revisions && retention.amount < kv::version_of(values.revision())) {
+    compact(values, values.revision() - static_cast<std::int64_t>(retention.amount));
+  }
+  const std::deque<Moment>& moments = values.moments();
+  if (const std::optional<Duration> age = age_limit()) {
+    const auto is_old = [&](const Moment& moment) { return age_of(moment.time, time) >= *age; };
+    const auto young = std::ranges::find_if_not(moments, is_old);
+    if (young != moments.begin()) compact(values, std::prev(young)->revision);
+  }
+  const std::uint64_t limit = history_limit() + std::max(data_peak_, data_peak_before_) - values.data_bytes();
+  while (history_bytes(values) > limit && !moments.empty() && moments.front().revision < values.revision()) {
+    compact(values, moments.front().revision + 1);
+  }
+}
+
+// A busy store never reaches these times, and an idle one gets a command each minute until it is done.
+std::optional<ClusterTime> Quota::next_forget(const VersionedMap& values, ClusterTime last) const {
+  if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;
+  const ClusterTime soon{last.ns + minute.ns};
+  const std::deque<Moment>& moments = values.moments();
+  const bool is_too_large = settings_.retention.by != By::off && history_bytes(values) > history_limit();
+  if (is_too_large && !moments.empty() && moments.front().revision < values.revision()) return soon;
+  const std::optional<Duration> age = age_limit();
+  if (!age) return std::nullopt;
+  const auto next = std::ranges::upper_bound(moments, values.compacted(), {}, &Moment::revision);
+  return next == moments.end() ? soon : std::max(soon, ClusterTime{next->time.ns + age->ns});
+}
+
+}  // namespace zraft::machines

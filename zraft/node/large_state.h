@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a node asks a state machine that runs on the loop and keeps a large state in memory, such as the backend
+// `memory`. The answers let the node move the few long tasks to the worker, so that heartbeats and votes never wait for
+// them, and let the host keep the state within the memory of all members.
+//
+// Each function takes microseconds, and is called while no other function of the state machine runs.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "zraft/node/state_machine.h"
+
+namespace zraft::node {
+
+struct StateUsage {
+  std::uint64_t data_bytes = 0;
+  std::uint64_t history_bytes = 0;
+  std::uint64_t counted_bytes = 0;             // for the quota
+  std::uint64_t quota_bytes = 0;               // 0: none
+  std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
+  bool is_slow_to_copy = false;                // snapshot() takes long
+  std::optional<std::uint64_t> revision;       // set if the versions of the keys are counted, and no indexes
+  std::optional<ClusterTime> upkeep_at;        // from then on, a command would free memory
+};
+
+// Answers a query from a copy of the state, on any thread, while the state machine goes on.
+using FrozenQuery = std::move_only_function<Result<Queried>()>;
+
+class LargeState {
+ public:
+  virtual ~LargeState() = default;
+
+  // Whether the task may take more than a few milliseconds. No result depends on the answer.
+  [[nodiscard]] virtual bool is_long_command(BytesView command) const = 0;
+  [[nodiscard]] virtual bool is_long_expiry(SessionId session) const = 0;
+  [[nodiscard]] virtual bool is_long_query(BytesView query) const = 0;
+  // Returns null if the query needs the state itself.
+  [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
+
+  [[nodiscard]] virtual StateUsage usage() const = 0;
+};
+
+}  // namespace zraft::node
