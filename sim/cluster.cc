@@ -201,6 +201,10 @@ void Cluster::restore(Group& group) {
   // Until then, the group would not survive the loss of its first member.
   const bool is_complete = run_until(Duration::seconds(20), [&] { return has_converged(group); });
   if (broken_.empty()) expect(is_complete, "restore", "a member does not fetch the state\n" + state_of(group));
+  if (!broken_.empty() || scenario_.host.revisions != machines::Revisions::counted) return;
+  const std::uint64_t skipped = next(checkers_.at(group.id).begins_after()) - (*taken)->index;
+  if (scenario_.sessions.clients > 0) session_checkers_.at(group.id).skip(skipped);
+  if (scenario_.revisions.front_ends > 0) revision_checkers_.at(group.id).skip(skipped);
 }
 
 void Cluster::write_before_backup(Group& group) {

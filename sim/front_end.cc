@@ -15,6 +15,7 @@ namespace zraft::sim {
 namespace {
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
+constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
 constexpr Duration sickness_max = Duration::seconds(3);
 constexpr Duration patience_mean = Duration::milliseconds(50);
 constexpr Duration time_to_end_write = Duration::milliseconds(1'100);  // two of them outlast the wait for the member
@@ -135,6 +136,7 @@ void FrontEnd::act() {
     return is_here;
   };
   if (is_in(options_.compact_ppm)) return compact();
+  if (is_calm_ ? checker_.settings().quota() % ample_quota != 0 : is_in(options_.configure_ppm)) return configure();
   if (is_in(options_.crash_ppm)) {
     if (!is_calm_) world_.after({}, the_world, EventKind::world, host_.value, [this] { crash(); });
   } else if (is_in(options_.pause_ppm)) {
@@ -196,13 +198,25 @@ void FrontEnd::read_here() {
 
 void FrontEnd::compact() {
   const kv::Revision revision =
-      random_.between(std::max<kv::Revision>(checker_.compacted(), 1).value, checker_.revision().value);
+      random_.between(std::max<kv::Revision>(checker_.compacted_by_clients(), 1).value, checker_.revision().value);
   life_->group.write(nullptr, kv::Compact{revision}, [](const auto&) {});
+}
+
+// The checker cannot tell when a store without a retention is full, so such a store gets no quota. After the faults,
+// the holders of leases need room.
+void FrontEnd::configure() {
+  using By = kv::Retention::By;
+  const auto by = is_calm_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
+  const std::uint64_t amount = random_.below(by == By::size ? options_.quota_max : by == By::age ? 4 : 50);
+  std::uint64_t quota = random_.chance(500'000) ? 0 : random_.below(options_.quota_max);
+  if (is_calm_ || (by == By::off && (quota != 0 || options_.has_default_quota))) quota = ample_quota;
+  const kv::Configure wanted{.chosen_quota = quota, .retention = kv::Retention{.by = by, .amount = amount}};
+  life_->group.write(nullptr, wanted, [](const auto&) {});
 }
 
 // A member that has not begun its history shows its present state as the first revision.
 void FrontEnd::read() {
-  const kv::Revision lowest = std::max<kv::Revision>(checker_.compacted(), 2);
+  const kv::Revision lowest = std::max<kv::Revision>(checker_.compacted_by_clients(), 2);
   if (lowest > checker_.revision()) return;
   kv::RangeOperation range{.keys = all_keys, .revision = random_.between(lowest.value, checker_.revision().value)};
   if (random_.chance(500'000)) range.keys = {.key = options_.keys[draw_index(random_, options_.keys.size())]};

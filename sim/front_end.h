@@ -45,6 +45,9 @@ struct FrontEndOptions {
   std::uint64_t lock_ppm = 200'000;
   std::uint64_t give_up_ppm = 30'000;
   std::uint64_t read_here_ppm = 350'000;
+  std::uint64_t configure_ppm = 0;
+  std::uint64_t quota_max = 0;     // that it chooses
+  bool has_default_quota = false;  // the hosts name one
   Duration pause_mean = Duration::seconds(1);
 };
 
@@ -94,6 +97,7 @@ class FrontEnd {
   void think();
   void act();
   void compact();
+  void configure();
   void write_and_give_up();
   void read_here();
   void read();

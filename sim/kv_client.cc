@@ -135,7 +135,7 @@ void KvClient::on_outcome(std::uint64_t id, const client::Outcome& outcome) {
     world_.narrate(process_.host, "#" + std::to_string(id) + " fails: " + outcome.error.text);
   }
   switch (outcome.error.code) {
-    case Code::ok: return take_answer(outcome.data);
+    case Code::ok: return take_answer(outcome);
     case Code::timeout_unknown_outcome:
       CHECK(!current_->is_read, "the outcome of a read cannot be unknown");
       return end({});
@@ -152,6 +152,11 @@ void KvClient::on_outcome(std::uint64_t id, const client::Outcome& outcome) {
   }
 }
 
+Told told_of(const kv::Done& done, bool is_counted_deletion) {
+  if (is_counted_deletion && !done.existed) return {.outcome = Outcome::done, .existed = false};
+  return {.outcome = Outcome::done, .existed = done.existed, .version = done.version};
+}
+
 std::optional<Told> KvClient::understand(const Bytes& data) const {
   if (options_.uses_revisions) return told_with_revisions(history_.at(current_->id), data);
   if (current_->is_read) {
@@ -165,16 +170,19 @@ std::optional<Told> KvClient::understand(const Bytes& data) const {
   const auto outcome = kv::decode_outcome(data);
   if (!outcome) return std::nullopt;
   if (const auto* done = std::get_if<kv::Done>(&*outcome)) {
-    return Told{.outcome = Outcome::done, .existed = done->existed, .version = done->version};
+    return told_of(*done, options_.is_counted && history_.at(current_->id).removes());
   }
+  const auto* refused = std::get_if<kv::Refused>(&*outcome);
+  if (refused != nullptr && refused->error.code == Code::no_space) return Told{.outcome = Outcome::failed};
   const auto* conflict = std::get_if<kv::Conflict>(&*outcome);
   if (conflict == nullptr) return std::nullopt;
   return Told{.outcome = Outcome::conflict, .found = conflict->actual};
 }
 
-void KvClient::take_answer(const Bytes& data) {
-  const std::optional<Told> told = understand(data);
+void KvClient::take_answer(const client::Outcome& outcome) {
+  const std::optional<Told> told = understand(outcome.data);
   CHECK(told.has_value(), "a host sent an invalid answer");
+  if (told->outcome == Outcome::failed) return end(*told);
   const Operation& op = history_.at(current_->id);
   if (op.kind == Kind::get || told->outcome == Outcome::conflict) {
     known_[op.key] = told->found;
@@ -183,21 +191,23 @@ void KvClient::take_answer(const Bytes& data) {
   }
   versions_[op.key] = known_[op.key] ? told->version.value_or(0) : 0;
   const bool may_look = !current_->is_read && !options_.uses_revisions && told->version.has_value();
-  if (may_look && random_.chance(look_ppm)) look_for_own(op.key, *told->version);
+  const std::uint64_t index = options_.is_counted ? outcome.index : told->version.value_or(0);
+  if (may_look && random_.chance(look_ppm)) look_for_own(op.key, *told->version, index);
   // The entry of a write in a session contains more than the command.
-  if (!current_->is_read && !writes_ && told->version) told_(*told->version, current_->data);
+  if (!current_->is_read && !writes_ && told->version) told_(index, current_->data);
   end(*told);
 }
 
 // Any member must show this write, or a later one to the same key.
-void KvClient::look_for_own(const Bytes& key, std::uint64_t version) {
-  session_.query(kv::encode(kv::Query(kv::Get{key})), net::ReadChoice::after(version), loop_.now() + options_.timeout,
-                 [this, version](const client::Outcome& outcome) {
+void KvClient::look_for_own(const Bytes& key, std::uint64_t version, std::uint64_t index) {
+  const net::ReadChoice choice = net::ReadChoice::after(index % 2 == 0 ? version : index);
+  session_.query(kv::encode(kv::Query(kv::Get{key})), choice, loop_.now() + options_.timeout,
+                 [this, version, index](const client::Outcome& outcome) {
                    if (outcome.error.code != Code::ok) return;
                    const auto answer = kv::decode_answer(outcome.data);
                    const auto* found = answer ? std::get_if<kv::Found>(&*answer) : nullptr;
-                   if (outcome.index >= version && (found == nullptr || found->version >= version)) return;
-                   broken_.push_back("I58: a read after index " + std::to_string(version) + " does not see it");
+                   if (outcome.index >= index && (found == nullptr || found->version >= version)) return;
+                   broken_.push_back("I58: a read after index " + std::to_string(index) + " does not see it");
                  });
 }
 

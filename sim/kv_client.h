@@ -39,10 +39,14 @@ struct KvClientOptions {
   std::uint64_t abandon_ppm = 5'000;  // operations that are abandoned at once, without waiting for the answer
   std::uint64_t cancel_ppm = 0;       // operations that are cancelled if they take longer than a random time
   bool uses_revisions = false;
+  bool is_counted = false;  // the revisions of the group
 };
 
 // The encoded command or query of an operation.
 [[nodiscard]] Bytes encoded(const Operation& op);
+
+// Where revisions are counted, a deletion of nothing has no version of its own.
+[[nodiscard]] Told told_of(const kv::Done& done, bool is_counted_deletion);
 
 struct KvClientCounts {
   std::uint64_t done = 0;
@@ -83,9 +87,9 @@ class KvClient {
   void draw_expected_version(Operation& op);
   void send(const Operation& op, Instant deadline);
   void on_outcome(std::uint64_t id, const client::Outcome& outcome);
-  void take_answer(const Bytes& data);
+  void take_answer(const client::Outcome& outcome);
   void end(const Told& told);
-  void look_for_own(const Bytes& key, std::uint64_t version);
+  void look_for_own(const Bytes& key, std::uint64_t version, std::uint64_t index);
   [[nodiscard]] Duration think_mean() const;
   [[nodiscard]] std::optional<Told> understand(const Bytes& data) const;
 

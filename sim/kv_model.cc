@@ -19,22 +19,29 @@ void KvModel::note(std::uint64_t index, const Bytes& key) {
   past_[key][index] = item == items_.end() ? std::nullopt : std::optional(item->second);
 }
 
-kv::Outcome KvModel::put(Effect& effect, std::uint64_t index, const Bytes& key, Item item) {
+std::uint64_t KvModel::version_in(const Effect& effect, std::uint64_t index) {
+  if (revision_ && effect.changes.empty()) ++*revision_;
+  return revision_.value_or(index);
+}
+
+kv::Outcome KvModel::put(Effect& effect, std::uint64_t index, const Bytes& key, const Bytes& value,
+                         std::uint64_t owner) {
   const bool existed = items_.contains(key);
-  effect.changes.push_back(
-      {key, encode(kv::Event(PutEvent{.version = index, .value = item.value, .owner = item.owner}))});
-  items_[key] = std::move(item);
+  const std::uint64_t version = version_in(effect, index);
+  effect.changes.push_back({key, encode(kv::Event(PutEvent{.version = version, .value = value, .owner = owner}))});
+  items_[key] = {.version = version, .value = value, .owner = owner};
   note(index, key);
-  return Done{.version = index, .existed = existed};
+  return Done{.version = version, .existed = existed};
 }
 
 kv::Outcome KvModel::erase(Effect& effect, std::uint64_t index, const Bytes& key, bool expired) {
   const bool existed = items_.erase(key) > 0;
   if (existed) {
-    effect.changes.push_back({key, encode(kv::Event(DeletedEvent{.version = index, .expired = expired}))});
+    const std::uint64_t version = version_in(effect, index);
+    effect.changes.push_back({key, encode(kv::Event(DeletedEvent{.version = version, .expired = expired}))});
     note(index, key);
   }
-  return Done{.version = index, .existed = existed};
+  return Done{.version = revision_.value_or(index), .existed = existed};
 }
 
 KvModel::Effect KvModel::apply(std::uint64_t index, BytesView command, std::uint64_t owner) {
@@ -47,12 +54,12 @@ KvModel::Effect KvModel::apply(std::uint64_t index, BytesView command, std::uint
   };
   kv::Outcome outcome;
   if (const auto* p = std::get_if<Put>(&*decoded)) {
-    outcome = put(effect, index, p->key, {.version = index, .value = p->value, .owner = owner});
+    outcome = put(effect, index, p->key, p->value, owner);
   } else if (const auto* d = std::get_if<Delete>(&*decoded)) {
     outcome = erase(effect, index, d->key, false);
   } else if (const auto* c = std::get_if<CompareAndPut>(&*decoded)) {
     if (found(c->key) == c->expected) {
-      outcome = put(effect, index, c->key, {.version = index, .value = c->value, .owner = owner});
+      outcome = put(effect, index, c->key, c->value, owner);
     } else {
       outcome = Conflict{.actual = found(c->key)};
     }

@@ -28,6 +28,10 @@ class KvModel {
     std::vector<node::Change> changes;
   };
 
+  // From now on, versions are counted from this revision, and are no indexes.
+  void count_from(std::uint64_t revision) { revision_ = revision; }
+  [[nodiscard]] bool is_counted() const { return revision_.has_value(); }
+
   // `owner`: the session that will own the written key; 0: none.
   Effect apply(std::uint64_t index, BytesView command, std::uint64_t owner);
   // Ends a session, and removes the keys that it owns.
@@ -40,11 +44,14 @@ class KvModel {
 
  private:
   void note(std::uint64_t index, const Bytes& key);
-  kv::Outcome put(Effect& effect, std::uint64_t index, const Bytes& key, Item item);
+  kv::Outcome put(Effect& effect, std::uint64_t index, const Bytes& key, const Bytes& value, std::uint64_t owner);
+  // Of a change in this entry.
+  std::uint64_t version_in(const Effect& effect, std::uint64_t index);
   kv::Outcome erase(Effect& effect, std::uint64_t index, const Bytes& key, bool expired);
   using Past = std::map<std::uint64_t, std::optional<Item>>;
   [[nodiscard]] static const Item* find_at(std::uint64_t index, const Past& past);
 
+  std::optional<std::uint64_t> revision_;
   std::map<Bytes, Item> items_;
   std::map<Bytes, Past> past_;  // the history of each key, by index
 };

@@ -43,17 +43,62 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
     return;
   }
   changed_.push_back(sum);
-  const auto at = kv::revision_of_version(index);
   const std::optional<BytesView> command = command_of(record, outcome);
   ended_.clear();
+  retain(record.time());
   if (command && kv::is_revision_command(*command)) {
-    begin_history(at);
+    if (!kv::is_configure(*command)) begin_history(record.index());
     const auto decoded = kv::decode_revision_command(*command);
     CHECK(decoded.has_value(), "an invalid command is in the log");
-    std::visit([&](const auto& any) { on(any, at, now); }, *decoded);
+    std::visit([&](const auto& any) { on(any, static_cast<kv::Renewal>(index), now); }, *decoded);
   }
-  check_ended(at, outcome.changes);
-  for (const node::Change& one : outcome.changes) change(at, one);
+  retain(record.time());
+  check_ended(record.index(), outcome.changes);
+  const bool may_be_full = settings_.quota() != 0 && !outcome.changes.empty();
+  const std::uint64_t allowed = may_be_full ? std::max(data_bytes(), settings_.quota()) : 0;
+  change_all(record.index(), outcome.changes);
+  revision_at_[record.time()] = revision_;
+  if (may_be_full && data_bytes() > allowed) broken("I65: " + where + " has more data than the quota allows");
+}
+
+void RevisionChecker::begin_after(raft::Index index, bool is_counted) {
+  changed_ = ByIndex<std::uint32_t>(index);
+  is_counted_ = has_history_ = is_counted;
+}
+
+void RevisionChecker::skip(std::uint64_t revisions) {
+  revision_ = compacted_ = revision_ + static_cast<std::int64_t>(revisions);
+}
+
+// --- settings ---
+
+void RevisionChecker::on(const kv::Configure& wanted, kv::Renewal, Instant) {
+  ++counts_[wanted.default_quota ? "default quotas" : "changes of quota and retention"];
+  settings_ = {.chosen_quota = wanted.chosen_quota.value_or(settings_.chosen_quota),
+               .default_quota = wanted.default_quota.value_or(settings_.default_quota),
+               .retention = wanted.retention.value_or(settings_.retention)};
+}
+
+std::uint64_t RevisionChecker::data_bytes() const {
+  std::int64_t bytes = std::ssize(leases_) * machines::lease_bytes;
+  for (const auto& [key, stored] : keys_)
+    bytes += machines::quota_bytes(key.size(), stored.value.size(), stored.owner != 0);
+  return static_cast<std::uint64_t>(bytes);
+}
+
+// The store measures its history in steps. So once it may be too large, the model allows any compaction.
+void RevisionChecker::retain(ClusterTime now) {
+  using By = kv::Retention::By;
+  const auto& [by, amount] = settings_.retention;
+  if (by == By::off) return;
+  if (by == By::revisions) retained_ = std::max(retained_, revision_ - static_cast<std::int64_t>(amount));
+  if (by == By::age) {
+    const auto young = revision_at_.upper_bound({now.ns - Duration::seconds(static_cast<std::int64_t>(amount)).ns});
+    if (young != revision_at_.begin()) retained_ = std::max(retained_, std::prev(young)->second);
+    if (amount == 0) retained_ = revision_;
+  }
+  const bool has_limit = by == By::size || settings_.quota() != 0;
+  if (has_limit && changed_bytes_ > (by == By::size ? amount : settings_.quota() / 4)) retained_ = revision_;
 }
 
 // Returns nothing for entries that pass no command to the store, also if a session has repeated a write.
@@ -70,13 +115,17 @@ std::optional<BytesView> RevisionChecker::command_of(const raft::Record& record,
 
 // --- leases ---
 
-void RevisionChecker::on(const kv::GrantLease& grant, kv::Revision index, Instant now) {
+void RevisionChecker::on(const kv::GrantLease& grant, kv::Renewal index, Instant now) {
   CHECK(grant.lease != 0, "the clients of the simulator choose the ids of their leases");
+  if (settings_.quota() != 0 && data_bytes() + machines::lease_bytes > settings_.quota()) {
+    ++counts_["leases refused by the quota"];
+    return;
+  }
   const Lease lease{.seconds = std::max(grant.seconds, machines::lease_seconds_min), .renewed = index, .seen = now};
   if (leases_.emplace(grant.lease, lease).second) ++counts_["leases granted"];
 }
 
-void RevisionChecker::on(const kv::RenewLeases& renew, kv::Revision index, Instant now) {
+void RevisionChecker::on(const kv::RenewLeases& renew, kv::Renewal index, Instant now) {
   for (const std::int64_t lease : renew.leases) {
     const auto found = leases_.find(lease);
     if (found == leases_.end()) continue;
@@ -86,9 +135,9 @@ void RevisionChecker::on(const kv::RenewLeases& renew, kv::Revision index, Insta
   }
 }
 
-void RevisionChecker::on(const kv::RevokeLease& revoke, kv::Revision, Instant) { end(revoke.lease); }
+void RevisionChecker::on(const kv::RevokeLease& revoke, kv::Renewal, Instant) { end(revoke.lease); }
 
-void RevisionChecker::on(const kv::EndLeases& ends, kv::Revision, Instant now) {
+void RevisionChecker::on(const kv::EndLeases& ends, kv::Renewal, Instant now) {
   for (const kv::EndLeases::Overdue& overdue : ends.leases) {
     const auto found = leases_.find(overdue.lease);
     if (found == leases_.end() || found->second.renewed != overdue.renewed) continue;
@@ -108,7 +157,7 @@ void RevisionChecker::end(std::int64_t lease) {
   if (leases_.erase(lease) != 0) ended_.insert(kv::owner_of_lease(lease));
 }
 
-void RevisionChecker::check_ended(kv::Revision index, const std::vector<node::Change>& changes) {
+void RevisionChecker::check_ended(raft::Index index, const std::vector<node::Change>& changes) {
   if (ended_.empty()) return;
   std::set<Bytes> expected;
   for (const auto& [key, stored] : keys_) {
@@ -126,44 +175,62 @@ void RevisionChecker::check_ended(kv::Revision index, const std::vector<node::Ch
 // --- revisions ---
 
 // The keys that exist already have no known past, and neither has a restored group.
-void RevisionChecker::begin_history(kv::Revision index) {
+void RevisionChecker::begin_history(raft::Index index) {
   if (std::exchange(has_history_, true)) return;
   past_.clear();
   changes_.clear();
+  revision_at_.clear();
+  retained_ = -1;
   revision_ = 1;
-  if (keys_.empty() && std::cmp_less(index.value, raft::indexes_skipped_min)) return;
-  revision_ = compacted_ = index;
+  if (keys_.empty() && index.value < raft::indexes_skipped_min) return;
+  revision_ = compacted_ = kv::revision_of_version(index.value);
   for (const auto& [key, stored] : keys_) past_[key][0] = stored;
 }
 
-void RevisionChecker::on(const kv::Compact& compact, kv::Revision, Instant) {
+void RevisionChecker::on(const kv::Compact& compact, kv::Renewal, Instant) {
   if (compact.revision <= compacted_ || compact.revision > revision_) return;
   ++counts_["compactions"];
   compacted_ = compact.revision;
 }
 
-void RevisionChecker::change(kv::Revision index, const node::Change& change) {
+// Each lease that ends makes a counted revision of its own.
+void RevisionChecker::change_all(raft::Index index, const std::vector<node::Change>& changes) {
+  std::optional<std::uint64_t> last_lease;
+  for (const node::Change& one : changes) {
+    const std::uint64_t lease = ended_.empty() || !keys_.contains(one.key) ? 0 : keys_.at(one.key).owner;
+    const bool is_next = std::exchange(last_lease, lease) != lease;
+    change(is_counted_ ? revision_ + (is_next ? 1 : 0) : kv::revision_of_version(index.value), one);
+  }
+}
+
+void RevisionChecker::change(kv::Revision revision, const node::Change& change) {
   const auto event = kv::decode_event(change.event);
-  if (!event) return broken("I40: the event of index " + std::to_string(index.value) + " is invalid");
-  kv::ChangeOfKey& here = changes_[index].emplace_back();
+  if (!event) return broken("I40: the event of revision " + std::to_string(revision.value) + " is invalid");
+  const std::uint64_t version = std::visit([](const auto& any) { return any.version; }, *event);
+  if (version != kv::version_of(revision)) {
+    broken("I64: " + change.key + " gets version " + std::to_string(version) + ", not " +
+           std::to_string(revision.value));
+  }
+  kv::ChangeOfKey& here = changes_[revision].emplace_back();
   here.now.key = change.key;
-  here.now.changed = index;
+  here.now.changed = revision;
   const auto before = keys_.find(change.key);
   if (before != keys_.end()) here.previous = before->second;
+  changed_bytes_ += 128 + change.key.size() + (here.previous ? here.previous->value.size() : 0);
   if (const auto* put = std::get_if<kv::PutEvent>(&*event)) {
     // Without a history, each write counts as the first.
     const bool continues = here.previous && has_history_;
     here.now.value = put->value;
     here.now.owner = put->owner;
-    here.now.created = continues ? here.previous->created : index;
+    here.now.created = continues ? here.previous->created : revision;
     here.now.writes = continues ? here.previous->writes + 1 : 1;
     keys_[change.key] = here.now;
   } else {
     here.is_deletion = true;
     keys_.erase(change.key);
   }
-  past_[change.key][index] = here.is_deletion ? std::nullopt : std::optional(here.now);
-  revision_ = index;
+  past_[change.key][revision] = here.is_deletion ? std::nullopt : std::optional(here.now);
+  revision_ = revision;
 }
 
 std::vector<kv::Stored> RevisionChecker::keys_at(const kv::KeyRange& keys, kv::Revision revision) const {

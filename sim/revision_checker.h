@@ -6,8 +6,11 @@
 //   I13 every member changes the same keys in the same way
 //   I54 a lease does not end before its time to live has passed since its last renewal
 //   I55 the keys of a lease are deleted by the entry that ends it, and only they
+//   I64 a change has the index of its entry as its version; or, if revisions are counted, the next revision
+//   I65 no entry makes the data larger than the quota
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -27,21 +30,27 @@ class RevisionChecker {
  public:
   struct Lease {
     std::int64_t seconds = 0;
-    kv::Revision renewed = 0;  // the index of the last renewal
-    Instant seen;              // when the first member applied it
+    kv::Renewal renewed = 0;
+    Instant seen;  // when the first member applied it
   };
 
   // The log of a restored group begins after this index. Requires: no other call came before.
-  void begin_after(raft::Index index) { changed_ = ByIndex<std::uint32_t>(index); }
+  void begin_after(raft::Index index, bool is_counted = false);
+  // A restore has skipped so many counted revisions.
+  void skip(std::uint64_t revisions);
   // A member applied this entry.
   void on_applied(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome, Instant now);
 
   // Of the last change that some member has applied; at least 1.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
-  // The lowest revision that can be read at a member that has applied everything. -1: all
-  [[nodiscard]] kv::Revision compacted() const { return compacted_; }
+  // Every member can read the revisions from this one on, once it has applied them. -1: all
+  [[nodiscard]] kv::Revision compacted() const { return std::max(compacted_, retained_); }
+  // No member that has applied everything can read earlier revisions.
+  [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
+  [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   [[nodiscard]] bool has_history() const { return has_history_; }
-  // The keys of the range as they were at a revision. Requires, here and below: it is not before compacted().
+  // The keys of the range as they were at a revision. Requires, here and below: it is not before
+  // compacted_by_clients().
   [[nodiscard]] std::vector<kv::Stored> keys_at(const kv::KeyRange& keys, kv::Revision revision) const;
   // All changes of these keys from one revision on and before another one, with the previous values.
   [[nodiscard]] std::vector<kv::ChangeOfKey> changes(const kv::KeyRange& keys, kv::Revision from,
@@ -53,17 +62,21 @@ class RevisionChecker {
 
  private:
   [[nodiscard]] std::optional<BytesView> command_of(const raft::Record& record, const node::Outcome& outcome);
-  void begin_history(kv::Revision index);
-  void on(const kv::GrantLease& grant, kv::Revision index, Instant now);
-  void on(const kv::RevokeLease& revoke, kv::Revision, Instant);
-  void on(const kv::RenewLeases& renew, kv::Revision index, Instant now);
-  void on(const kv::EndLeases& ends, kv::Revision, Instant now);
-  void on(const kv::Compact& compact, kv::Revision, Instant);
-  void on(const kv::Operations&, kv::Revision, Instant) {}
-  void on(const kv::KeepHistory&, kv::Revision, Instant) {}
+  void begin_history(raft::Index index);
+  void on(const kv::GrantLease& grant, kv::Renewal index, Instant now);
+  void on(const kv::RevokeLease& revoke, kv::Renewal, Instant);
+  void on(const kv::RenewLeases& renew, kv::Renewal index, Instant now);
+  void on(const kv::EndLeases& ends, kv::Renewal, Instant now);
+  void on(const kv::Compact& compact, kv::Renewal, Instant);
+  void on(const kv::Configure& wanted, kv::Renewal, Instant);
+  void on(const kv::Operations&, kv::Renewal, Instant) {}
+  void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
   void end(std::int64_t lease);
-  void change(kv::Revision index, const node::Change& change);
-  void check_ended(kv::Revision index, const std::vector<node::Change>& changes);
+  void change_all(raft::Index index, const std::vector<node::Change>& changes);
+  void change(kv::Revision revision, const node::Change& change);
+  void check_ended(raft::Index index, const std::vector<node::Change>& changes);
+  void retain(ClusterTime now);
+  [[nodiscard]] std::uint64_t data_bytes() const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
   std::map<Bytes, kv::Stored> keys_;
@@ -74,6 +87,11 @@ class RevisionChecker {
   std::set<std::uint64_t> ended_;  // the owners that the present entry has ended
   kv::Revision revision_ = 1;
   kv::Revision compacted_ = -1;
+  kv::Revision retained_ = -1;  // the retention may have compacted up to here
+  std::map<ClusterTime, kv::Revision> revision_at_;
+  std::uint64_t changed_bytes_ = 0;  // at least the size of all changes
+  kv::StoreSettings settings_;
+  bool is_counted_ = false;
   bool has_history_ = false;
   std::set<std::pair<node::SessionId, std::uint64_t>> written_;  // session and sequence of the writes that were applied
   ByIndex<std::uint32_t> changed_;                               // a checksum for each entry

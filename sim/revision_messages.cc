@@ -89,6 +89,8 @@ std::optional<Told> told_with_revisions(const Operation& op, BytesView answer) {
     return result == nullptr ? std::nullopt : told_by(op, *result);
   }
   const auto decoded = kv::decode_revision_outcome(answer);
+  const auto* refusal = decoded ? std::get_if<kv::Refusal>(&*decoded) : nullptr;
+  if (refusal != nullptr && refusal->why == kv::Refusal::Why::no_space) return Told{.outcome = Outcome::failed};
   const auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
   return result == nullptr ? std::nullopt : told_by(op, *result);
 }

@@ -253,6 +253,19 @@ void draw_revisions(Dice dice, Scenario& s) {
   user.pause_ppm = dice.even() ? dice.up_to(2 * percent) : 0;
 }
 
+// The quota of the hosts is that of a few dozen values, so the default quota changes often.
+void draw_store(Dice dice, Scenario& s) {
+  s.client.is_counted = dice.even();
+  if (s.client.is_counted) s.host.revisions = machines::Revisions::counted;
+  if (dice.one_in(3)) s.host.limits.steps_on_loop_max = dice.up_to(40);
+  if (s.revisions.front_ends == 0 || dice.even()) return;
+  FrontEndOptions& user = s.revisions.front_end;
+  user.configure_ppm = dice.up_to(10 * percent);
+  user.quota_max = 2'000 + s.client.keys.size() * (200 + s.client.value_bytes_max);
+  user.has_default_quota = dice.even();
+  if (user.has_default_quota) s.host.host.quota_bytes = 8 * s.groups * user.quota_max;
+}
+
 void draw_churn(Dice dice, Scenario& s) {
   constexpr std::size_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5};
   s.members = sizes[dice.up_to(7)];
@@ -338,6 +351,7 @@ Scenario draw_scenario(std::uint64_t seed) {
   draw_slow_machines(Dice(random.fork()), s);
   draw_restoration(Dice(random.fork()), s);
   draw_swaps(Dice(Random(seed ^ 0x5a4b)), s);
+  draw_store(Dice(Random(seed ^ 0x5707e)), s);
   s.host.is_timely = s.faults.pause_every == Duration{};
   return s;
 }
@@ -351,7 +365,8 @@ Scenario draw_membership_scenario(std::uint64_t seed) {
 Scenario draw_session_scenario(std::uint64_t seed) {
   Scenario s = draw_scenario(seed);
   draw_sessions(Dice(Random(~seed ^ 0x5e55)), s);
-  s.revisions = {};  // the model of the session checker does not know them
+  s.revisions = {};  // the model of the session checker knows neither them nor a quota
+  s.host.host.quota_bytes = 0;
   return s;
 }
 
@@ -370,6 +385,8 @@ std::string describe(const Scenario& s) {
   if (s.host.shards > 1 || s.has_uneven_shards) {
     text += ", " + std::to_string(s.host.shards) + (s.has_uneven_shards ? " or one more shards" : " shards");
   }
+  if (s.client.is_counted) text += ", counted revisions";
+  if (s.revisions.front_end.configure_ppm > 0) text += ", changes of quota and retention";
   if (s.has_restored_groups) text += ", restored groups";
   const node::SnapshotRules& snapshots = s.host.host.snapshots;
   if (snapshots.entries > 0) text += ", snapshots every " + std::to_string(snapshots.entries) + " entries";

@@ -33,6 +33,7 @@ namespace zraft::sim {
 // applies many entries before it reports the first of them.
 class IndexedKv : public machines::MemoryKv {
  public:
+  using MemoryKv::MemoryKv;
   Result<> commit(raft::Index index, const std::vector<node::SessionRecord>& records) override {
     index_ = index;
     return MemoryKv::commit(index, records);
@@ -73,7 +74,12 @@ class SessionChecker {
   };
 
   // The log of a restored group begins after this index. Requires: no other call came before.
-  void begin_after(raft::Index index) { steps_ = ByIndex<Step>(index); }
+  void begin_after(raft::Index index, bool is_counted = false) {
+    steps_ = ByIndex<Step>(index);
+    if (is_counted) keys_.count_from(1);
+  }
+  // A restore has skipped so many counted revisions.
+  void skip(std::uint64_t revisions) { keys_.count_from(1 + revisions); }
   // A member applied this entry. `machine` contains an IndexedKv. It is null while its host is loading, because it
   // cannot be inspected then.
   void on_applied(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome,

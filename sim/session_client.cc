@@ -229,7 +229,7 @@ void SessionClient::draw_cancel(std::move_only_function<void()> cancel) {
 // --- results ---
 
 // Returns nothing if the answer is invalid.
-std::optional<Told> SessionClient::judge_answer(std::uint64_t sequence, const client::Outcome& outcome) {
+std::optional<Told> SessionClient::judge_answer(std::uint64_t sequence, bool removes, const client::Outcome& outcome) {
   const node::SessionId session = life_->session->id();
   const std::string which = "write " + std::to_string(sequence) + " of session " + std::to_string(session.value);
   const SessionChecker::Effect* effect = checker_.effect_of(session, sequence);
@@ -239,7 +239,7 @@ std::optional<Told> SessionClient::judge_answer(std::uint64_t sequence, const cl
   const auto answer = kv::decode_outcome(outcome.data);
   if (!answer) return std::nullopt;
   if (const auto* done = std::get_if<kv::Done>(&*answer)) {
-    return Told{.outcome = Operation::Outcome::done, .existed = done->existed, .version = done->version};
+    return told_of(*done, removes && checker_.keys().is_counted());
   }
   const auto* conflict = std::get_if<kv::Conflict>(&*answer);
   if (conflict == nullptr) return std::nullopt;
@@ -250,7 +250,7 @@ void SessionClient::on_written(std::uint64_t id, const client::Outcome& outcome)
   const std::uint64_t sequence = under_way_.at(id).sequence;
   switch (outcome.error.code) {
     case Code::ok: {
-      const auto told = judge_answer(sequence, outcome);
+      const auto told = judge_answer(sequence, history_.at(id).removes(), outcome);
       if (!told) return expect(false, "I27: the answer to a write is invalid");
       const Operation& op = history_.at(id);
       const bool is_conflict = told->outcome == Operation::Outcome::conflict;

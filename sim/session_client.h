@@ -108,7 +108,7 @@ class SessionClient {
   void on_written(std::uint64_t id, const client::Outcome& outcome);
   void on_read(std::uint64_t id, const client::Outcome& outcome);
   [[nodiscard]] Operation draw_write();
-  [[nodiscard]] std::optional<Told> judge_answer(std::uint64_t sequence, const client::Outcome& outcome);
+  [[nodiscard]] std::optional<Told> judge_answer(std::uint64_t sequence, bool removes, const client::Outcome& outcome);
   void end(std::uint64_t id, const Told& told);
   void expect(bool is_met, const std::string& what);
   void at_once(void (SessionClient::*what)());

@@ -48,7 +48,8 @@ void SessionClients::on_news(const SessionChecker::News& news) {
     op.kind = Operation::Kind::remove;
     op.key = change.key;
     const std::uint64_t id = history_.call(op, world_.now());
-    history_.end(id, {.outcome = Operation::Outcome::done, .existed = true, .version = news.index}, world_.now());
+    const std::uint64_t version = std::get<kv::DeletedEvent>(kv::decode_event(change.event).value()).version;
+    history_.end(id, {.outcome = Operation::Outcome::done, .existed = true, .version = version}, world_.now());
   }
 }
 

@@ -22,8 +22,11 @@ namespace {
 template <class Kv>
 class FragileKv final : public Kv {
  public:
-  FragileKv(bool may_block, std::function<void()> work, std::function<Bytes(BytesView)> distort)
-      : may_block_(may_block), work_(std::move(work)), distort_(std::move(distort)) {}
+  FragileKv(const SimHost::Options& options, std::function<void()> work)
+      : Kv(options.limits, options.revisions),
+        may_block_(options.has_blocking_machines),
+        work_(std::move(work)),
+        distort_(options.distort) {}
 
  private:
   node::Applied apply(const node::Command& command) override {
@@ -116,12 +119,9 @@ Result<> SimHost::start(Disk& data) {
   };
   host::Backends backends;
   backends["memory"] = [this]() -> std::unique_ptr<node::StateMachine> {
-    const bool may_block = options_.has_blocking_machines;
     const auto work = [this] { world_.spend(id_, options_.command_time); };
-    if (session_checkers_ != nullptr) {
-      return std::make_unique<FragileKv<IndexedKv>>(may_block, work, options_.distort);
-    }
-    return std::make_unique<FragileKv<machines::MemoryKv>>(may_block, work, options_.distort);
+    if (session_checkers_ != nullptr) return std::make_unique<FragileKv<IndexedKv>>(options_, work);
+    return std::make_unique<FragileKv<machines::MemoryKv>>(options_, work);
   };
   const auto say = [this](LogLevel, std::string_view text) { world_.narrate(id_, text); };
   seen_.clear();
@@ -165,8 +165,9 @@ void SimHost::look() {
     for (const auto& [key, group] : shard->peers()) {
       const auto [found, is_new] = checkers_.try_emplace(key.first, true);
       const raft::Index begins_after = group->node().core().log().base().last.index;
-      if (is_new && session_checkers_ != nullptr) (*session_checkers_)[key.first].begin_after(begins_after);
-      if (is_new && revision_checkers_ != nullptr) (*revision_checkers_)[key.first].begin_after(begins_after);
+      const bool is_counted = options_.revisions == machines::Revisions::counted;
+      if (is_new && session_checkers_) (*session_checkers_)[key.first].begin_after(begins_after, is_counted);
+      if (is_new && revision_checkers_) (*revision_checkers_)[key.first].begin_after(begins_after, is_counted);
       if (std::find(seen_.begin(), seen_.end(), key) == seen_.end()) {
         seen_.push_back(key);
         found->second.on_start(key.second, group->node().core());

@@ -33,6 +33,8 @@ class SimHost : private host::Watcher {
     std::size_t shards = 1;
     bool has_blocking_machines = false;  // state machines run off the loop, as those that use a disk
     Duration command_time{};             // that the others need for a command, on the loop
+    machines::Revisions revisions = machines::Revisions::index;  // of the backend `memory`
+    machines::KvLimits limits = {};
     bool is_timely = false;              // it is never paused, so it must meet all deadlines
     // For tests of the checkers: replaces the commands that the first host applies. Null: it applies those in its log.
     std::function<Bytes(BytesView command)> distort = {};
