@@ -43,8 +43,9 @@ void run(BytesView input) {
   expect_one_form(input, kv::decode_event);
 
   if (kv::is_revision_command(input) || kv::is_revision_query(input)) return;  // revisions_fuzz.cc has these.
-  machines::MemoryKv store;
-  machines::MemoryKv other;
+  const auto revisions = input.size() % 2 == 0 ? machines::Revisions::index : machines::Revisions::counted;
+  machines::MemoryKv store({}, revisions);
+  machines::MemoryKv other({}, revisions);
   for (machines::MemoryKv* each : {&store, &other}) {
     feed(*each, 1, kv::encode(kv::Command(kv::Put{"k", "v"})));
     feed(*each, 2, input);

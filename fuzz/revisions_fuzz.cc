@@ -2,11 +2,13 @@
 //
 // The messages about revisions and leases. All four decoders get the same bytes. Two stores also get them as a command
 // and as a query, and must return the same valid answers. The snapshot of one must make the same store again.
+// The stores are of both kinds, before version 7, and with a quota that is nearly used up.
 #include "fuzz/fuzzer.h"
 #include "test/machines/memory_snapshot.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/node/large_state.h"
 
 namespace zraft::fuzz {
 namespace {
@@ -23,7 +25,9 @@ void expect_one_form(BytesView input, Result<Value> (*decode)(BytesView)) {
 }
 
 void feed(machines::MemoryKv& store, std::uint64_t index, BytesView command) {
-  const node::Applied applied = store.apply({.index = {index}, .time = {}, .data = command});
+  static_cast<void>(store.large_state()->is_long_command(command));
+  const ClusterTime time{Duration::seconds(static_cast<std::int64_t>(index * index)).ns};
+  const node::Applied applied = store.apply({.index = {index}, .time = time, .data = command});
   for (const auto& [key, event] : applied.changes) {
     CHECK(kv::decode_event(event).has_value(), "the store's events are of the language");
   }
@@ -33,7 +37,9 @@ void feed(machines::MemoryKv& store, std::uint64_t index, BytesView command) {
   const auto* refusal = std::get_if<kv::Refusal>(&*outcome);
   CHECK(refusal == nullptr || applied.changes.empty(), "a refused command has changed nothing");
   const bool is_understood = refusal == nullptr || refusal->why != kv::Refusal::Why::no_revisions;
-  CHECK(is_understood == kv::decode_revision_command(command).has_value(), "exactly the valid commands are understood");
+  const bool is_early = kv::is_configure(command) && !store.large_state()->usage().default_quota;
+  CHECK(is_understood == (kv::decode_revision_command(command) && !is_early),
+        "exactly the valid commands are understood");
 }
 
 // A key with a past, a deleted key, and a lease with a key.
@@ -59,6 +65,31 @@ void expect_same_after_a_snapshot(machines::MemoryKv& store) {
   CHECK(again.files == writer.files, "the same store has the same snapshot");
 }
 
+void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t version) {
+  machines::MemoryKv store({}, revisions);
+  machines::MemoryKv other({}, revisions);
+  for (machines::MemoryKv* each : {&store, &other}) {
+    each->begin_entry({.index = {1}, .time = {}, .version = version});
+    feed_history(*each);
+    feed(*each, 6, kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 800})));
+    // Whoever lets an invalid command into the log, all members do the same with it.
+    static_cast<void>(each->admit(input));
+    feed(*each, 7, input);
+    feed(*each, 8, input);
+  }
+  CHECK(store.state_digest() == other.state_digest(), "the same commands make the same store");
+  expect_same_after_a_snapshot(store);
+  static_cast<void>(store.large_state()->is_long_query(input));
+  const auto queried = store.query(input);
+  if (!queried) return expect_refusal(queried.error());
+  CHECK(queried->result == other.query(input)->result, "the same stores give the same answer");
+  if (!kv::is_revision_query(input)) return;
+  if (node::FrozenQuery frozen = store.large_state()->freeze(input)) {
+    CHECK(frozen()->result == queried->result, "a frozen store gives the same answer");
+  }
+  CHECK(kv::decode_revision_answer(queried->result).has_value(), "the store's answers are of the language");
+}
+
 void run(BytesView input) {
   expect_one_form(input, kv::decode_revision_command);
   expect_one_form(input, kv::decode_revision_outcome);
@@ -66,23 +97,9 @@ void run(BytesView input) {
   expect_one_form(input, kv::decode_revision_answer);
   CHECK(kv::is_revision_command(input) || !kv::decode_revision_command(input), "a command can be told from others");
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
-
-  machines::MemoryKv store;
-  machines::MemoryKv other;
-  for (machines::MemoryKv* each : {&store, &other}) {
-    feed_history(*each);
-    // Whoever lets an invalid command into the log, all members do the same with it.
-    static_cast<void>(each->admit(input));
-    feed(*each, 6, input);
-    feed(*each, 7, input);
-  }
-  CHECK(store.state_digest() == other.state_digest(), "the same commands make the same store");
-  expect_same_after_a_snapshot(store);
-  const auto queried = store.query(input);
-  if (!queried) return expect_refusal(queried.error());
-  CHECK(queried->result == other.query(input)->result, "the same stores give the same answer");
-  if (!kv::is_revision_query(input)) return;
-  CHECK(kv::decode_revision_answer(queried->result).has_value(), "the store's answers are of the language");
+  run_stores(input, machines::Revisions::index, kv::version_of_restores);
+  run_stores(input, machines::Revisions::index, kv::version_of_settings);
+  run_stores(input, machines::Revisions::counted, kv::version_of_settings);
 }
 
 }  // namespace

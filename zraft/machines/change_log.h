@@ -5,10 +5,12 @@
 // changes in it stay, on any thread, until it is destroyed.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <utility>
 
 #include "zraft/machines/cow_map.h"
@@ -38,9 +40,10 @@ class ChangeLog {
   // Requires: size() is not 0.
   [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
   void pop_front();
-  // Calls `visit` for the changes from `version` on, until it returns false.
+  // Calls `visit` for the changes from `version` on, until it returns false. Leaves out the first `passed` changes of
+  // this version.
   template <class Visit>
-  void visit_from(std::uint64_t version, Visit visit) const;
+  void visit_from(std::uint64_t version, Visit visit, std::uint64_t passed) const;
   // At least the number of these changes.
   [[nodiscard]] std::size_t count_from(std::uint64_t version) const {
     return (chunks_.size() - chunk_of(version)) * chunk_changes;
@@ -64,11 +67,15 @@ class ChangeLog {
 };
 
 template <class Visit>
-void ChangeLog::visit_from(std::uint64_t version, Visit visit) const {
-  for (std::size_t low = chunk_of(version); low < chunks_.size(); ++low) {
-    const Chunk& chunk = *chunks_[low];
-    for (std::uint32_t i = low == 0 ? first_ : 0; i < chunk.count; ++i) {
-      if (chunk.changes[i].version >= version && !visit(chunk.changes[i])) return;
+void ChangeLog::visit_from(std::uint64_t version, Visit visit, std::uint64_t passed) const {
+  for (std::size_t at = chunk_of(version); at < chunks_.size(); ++at) {
+    const Chunk& chunk = *chunks_[at];
+    std::span changes(chunk.changes + (at == 0 ? first_ : 0), chunk.changes + chunk.count);
+    const auto same = std::ranges::equal_range(changes, version, {}, &Change::version);
+    const std::uint64_t skipped = std::min<std::uint64_t>(passed, same.size());
+    passed -= skipped;
+    for (const Change& change : changes.subspan(static_cast<std::size_t>(same.begin() - changes.begin()) + skipped)) {
+      if (!visit(change)) return;
     }
   }
 }

@@ -151,11 +151,10 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
   std::size_t bytes = 0;
   std::size_t read = 0;
   Revision last = query.from;
-  std::uint64_t passed = 0;  // of the revision `last`
-  values.visit_changes(query.from, [&](const ChangeLog::Change& change) {
+  std::uint64_t passed = query.passed.value_or(0);  // of the revision `last`
+  const auto take = [&](const ChangeLog::Change& change) {
     const auto revision = kv::revision_of_version(change.version);
     if (std::exchange(last, revision) != revision) passed = 0;
-    if (revision == query.from && passed < query.passed.value_or(0)) return ++passed > 0;
     if ((passed == 0 || query.passed) && (bytes >= bytes_max || read >= changes_read)) {
       result.next = revision;
       result.passed = passed;
@@ -176,7 +175,8 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
       bytes += size_of(view_of(*before));
     }
     return true;
-  });
+  };
+  values.visit_changes(query.from, take, passed);
   return result;
 }
 

@@ -74,10 +74,10 @@ class VersionedMap {
   void visit(Keys keys, kv::Revision revision, Visit visit) const;
   // The time depends on the keys of the range that were created or deleted since the revision, and not on the others.
   [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
-  // Calls `visit` for the changes from this revision on, until it returns false.
+  // See ChangeLog::visit_from().
   template <class Visit>
-  void visit_changes(kv::Revision from, Visit visit) const {
-    if (history_ != nullptr) history_->log.visit_from(kv::version_of(std::max<kv::Revision>(from, 0)), visit);
+  void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
+    if (history_ != nullptr) history_->log.visit_from(kv::version_of(std::max<kv::Revision>(from, 0)), visit, passed);
   }
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   // Requires: compacted() < revision <= revision().

@@ -19,7 +19,6 @@ constexpr Duration time_of_lagging_member = Duration::milliseconds(100);
 constexpr Duration refresh_interval = Duration::seconds(1);
 constexpr Duration refresh_interval_while_lagging = Duration::milliseconds(200);
 constexpr Duration silence_max = Duration::seconds(3);
-constexpr Duration idle_look_interval = Duration::seconds(60);
 
 template <class Value>
 std::expected<Value, Status> result_of(Result<Value> decoded) {
@@ -375,8 +374,6 @@ void Group::refresh() {
     ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded, loop_.now() + request_time,
                [this, again](const std::optional<Answer>& answer) {
                  is_current_ = answer.has_value();
-                 const auto* overview = answer && *answer ? std::get_if<kv::Overview>(&**answer) : nullptr;
-                 if (overview != nullptr) forget_if_idle(*overview);
                  again();
                });
   });
@@ -392,16 +389,6 @@ std::string Group::leader_problem() const {
 std::string Group::problem() const {
   if (std::string why = leader_problem(); !why.empty()) return why;
   return has_member_ && !is_current_ ? "this member of the group " + options_.name + " is catching up" : "";
-}
-
-// The history becomes shorter with each write. So if there are none, the node of the leader adds one from time to time,
-// until the memory holds only what the keys need.
-void Group::forget_if_idle(const kv::Overview& overview) {
-  const Instant now = loop_.now();
-  if (!leads() || now < next_look_) return;
-  next_look_ = now + idle_look_interval;
-  if (std::exchange(seen_, overview.revision) != overview.revision) return;
-  if (overview.changes > 1) write(nullptr, kv::KeepHistory{}, [](const auto&) {});
 }
 
 }  // namespace zraft::etcd

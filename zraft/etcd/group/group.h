@@ -145,7 +145,6 @@ class Group {
   [[nodiscard]] Error too_old() const;
   [[nodiscard]] std::string another_node();
   void refresh();
-  void forget_if_idle(const kv::Overview& overview);
   [[nodiscard]] Instant deadline_of(const Answers* caller) const;
 
   node::Loop& loop_;
@@ -170,8 +169,6 @@ class Group {
   bool does_leader_tell_ = true;  // false: the last answer about another member was none
   std::size_t next_node_ = 0;     // to ask about its member
   Instant learnt_;                // when a member has told its state last
-  Instant next_look_;             // at the history of an idle group
-  kv::Revision seen_ = 0;         // at the last one
   node::Lifetime lifetime_;
 };
 
