@@ -92,7 +92,7 @@ TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {
 TEST_F(StoresOfHosts, GroupsShareTheMemory) {
   create("other", 2);
   EXPECT_EQ(fill("other", 60), 60);
-  EXPECT_NEAR(fill(), 35, 10);
+  EXPECT_NEAR(fill(), 46, 10);
 }
 
 TEST_F(StoresOfHosts, ASmallStoreGetsNoEntry) {

@@ -143,8 +143,7 @@ Result<> Host::open_shards() {
                              .watcher = watcher_,
                              .run = run_,
                              .shards = seams_.size()};
-  const auto room = static_cast<std::int64_t>(std::min<std::uint64_t>(options_.quota_bytes, INT64_MAX));
-  if (room != 0) around.room = std::make_shared<SharedRoom>(room);
+  if (options_.quota_bytes != 0) around.room = std::make_shared<SharedRoom>(options_.quota_bytes);
   for (std::size_t number = 0; number < seams_.size(); ++number) {
     const auto failed = [this, number, life = lifetime_.watch()](const Error& why) {
       at_home(number, life, [this, why] { on_failed(why); });

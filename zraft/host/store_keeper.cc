@@ -9,6 +9,8 @@
 namespace zraft::host {
 namespace {
 
+constexpr auto share = static_cast<std::int64_t>(kv::history_share);
+constexpr std::int64_t room_max = INT64_MAX / 16;
 constexpr std::uint64_t quota_steps = 16;
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
@@ -19,6 +21,10 @@ constexpr Duration pause_after_failure = Duration::seconds(1);
 std::string mebibytes(std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
 }  // namespace
+
+SharedRoom::SharedRoom(std::uint64_t quota_bytes)
+    : total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)),
+      left(total) {}
 
 StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const node::Transport& transport, StoreRoom room, Say say)
     : loop_(loop), node_(node), transport_(transport), room_(std::move(room)), say_(std::move(say)) {
@@ -49,8 +55,8 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   if (!room) return std::nullopt;
   // A member that is down or lags has less of this store than the leader, so it seems to have more left.
   const auto own = static_cast<std::int64_t>(bytes_);
-  const std::int64_t total = std::clamp<std::int64_t>(room->total, 1, INT64_MAX / 16);
-  return own + std::clamp(room->left, 1 - own, total - own);
+  const std::int64_t total = std::clamp<std::int64_t>(room->total, 0, room_max);
+  return std::max<std::int64_t>((own + std::clamp(room->left, -own, total - own)) / (share + 1) * share, 1);
 }
 
 std::uint64_t StoreKeeper::quota() const {

@@ -2,10 +2,10 @@
 //
 // Keeps the store of one member within the memory of all members (node/large_state.h).
 //
-// All stores of a host share Options::quota_bytes. Its beats tell the other hosts how much is left. A group may use
-// what it has, and the least that one of its members has left. The leader writes this amount to the log as the default
-// quota, so that all members refuse the same writes. It writes nothing for a small store, and again only when the
-// amount has changed by a sixteenth.
+// All stores of a host share Options::quota_bytes, and a quarter more for their histories. Its beats tell the other
+// hosts how much is left. A group may use what it has, and the least that one of its members has left. The leader
+// writes the default quota that follows to the log, so that all members refuse the same writes. It writes nothing for a
+// small store, and again only when the quota has changed by a sixteenth.
 //
 // A store forgets its history only when it applies a command. So the leader of an idle group proposes one when it is
 // due. Every member logs when its store is nearly full.
@@ -26,7 +26,7 @@ namespace zraft::host {
 
 // The room of a host, shared by its shards. Null: there is no limit.
 struct SharedRoom {
-  explicit SharedRoom(std::int64_t bytes) : total(bytes), left(bytes) {}
+  explicit SharedRoom(std::uint64_t quota_bytes);
   [[nodiscard]] node::Room now() const { return {.total = total, .left = left.load(std::memory_order_relaxed)}; }
 
   const std::int64_t total;

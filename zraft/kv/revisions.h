@@ -141,6 +141,10 @@ struct RangeOperation {
   }
   friend bool operator==(const RangeOperation&, const RangeOperation&) = default;
 };
+// Only such a range can be read in pages. Other orders need all keys at once.
+[[nodiscard]] inline bool is_in_key_order(const RangeOperation& range) {
+  return range.sorted_by == RangeOperation::SortedBy::key && !range.is_descending;
+}
 struct PutOperation {
   Bytes key = {};
   Bytes value = {};

@@ -9,6 +9,9 @@
 
 namespace zraft::kv {
 
+// By default, the history may take this part of the quota, in addition to the data.
+constexpr std::uint64_t history_share = 4;
+
 // When the store compacts its history by itself.
 struct Retention {
   enum class By : std::uint8_t {

@@ -12,7 +12,6 @@ namespace {
 using By = kv::Retention::By;
 using Moment = VersionedMap::Moment;
 
-constexpr std::uint64_t history_share = 4;  // of the quota
 constexpr std::uint64_t moments_in_limit = 64;
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
@@ -75,7 +74,7 @@ std::uint64_t Quota::history_bytes(const VersionedMap& values) const {
 
 std::uint64_t Quota::history_limit() const {
   if (settings_.retention.by == By::size) return settings_.retention.amount;
-  return settings_.quota() == 0 ? history_bytes_max : settings_.quota() / history_share;
+  return settings_.quota() == 0 ? history_bytes_max : settings_.quota() / kv::history_share;
 }
 
 std::optional<Duration> Quota::age_limit() const {

@@ -117,10 +117,6 @@ kv::Stored stored_of(const KvItem& item, bool without_value) {
 
 std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value.size(); }
 
-bool is_in_key_order(const kv::RangeOperation& range) {
-  return range.sorted_by == SortedBy::key && !range.is_descending;
-}
-
 Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead) {
   kv::RangeResult result{.revision = store.revision()};
   if (!range.without_count) {

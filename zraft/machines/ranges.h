@@ -14,7 +14,6 @@ constexpr std::size_t item_overhead = 64;  // of an item in a result, besides it
 
 [[nodiscard]] kv::Stored stored_of(const KvItem& item, bool without_value = false);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
-[[nodiscard]] bool is_in_key_order(const kv::RangeOperation& range);
 
 // Both require: the store has the revision of the range. `overhead`: of an item in a page.
 [[nodiscard]] Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range,

@@ -17,11 +17,6 @@ namespace zraft::etcd {
 
 constexpr std::uint32_t range_page_bytes = 1U << 20;
 
-// Only such a range has pages. Other orders need all keys at once, and the store limits their size.
-[[nodiscard]] inline bool is_in_key_order(const kv::RangeOperation& range) {
-  return range.sorted_by == kv::RangeOperation::SortedBy::key && !range.is_descending;
-}
-
 // Makes `range` the rest after this page, which is cut: at the same revision, and with what is left of the limit.
 void continue_after(const kv::RangeResult& page, kv::RangeOperation& range);
 
