@@ -160,14 +160,16 @@ for node in "${nodes[@]}"; do
   echo "$node listens on $(address_of "$node"), process ${pid[$node]}"
 done
 
-say "Create the group kv with a member on each node"
-run create kv "$(peer_of n1)" "$(peer_of n2)" "$(peer_of n3)" || fail "the group was not created"
+say "Create the group kv with a member on each node; it counts revisions as etcd does"
+run create kv "$(peer_of n1)" "$(peer_of n2)" "$(peer_of n3)" --revisions counted ||
+  fail "the group was not created"
 until_true "no leader was elected" has_leader
 
 say "Write and read"
 run put greeting hello || fail "the first write did not succeed" # not used again: README.md writes it meanwhile
 run put colour blue || fail "the second write did not succeed"
 expect_value colour blue
+"$bin/zraft" store kv | grep -q '(counted)' || fail "the group does not count its revisions"
 
 chief=$(leader)
 say "Kill the leader, $chief (process ${pid[$chief]})"
@@ -256,6 +258,7 @@ $bin/zraft get KEY
 $bin/zraft scan '' --limit 10
 $bin/zraft status
 $bin/zraft members kv
+$bin/zraft store kv
 $bin/zraft destroy kv $(peer_of "$leaving")       # delete the data that $leaving still has
 $bin/zraft add kv $(peer_of "$leaving")           # add it again
 $bin/zraft transfer kv
