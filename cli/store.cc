@@ -5,11 +5,12 @@
 
 #include <CLI/CLI.hpp>
 #include <array>
+#include <charconv>
 #include <map>
 #include <utility>
 #include <variant>
+#include <vector>
 
-#include "cli/number_range.h"
 #include "cli/output.h"
 #include "zraft/client/json.h"
 
@@ -77,9 +78,27 @@ CLI::Validator size_or(const std::string& word) {
     if (!word.empty() && text == word) return (text = "0", "");
     const std::string given = text;
     std::uint64_t bytes = 0;
-    const bool is_good = !text.starts_with('-') && CLI::AsSizeValue(false)(text).empty() &&
-                         CLI::detail::lexical_cast(text, bytes) && bytes >= size_min;
+    const bool is_whole = !text.empty() && !text.starts_with('-') && !text.contains('.');
+    const bool is_good = is_whole && CLI::AsSizeValue(false)(text).empty() && CLI::detail::lexical_cast(text, bytes) &&
+                         bytes >= size_min;
     return is_good ? "" : "\"" + given + "\" is no size of at least 1M: give a whole number with M or G, such as 512M";
+  };
+  return {convert, ""};
+}
+
+// Accepts a whole number above 0, followed by one of the units. In etcd 0 turns a retention off, so here it must not
+// drop the whole history. An empty word is an unset variable of a script.
+CLI::Validator amount_in(std::map<std::string, std::uint64_t, std::less<>> units, const std::string& example) {
+  const auto convert = [units = std::move(units), example](std::string& text) -> std::string {
+    std::uint64_t number = 0;
+    const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const auto unit = units.find(std::string_view(rest));
+    if (error == std::errc() && number == 0) return "0 would drop all history; to keep all, use --retention off";
+    if (error != std::errc() || unit == units.end() || __builtin_mul_overflow(number, unit->second, &number)) {
+      return "\"" + text + "\" is no " + example;
+    }
+    text = std::to_string(number);
+    return "";
   };
   return {convert, ""};
 }
@@ -94,24 +113,27 @@ void add_store_options(CLI::App& command, ConfigureStore& store) {
           "Refuse writes above this size, such as 8G; default: from the memory of the nodes.")
       ->type_name("SIZE|default")
       ->transform(size_or("default"));
-  auto* retention = command.add_option_group("Retention", "When the history is compacted; one of these.");
-  retention->require_option(0, 1);
+  std::vector<CLI::Option*> retentions;
+  const auto alone = [&retentions](CLI::Option* option) {
+    for (CLI::Option* other : retentions) option->excludes(other);
+    return retentions.emplace_back(option);
+  };
   const auto add = [&](const std::string& name, By by, const std::string& help) {
     const auto set = [&wanted, by](std::uint64_t amount) { wanted.retention = {.by = by, .amount = amount}; };
-    return retention->add_option_function<std::uint64_t>(name, set, help);
+    return alone(command.add_option_function<std::uint64_t>(name, set, help));
   };
-  const std::map<std::string, std::uint64_t> seconds{{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86'400}};
   add("--retention-age", By::age, "Keep the history for this time, such as 30m or 8h.")
       ->type_name("TIME")
-      ->transform(CLI::AsNumberWithUnit(seconds, CLI::AsNumberWithUnit::UNIT_REQUIRED).description(""))
-      ->transform(not_negative());
-  add("--retention-revisions", By::revisions, "Keep this many revisions.")->type_name("N")->check(not_negative());
+      ->transform(amount_in({{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86'400}},
+                            "time: give a whole number with s, m, h or d, such as 8h"));
+  add("--retention-revisions", By::revisions, "Keep this many revisions.")
+      ->type_name("N")
+      ->transform(amount_in({{"", 1}}, "whole number above 0"));
   add("--retention-size", By::size, "Keep this much history, such as 512M.")->type_name("SIZE")->transform(size_or(""));
-  retention
-      ->add_option_function<std::string>(
-          "--retention",
-          [&wanted](const std::string& word) { wanted.retention = {.by = word == "off" ? By::off : By::quota}; },
-          "Keep a quarter of the quota (default), or leave all compactions to clients (off).")
+  alone(command.add_option_function<std::string>(
+            "--retention",
+            [&wanted](const std::string& word) { wanted.retention = {.by = word == "off" ? By::off : By::quota}; },
+            "Keep a quarter of the quota (default), or leave all compactions to clients (off)."))
       ->check(CLI::IsMember({"default", "off"}));
 }
 

@@ -380,6 +380,22 @@ TEST_F(CommandLineTest, RefusesFlagsWithoutANumberInTheirRange) {
   is_refused({"backup", "backups", "--keep", "-1"}, "--keep = -1");
 }
 
+TEST_F(CommandLineTest, SaysWhichSettingOfTheStoreIsWrong) {
+  for (const char* size : {"5", "0", "-1G", "1.5G", ""}) {
+    is_refused({"store", "--quota", size}, "is no size of at least 1M");
+    is_refused({"store", "--retention-size", size}, "is no size of at least 1M");
+  }
+  for (const char* age : {"8", "-1h", "1.5h", "8M", "999999999999999d", ""}) {
+    is_refused({"store", "--retention-age", age}, "is no time");
+  }
+  for (const char* count : {"-1", "1k", "99999999999999999999", ""}) {
+    is_refused({"store", "--retention-revisions", count}, "is no whole number");
+  }
+  is_refused({"store", "--retention-age", "0s"}, "use --retention off");
+  is_refused({"store", "--retention-revisions", "0"}, "use --retention off");
+  is_refused({"store", "--retention", "off", "--retention-age", "1h"}, "excludes");
+}
+
 TEST_F(CommandLineTest, NeedsTheAddressOfANode) {
   const auto asked = parse({"status"}, "9.9", from_stdin);
   EXPECT_NE(std::get<Instead>(asked).text.find("ZRAFT_HOSTS"), std::string::npos);
