@@ -3,16 +3,18 @@
 # Three nodes of zraft, or of etcd, that serve the etcd API. A thread can kill their leader again and again.
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pathlib
 import shutil
 import socket
+import socketserver
 import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, Self
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -68,10 +70,11 @@ class EtcdNode(ZraftNode):
 
 class Cluster:
     """Runs while a `with` block does. Its data is in a temporary directory, and its logs stay in `logs`. The flags are
-    for each node."""
+    for each node, and `revisions` is for the group of zraft."""
 
-    def __init__(self, system: str, logs: pathlib.Path, *flags: str):
-        self.system, self.logs = system, logs
+    def __init__(self, system: str, logs: pathlib.Path, *flags: str, revisions: str = "counted"):
+        self.system, self.logs, self.revisions = system, logs, revisions
+        self.restarting = threading.Lock()  # held by a thread that kills and starts nodes
         shutil.rmtree(logs, ignore_errors=True)
         logs.mkdir(parents=True)
         self.place = pathlib.Path(tempfile.mkdtemp(prefix=f"{system}-"))
@@ -89,25 +92,7 @@ class Cluster:
             clusters.fetch_etcd()
             EtcdNode.members = ",".join(f"{node.name}=http://{node.address}" for node in self.nodes)
         try:
-            for node in self.nodes:
-                node.start()
-            if self.system == "zraft":
-                hosts = ",".join(node.address for node in self.nodes)
-                subprocess.run(
-                    [
-                        processes.BIN / "zraft",
-                        "--hosts",
-                        hosts,
-                        "--timeout",
-                        str(wait.PATIENCE),
-                        "create",
-                        processes.GROUP,
-                        *(node.peer for node in self.nodes),
-                    ],
-                    check=True,
-                    stdout=subprocess.DEVNULL,
-                )
-            wait.until("there is a leader", self.leader)
+            self.start()
         except BaseException:
             self.__exit__()
             raise
@@ -118,6 +103,26 @@ class Cluster:
             node.kill()
             (self.logs / f"{node.name}.log").write_text(node.log())
         shutil.rmtree(self.place, ignore_errors=True)
+
+    def start(self) -> None:
+        for node in self.nodes:
+            node.start()
+        if self.system == "zraft":
+            self.zraft("create", processes.GROUP, *(node.peer for node in self.nodes), "--revisions", self.revisions)
+        wait.until("there is a leader", self.leader)
+
+    def start_again_empty(self) -> None:
+        """Replaces the cluster by a new one with the same addresses."""
+        with self.restarting:
+            for node in self.nodes:
+                node.kill()
+                shutil.rmtree(node.data)
+            self.start()
+
+    def zraft(self, *arguments: str) -> None:
+        hosts = ",".join(node.address for node in self.nodes)
+        command = [str(processes.BIN / "zraft"), "--hosts", hosts, "--timeout", str(wait.PATIENCE), *arguments]
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
     def etcdctl(self, endpoint: str, *arguments: str) -> str:
         """The output, which is empty if the command fails."""
@@ -152,6 +157,23 @@ class Cluster:
         wait.until(f"{node.name} leads", leads)
 
 
+@contextlib.contextmanager
+def restarter(cluster: Cluster) -> Iterator[str]:
+    """Gives an address for tests in other processes. Each connection to it replaces the cluster by an empty one."""
+
+    class Restart(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            cluster.start_again_empty()
+            self.request.sendall(b"done")
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Restart) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"127.0.0.1:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
 class LeaderKiller(threading.Thread):
     """Kills the leader after each pause (seconds), and restarts it when there is a new one. Many clients know only the
     first node: if that one leads, it hands over before."""
@@ -174,13 +196,17 @@ class LeaderKiller(threading.Thread):
             self.join()
 
     def run(self) -> None:
-        first, second, _ = self.cluster.nodes
         while not self.is_to_end.wait(self.pause):
-            leader = wait.until("there is a leader", self.cluster.leader)
-            if leader is first:
-                self.cluster.make_leader(second)
-                leader = second
-            leader.kill()
-            self.killed += 1
-            wait.until("there is a new leader", self.cluster.leader)
-            leader.start()
+            with self.cluster.restarting:
+                self.kill_leader()
+
+    def kill_leader(self) -> None:
+        first, second, _ = self.cluster.nodes
+        leader = wait.until("there is a leader", self.cluster.leader)
+        if leader is first:
+            self.cluster.make_leader(second)
+            leader = second
+        leader.kill()
+        self.killed += 1
+        wait.until("there is a new leader", self.cluster.leader)
+        leader.start()

@@ -108,7 +108,7 @@ func (s *session) forTested(request proto.Message) proto.Message {
 		switch {
 		case wanted == leaseID && isKnown:
 			number = partner
-		case wanted == leaseID:
+		case wanted == leaseID || s.isExact:
 		case wanted == newestRevision && s.isAlone:
 			number = s.revisions.newest(number, s.random)
 		case wanted == oldestRevision && s.isAlone:
@@ -138,7 +138,7 @@ func (s *session) comparable(answer proto.Message, isTested bool) proto.Message 
 		case leaseID:
 			return protoreflect.ValueOfInt64(s.leaseOfEtcd(value.Int(), isTested))
 		}
-		if isTested && value.Int() > 0 {
+		if isTested && !s.isExact && value.Int() > 0 {
 			return protoreflect.ValueOfInt64(s.revisions.translate(value.Int()))
 		}
 		return value

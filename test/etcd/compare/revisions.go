@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Revisions of two servers that got the same changes. Both rise with each change, but only etcd's rise in steps of 1.
-// So they are compared by their order: each change has one revision on each server, and these pairs have one order.
+// Revisions of two servers that got the same changes. Their numbers differ if the tested server leaves some out, or if
+// several sessions write at the same time. Then they are compared by their order: each change has one revision on each
+// server, and these pairs have one order.
 
 package main
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The rounds: one session, several sessions at the same time, and leases that end by themselves. Each begins with empty
-// servers, so that a seed repeats it.
+// servers, so that a seed repeats it. Each ends with the same revision at both, unless the tested server has gaps.
 
 package main
 
@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,24 +26,50 @@ const (
 	expirySeconds   = 2 // of the shortest lease
 )
 
-type servers struct{ etcd, tested []member }
+type servers struct {
+	etcd, tested []member
+	hasGaps      bool // whether the tested server leaves revisions out
+}
 
 func (b *servers) newSession(seed int64, prefix string, start revisions) *session {
-	return &session{random: rand.New(rand.NewSource(seed)), prefix: prefix, isAlone: prefix == "", etcd: b.etcd,
-		tested: b.tested, revisions: start, leases: map[int64]int64{}}
+	return &session{random: rand.New(rand.NewSource(seed)), prefix: prefix, isAlone: prefix == "",
+		isExact: prefix == "" && !b.hasGaps, etcd: b.etcd, tested: b.tested, revisions: start, leases: map[int64]int64{}}
+}
+
+// must sends a request to etcd (number 0) or to the tested server (number 1). A lease may have ended meanwhile.
+func (b *servers) must(number int, method string, request proto.Message) result {
+	found := ask([]member{b.etcd[0], b.tested[0]}[number], method, request, binary)
+	if found.err != nil && status.Code(found.err) != codes.NotFound {
+		panic(difference{fmt.Sprintf("%s fails between two rounds: %s: %s", endNames[number], method, found)})
+	}
+	return found
+}
+
+func (b *servers) revisionOf(number int) int64 {
+	return b.must(number, "KV.Range", &pb.RangeRequest{Key: []byte(marker)}).revision()
+}
+
+func (b *servers) expectSameRevision() {
+	if etcd, tested := b.revisionOf(0), b.revisionOf(1); etcd != tested && !b.hasGaps {
+		panic(difference{fmt.Sprintf("etcd is at revision %d, and the tested server at %d", etcd, tested)})
+	}
+}
+
+// level writes to the server with the lower revision, after a round in which leases may have ended at different steps.
+func (b *servers) level() {
+	b.clear()
+	for number := range 2 {
+		for !b.hasGaps && b.revisionOf(number) < b.revisionOf(1-number) {
+			b.must(number, "KV.Put", &pb.PutRequest{Key: []byte(marker)})
+		}
+	}
 }
 
 // clear deletes everything and compacts the history. It returns the revisions from which a round starts.
 func (b *servers) clear() revisions {
 	newest := [2]int64{}
-	for number, server := range []member{b.etcd[0], b.tested[0]} {
-		do := func(method string, request proto.Message) result {
-			found := ask(server, method, request, binary)
-			if found.err != nil {
-				panic(difference{fmt.Sprintf("%s cannot be cleared: %s: %s", endNames[number], method, found)})
-			}
-			return found
-		}
+	for number := range newest {
+		do := func(method string, request proto.Message) result { return b.must(number, method, request) }
 		leases := do("Lease.LeaseLeases", &pb.LeaseLeasesRequest{}).answer.(*pb.LeaseLeasesResponse).Leases
 		for _, lease := range leases {
 			do("Lease.LeaseRevoke", &pb.LeaseRevokeRequest{ID: lease.ID})
@@ -56,14 +84,18 @@ func (b *servers) clear() revisions {
 
 func (b *servers) round(seed int64, connections int) {
 	start := b.clear()
+	b.expectSameRevision()
 	switch random := rand.New(rand.NewSource(seed)); {
 	case random.Intn(20) == 0:
-		b.newSession(seed, "", start).expire()
+		if !b.newSession(seed, "", start).expire() {
+			b.level()
+		}
 	case random.Intn(5) == 0:
 		b.together(seed, connections, start)
 	default:
 		b.newSession(seed, "", start).run()
 	}
+	b.expectSameRevision()
 }
 
 func (b *servers) together(seed int64, count int, start revisions) {
@@ -145,8 +177,8 @@ func (s *session) readHistory() {
 }
 
 // expire grants leases, waits until some of them have ended, and compares what is left. Leases may end in any order.
-// Where they end before all keys are written, there is nothing to compare.
-func (s *session) expire() {
+// Where they end before all keys are written, there is nothing to compare, and expire returns false.
+func (s *session) expire() bool {
 	stream := s.openStream()
 	defer stream.close()
 	s.streams = append(s.streams, stream)
@@ -155,7 +187,7 @@ func (s *session) expire() {
 	ending := 0
 	err := attempt(func() { ending = s.writeWithLeases() })
 	if time.Since(started) >= expirySeconds*time.Second {
-		return
+		return false
 	}
 	if err != nil {
 		panic(err)
@@ -176,6 +208,7 @@ func (s *session) expire() {
 	}
 	s.settle()
 	s.call("KV.Range", &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	return true
 }
 
 // writeWithLeases returns the number of keys whose leases end soon.

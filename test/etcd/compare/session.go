@@ -36,6 +36,7 @@ type session struct {
 	random      *rand.Rand
 	prefix      string // of its keys
 	isAlone     bool
+	isExact     bool // whether revisions are compared as numbers, without a translation
 	etcd        []member
 	tested      []member
 	revisions   revisions
