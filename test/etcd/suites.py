@@ -30,7 +30,7 @@ from dataclasses import dataclass, field
 
 import kubernetes
 import patroni
-from nodes import ROOT, Cluster, LeaderKiller, clusters
+from nodes import ROOT, Cluster, LeaderKiller, clusters, restarter
 
 BUILT = ROOT / "build/etcd"
 HERE = pathlib.Path(__file__).resolve().parent
@@ -263,7 +263,7 @@ def go_test(
 
 
 # The end of the function that starts etcd for the tests of its client.
-STARTED = "c.Launch(t)\n\n\treturn c"
+STARTED = r"(c\.Launch\(t\)\n\n\treturn ).*"
 CLIENTV3 = (
     "common",
     "integration/clientv3",
@@ -273,14 +273,18 @@ CLIENTV3 = (
     ),
 )
 
-# Tests that change, stop or fill the members, which are not theirs here; that want a server of their own, whose first
-# change has revision 2; and that call what zraft does not have.
+# Tests that change, stop, fill or configure the members, which are not theirs here, and that call what zraft does not
+# have.
 NOT_CLIENTV3 = (
     "(?i:auth|user|role|alarm|learner|snapshot|member_?(add|remove|update|promote|stop|list)|partition|shutdown|quota|"
     "serverstop|stoppedserver|noquorum|lostquorum|leasingreconnect|waitsoncurrentholder|requireleader|dialtls|"
-    "getstreamcompacted|futurerevision|fromcurrentrevision|currentputoverlap|watchemptykey|multipleevents|"
-    "watchersunsynced|ownerif|testcompact|kvcompact|defragonline|kvgetretry|kvputerror|kvrange|"
-    "leaseleases|progressnotify)|^TestWatch$"
+    "compactionhash|defragonline|kvgetretry|kvputerror|progressnotify)"
+)
+# Tests that get a new cluster, because they expect revision 2 for their first change.
+NEW_FOR_CLIENTV3 = (
+    "^Test(Watch$|Watch/|Compact$|Compact/|KVRange|KVCompact|KVGetStreamCompacted|LeaseLeases|LeasingTxnOwnerIf|"
+    "V3Watch(FromCurrent|Future|CurrentPut|EmptyKey|Multiple|WithFilter|ProgressWaitsForSync$)|"
+    "Watch(CompactRevision|Fragment|RequestProgress|Resume(AfterDisconnect|Compacted)))"
 )
 
 
@@ -296,18 +300,23 @@ def go_clientv3(cluster: Cluster, log: pathlib.Path) -> Outcome:
         shutil.copytree(found["Dir"], place / "tests", copy_function=shutil.copyfile)
         need(["go", "mod", "edit", f"-replace={module}=./tests"], cwd=place)
         need(["go", "get", "-t", *packages], cwd=place)
-        text = (framework / "cluster.go").read_text()
-        if text.count(STARTED) != 1:
-            sys.exit(f"suites: {framework}/cluster.go has changed: find where NewCluster returns")
-        (framework / "cluster.go").write_text(text.replace(STARTED, "c.Launch(t)\n\n\treturn useExternal(c)"))
+    text, count = re.subn(STARTED, r"\1useExternal(t.Name(), c)", (framework / "cluster.go").read_text())
+    if count != 1:
+        sys.exit(f"suites: {framework}/cluster.go has changed: find where NewCluster returns")
+    (framework / "cluster.go").write_text(text)
     shutil.copy(HERE / "clientv3/external.go", framework)
-    return go_test(
-        place,
-        log,
-        {"ETCD_ENDPOINTS": ",".join(cluster.lasting_endpoints)},
-        module,
-        *("-tags", "integration", "-skip", NOT_CLIENTV3, *packages),
-    )
+    with restarter(cluster) as address:
+        return go_test(
+            place,
+            log,
+            {
+                "ETCD_ENDPOINTS": ",".join(cluster.lasting_endpoints),
+                "ETCD_NEW_FOR": NEW_FOR_CLIENTV3,
+                "ETCD_RESTARTER": address,
+            },
+            module,
+            *("-tags", "integration", "-skip", NOT_CLIENTV3, *packages),
+        )
 
 
 # Cilium keeps the state of its network in etcd: identities with leases and locks, and lists that watches keep current.

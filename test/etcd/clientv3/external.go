@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Becomes a part of the package that starts etcd for the tests of its client. suites.py inserts a call of useExternal
-// there, so that the clients reach the servers of ETCD_ENDPOINTS instead, which all tests share.
+// there, so that the clients reach the servers of ETCD_ENDPOINTS instead, which all tests share. The
+// tests that match ETCD_NEW_FOR need new servers: suites.py starts them for each connection to ETCD_RESTARTER.
 
 package integration
 
 import (
 	"context"
+	"io"
+	"net"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -19,9 +23,13 @@ const (
 	unusedKey        = "external" // by all tests
 )
 
-func useExternal(cluster *Cluster) *Cluster {
+func useExternal(test string, cluster *Cluster) *Cluster {
 	endpoints := strings.Split(os.Getenv("ETCD_ENDPOINTS"), ",")
-	emptyExternal(endpoints)
+	if regexp.MustCompile(os.Getenv("ETCD_NEW_FOR")).MatchString(test) {
+		restartExternal()
+	} else {
+		emptyExternal(endpoints)
+	}
 	cluster.Cfg.ClientTLS = nil
 	for number, member := range cluster.Members {
 		address := endpoints[number%len(endpoints)]
@@ -39,6 +47,18 @@ func useExternal(cluster *Cluster) *Cluster {
 		member.Client = client
 	}
 	return cluster
+}
+
+// restartExternal returns when new servers run, which are at revision 1.
+func restartExternal() {
+	connection, err := net.Dial("tcp", os.Getenv("ETCD_RESTARTER"))
+	if err != nil {
+		panic(err)
+	}
+	defer connection.Close()
+	if answer, _ := io.ReadAll(connection); string(answer) != "done" {
+		panic("the external servers did not start again")
+	}
 }
 
 // emptyExternal is for tests that expect no keys and leases.
