@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.directory }} on {{ $labels.instance }} is 90 % full"
           description: "A node without space refuses writes."
+      - alert: ZraftStoreNearlyFull
+        expr: max by (group) (zraft_store_data_bytes / (zraft_store_quota_bytes > 0)) > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the store of group {{ $labels.group }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "At the quota, writes that add data are refused. Delete keys, or raise it with `zraft store --quota`."
       - alert: ZraftSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(zraft_log_sync_seconds_bucket[5m]))) > 0.1
         for: 5m

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Prometheus with the files of deploy/ and shorter times: it scrapes a real cluster, and reports when the group has no
-# leader, or a node has lost its data.
+# Prometheus with the files of deploy/ and shorter times: it scrapes a real cluster, and reports when the store is
+# nearly full, the group has no leader, or a node has lost its data.
 import json
 import pathlib
 import re
@@ -53,6 +53,9 @@ class Prometheus(AdminTest):
         wait.until("all nodes are scraped",
                    lambda: len(self.read("query?query=zraft_has_leader==1").get("result", [])) == 3)
         self.assertEqual(self.firing(), set())
+        self.expect(None, 0, "store", "--quota", "1M")
+        self.assertEqual(self.ask(nodes[0], "PUT", "/v1/kv/large", "v" * 900_000)[0], 200)
+        wait.until("the store is reported", lambda: ("ZraftStoreNearlyFull", GROUP) in self.firing())
         for node in nodes[1:]:
             node.kill()
         wait.until("the alert fires", lambda: ("ZraftNoLeader", GROUP) in self.firing())
