@@ -4,6 +4,7 @@
 # Programs and scripts that were written for commit 85c0f8c must work with every later build (docs/versions.md). Builds
 # the examples of that commit against the installed package, and runs them. Runs the commands of its pages docs/cli.md
 # and docs/http.md, and compares the answers with those that the pages show. An answer in JSON may have more fields.
+# Commit f0706b5 has the same examples, so only its pages and its file of settings are added.
 #
 # The pages also describe forms, such as `get KEY [--stale]`. The files in released/ have commands for each form, and
 # what they print. A form without a command there needs a reason in LEFT_OUT.
@@ -27,6 +28,7 @@ import pages_test
 from pages_test import ROOT, Shell, Wrong, is_like
 
 COMMIT = "85c0f8c"
+LATER_COMMIT = "f0706b5"
 TIMEOUT = pages_test.TIMEOUT  # seconds
 LEFT_OUT = {
     "--output": "every command runs with it too",
@@ -125,7 +127,10 @@ class Released(unittest.TestCase):
         directory = tempfile.TemporaryDirectory(prefix="zraft-released-", ignore_cleanup_errors=True)
         self.addCleanup(directory.cleanup)
         self.place = pathlib.Path(directory.name)
-        archive = subprocess.run(["git", "-C", ROOT, "archive", COMMIT, "examples", "docs", "server/zraftd.toml"],
+        self.unpack(COMMIT)
+
+    def unpack(self, commit: str) -> None:
+        archive = subprocess.run(["git", "-C", ROOT, "archive", commit, "examples", "docs", "server/zraftd.toml"],
                                  stdout=subprocess.PIPE, check=True)
         subprocess.run(["tar", "x", "-C", self.place], input=archive.stdout, check=True)
 
@@ -150,7 +155,7 @@ class Released(unittest.TestCase):
             self.fail(f"{command}\n{wrong}\n{(shell.place / 'errors').read_text()[-2000:]}")
 
     def check_page(self, name: str) -> None:
-        shell = self.start_cluster()
+        shell = self.start_cluster(name)
         for number, kind, command, promised in pages_test.commands_of(self.page(name)):
             if kind == "hidden":
                 is_start = command.startswith("start ")
@@ -178,6 +183,13 @@ class Released(unittest.TestCase):
         self.check_page("cli.md")
 
     def test_page_of_http(self) -> None:
+        self.check_page("http.md")
+
+    def test_later_commit(self) -> None:
+        self.unpack(LATER_COMMIT)
+        self.test_file_with_every_setting()
+        self.test_paths_and_metrics()
+        self.check_page("cli.md")
         self.check_page("http.md")
 
     def test_requests(self) -> None:

@@ -3,9 +3,11 @@
 #
 # A rolling upgrade and downgrade under load: three nodes run one build, each in turn is restarted with the other, and
 # then back again. Clients of both builds write meanwhile. No acknowledged write may be lost, and writes may stop no
-# longer than for an election. Then the version of a group is raised, which prevents a downgrade.
+# longer than for an election. Then the version of a group is raised, which prevents a downgrade. A history
+# and a lease pass through all these steps.
 #
 #   test/upgrade_test.py OLD_BIN NEW_BIN        (make test-upgrade FROM=COMMIT)
+import base64
 import json
 import pathlib
 import subprocess
@@ -14,12 +16,15 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "system"))
 import wait
-from processes import GROUP
+from etcd_clients import call_in_json
+from processes import GROUP, free_ports, serves_etcd
 from writers import WriterTest
 
 LONGEST_GAP_MS = 1000  # an election takes at most two election timeouts of 300 ms; the rest is for a busy machine
 # Snapshots are written often, so that each build reads those of the other.
 FLAGS = ("--max_log_count", "2000", "--log_bytes_retained", "64K")
+LEASE = 7
+VERSION_OF_QUOTA = 7
 
 
 class Upgrade(WriterTest):
@@ -97,10 +102,7 @@ class Upgrade(WriterTest):
             if asked.returncode != 0:  # a leader of the old build knows no later version, and has nothing to do
                 self.assertEqual(asked.returncode, 5, asked.stdout + asked.stderr)
                 self.assertIn("first upgrade zraft", asked.stderr)
-            self.assertEqual(node.stop(), 0)
-            node.bin = self.builds[1]
-            node.start()
-            wait.until(f"{node.name} has caught up", lambda node=node: self.has_caught_up(node))
+            self.switch(self.builds[1], node)
         before = self.status()[nodes[0].name]["version"]
         upgraded = self.upgrade_group()
         self.assertEqual(upgraded.returncode, 0, upgraded.stderr)
@@ -122,6 +124,60 @@ class Upgrade(WriterTest):
         old.start()
         wait.until("all members have applied the same", self.all_applied_the_same)
         self.expect("1\n", 0, "get", "a")
+
+    def switch(self, build, node):
+        self.assertEqual(node.stop(), 0)
+        node.bin = build
+        node.start()
+        wait.until(f"{node.name} has caught up", lambda: self.has_caught_up(node))
+
+    def write_through(self, node):
+        """Changes the key `changing`, and notes its value for the revision."""
+        value = f"value {len(self.history)}"
+        wait.until(f"{node.name} serves etcd", lambda: "header" in call_in_json(node.etcd, "kv/range", key="changing"))
+        self.history[call_in_json(node.etcd, "kv/put", key="changing", value=value)["header"]["revision"]] = value
+
+    def check_history_and_lease(self):
+        for node in self.nodes:
+            for revision, value in self.history.items():
+                found = wait.until(f"{node.name} reads revision {revision}", lambda: call_in_json(
+                    node.etcd, "kv/range", key="changing", revision=revision).get("kvs"))
+                self.assertEqual((found[0]["mod_revision"], base64.b64decode(found[0]["value"]).decode()),
+                                 (revision, value))
+            self.assertEqual(len(call_in_json(node.etcd, "lease/timetolive", ID=LEASE, keys=True)["keys"]), 1)
+
+    def test_store(self):
+        """Each build leads a mixed group, and loads snapshots of the other. The settings wait for `zraft upgrade`."""
+        old, new = self.builds
+        if not serves_etcd(old):
+            self.skipTest("the old build has no history and no leases")
+        nodes = self.add_nodes(3)
+        for node, port in zip(nodes, free_ports(3)):
+            node.bin, node.etcd = old, f"127.0.0.1:{port}"
+        first = self.start_nodes(nodes)[0]
+        self.history = {}
+        self.write_through(first)
+        call_in_json(first.etcd, "lease/grant", ID=LEASE, TTL=3600)
+        call_in_json(first.etcd, "kv/put", key="leased", lease=LEASE)
+        for build, changed in ((new, nodes[:1]), (new, nodes[1:]), (old, nodes[:1]), (old, nodes[1:]), (new, nodes)):
+            self.expect(None, 0, "snapshot", "take", GROUP)
+            for node in changed:
+                self.switch(build, node)
+            wait.until(f"{first.name} leads",
+                       lambda: self.leader() is first or self.zraft("transfer", GROUP, first.peer).returncode == 0)
+            self.write_through(nodes[-1])
+            self.check_history_and_lease()
+        set_quota = ("store", GROUP, "--quota", "1M")
+        if int(self.status()[first.name]["version"]) < VERSION_OF_QUOTA:
+            self.assertIn("run zraft upgrade", self.zraft_of(new, *set_quota).stderr)
+        wait.until("the version has risen", lambda: self.upgrade_group().returncode == 0)
+        self.assertRegex(self.zraft_of(new, *set_quota).stdout, "quota +1.0 MiB")
+        self.check_history_and_lease()
+        puts = [self.zraft_of(old, "put", f"large{number}", "v" * 100_000) for number in range(11)]
+        self.assertEqual([put.returncode for put in puts], [0] * 10 + [5], puts[-1].stderr)
+        self.assertIn("quota", puts[-1].stderr)
+        call_in_json(first.etcd, "lease/revoke", ID=LEASE)
+        self.expect("", 1, "get", "leased")
 
     def test_backups(self):
         """The new build restores the backups of the old one."""

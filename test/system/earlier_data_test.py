@@ -8,12 +8,12 @@ import base64
 import json
 import pathlib
 import socket
-import subprocess
 import sys
 import tarfile
 import unittest
 
 import wait
+from etcd_clients import call_in_json
 from processes import GROUP, Node, SystemTest, can_bind
 
 DATA = pathlib.Path(__file__).parent / "data"
@@ -64,13 +64,7 @@ class EarlierData(SystemTest):
         self.check_etcd(has_history=commit not in WITHOUT_HISTORY)
 
     def call(self, path, **request):
-        """Calls the API of etcd. `key` is text."""
-        if "key" in request:
-            request["key"] = base64.b64encode(request["key"].encode()).decode()
-        url = f"http://{self.nodes[0].etcd}/v3/{path}"
-        ran = subprocess.run(["curl", "--silent", url, "--data", json.dumps(request)],
-                             capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
-        return json.loads(ran.stdout)
+        return call_in_json(self.nodes[0].etcd, path, **request)
 
     def range(self, key):
         return self.call("kv/range", key=key)
@@ -78,11 +72,19 @@ class EarlierData(SystemTest):
     def check_etcd(self, has_history):
         if not has_history:
             self.assertIn(f"run zraft upgrade {GROUP}", self.range("new").get("message", ""))
+        self.assertRegex(self.expect(None, 0, "store").stdout, r"(?s)\(index\).*quota +none, until `zraft upgrade`")
+        self.assertIn(f"run zraft upgrade {GROUP}", self.expect("", 5, "store", "--quota", "1G").stderr)
         self.expect(None, 0, "upgrade", GROUP)
+        self.assertRegex(self.expect(None, 0, "store", "--quota", "1G").stdout, "quota +1.0 GiB")
         found = wait.until("the version has risen", lambda: self.range("new").get("kvs"))
         self.assertEqual(base64.b64decode(found[0]["value"]), b"value")
         self.assertEqual(self.range("key001")["kvs"][0]["version"], "1")
         if has_history:
+            # The archive has key007 only in its history.
+            after = self.range("key008")["kvs"][0]["mod_revision"]
+            self.assertNotIn("kvs", self.range("key007"))
+            earlier = self.call("kv/range", key="key007", revision=after)["kvs"][0]
+            self.assertEqual(base64.b64decode(earlier["value"]), b"value 7 of kv")
             for lease in LEASES:
                 self.assertIn("kvs", self.range(f"leased{lease}"))
                 self.call("lease/revoke", ID=lease)

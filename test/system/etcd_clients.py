@@ -2,7 +2,9 @@
 #
 # A gRPC client for the etcd API in Python. Its messages are generated from zraft/etcd/messages/*.proto. grpc comes
 # from Debian, whose packages only Debian's own Python finds: call use_python_of_debian() first.
+import base64
 import importlib.util
+import json
 import os
 import pathlib
 import queue
@@ -26,6 +28,15 @@ def messages(place, name="rpc"):
                    check=True)
     sys.path.insert(0, str(place))
     return importlib.import_module(f"zraft.etcd.messages.{name}_pb2")
+
+
+def call_in_json(address, path, **request):
+    """Calls the API with curl, and returns the answer or the error; {} if there is none. `key` and `value` are text."""
+    for name in request.keys() & {"key", "value"}:
+        request[name] = base64.b64encode(request[name].encode()).decode()
+    ran = subprocess.run(["curl", "--silent", f"http://{address}/v3/{path}", "--data", json.dumps(request)],
+                         capture_output=True, text=True, timeout=PATIENCE, check=False)
+    return json.loads(ran.stdout or "{}")
 
 
 class Client:

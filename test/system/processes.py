@@ -3,6 +3,7 @@
 # Real zraftd processes on loopback, each with its own directory and log file, and zraft as their client. All processes
 # end with the test, even if the test itself is killed.
 import ctypes
+import functools
 import os
 import pathlib
 import random
@@ -57,6 +58,12 @@ def die_with_parent():
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+@functools.cache
+def serves_etcd(build):
+    """Builds before version 0.4 do not know the setting, and have no such port."""
+    return build == BIN or b"--etcd_listen" in subprocess.run([build / "zraftd", "--help"], capture_output=True).stdout
+
+
 class Node:
     """One zraftd that can be started, stopped, killed, and restarted on the same directory."""
 
@@ -78,8 +85,7 @@ class Node:
         self.peer = f"{self.name}@{self.address}"
 
     def command(self):
-        # Builds before version 0.4 do not know the setting, and have no such port.
-        etcd = ["--etcd-listen", self.etcd] if self.bin == BIN else []
+        etcd = ["--etcd-listen", self.etcd] if serves_etcd(self.bin) else []
         return [*self.wrapper, str(self.bin / "zraftd"), "--name", self.name, "--listen", self.address,
                 "--data", str(self.data), "--admin-listen", self.admin, *etcd, *self.flags]
 
