@@ -326,7 +326,7 @@ void LargeAnswer::send_sorted() {
                            .without_count = true,
                            .page_bytes = range_page_bytes});
   }
-  shared_.reads.read_page(answers_, std::move(page), Pace::of_client, [self = shared_from_this()](auto read) {
+  shared_.reads.read_page(answers_, std::move(page), Pace::of_client, [self = shared_from_this()](auto&& read) {
     if (!read) return self->fail(std::move(read.error()));
     Bytes encoded;
     for (kv::OperationResult& one : read->results) {
