@@ -128,7 +128,8 @@ def leases(cluster: Cluster) -> Outcome:
     )
 
 
-ETCD_QUOTA = 100 * MB  # The default of 2 GB would take longer to fill.
+# Of both systems, in the parts that fill them. Their defaults would take longer to fill.
+QUOTAS = {"space": 100 * MB, "quota": 20 * MB}
 FILLED = 600 * MB  # in 64 keys of 0.1 MB
 # zraftd returns free memory to the system only above this (server/heap_trimmer.cc). The keys need less.
 AT_REST = 128 << 20
@@ -151,10 +152,11 @@ def at_rest(cluster: Cluster, allowed: int) -> int:
 
 
 def space(cluster: Cluster) -> Outcome:
-    """Changes the same keys again and again, and then compacts."""
+    """Changes the same keys again and again, and then compacts. The history of zraft gets a quarter of the quota."""
     with Load("fill", *cluster.nodes) as clients:
         found = clients.step("write", FILLED // MB)
     full = max(memory(node) for node in cluster.nodes)
+    store = json.loads(cluster.zraft("--output", "json", "store")) if cluster.system == "zraft" else {}
     left = at_rest(cluster, AT_REST)
     outcome = Outcome(
         f"{found['Written'] // MB} of {FILLED // MB} MB written{found['Refusal'] and ', then: '}{found['Refusal']}; "
@@ -162,8 +164,34 @@ def space(cluster: Cluster) -> Outcome:
     )
     if found["Refusal"]:
         outcome.broken.append("writes never stop for want of a defragmentation")
+    if store and not QUOTAS["space"] / 8 < store["history_bytes"] < QUOTAS["space"] / 3:
+        outcome.broken.append(f"the history has about a quarter of the quota, and not {store['history_bytes']} bytes")
     if left > AT_REST:
         outcome.broken.append("after a compaction, the memory returns to what the keys need")
+    return outcome
+
+
+def quota(cluster: Cluster) -> Outcome:
+    """Writes new keys until one is refused, deletes them, and writes once more."""
+    endpoint, value = cluster.endpoints[0], "v" * 90_000
+
+    def refusal_of(key: str) -> str:
+        answer = cluster.call("kv/put", key=key, value=value)
+        return "" if "header" in answer else str(answer.get("message", "no answer"))
+
+    written, refusal = 0, ""
+    while written < 2 * QUOTAS["quota"] and not (refusal := refusal_of(f"quota/{written}")):
+        written += len(value)
+    deleted = cluster.etcdctl(endpoint, "del", "--prefix", "quota/")
+    later = refusal_of("later")
+    outcome = Outcome(
+        f"{written // MB} of {QUOTAS['quota'] // MB} MB written, then: {refusal}; after deleting {deleted or 'no'} "
+        f"keys: {later or 'writes work again'}"
+    )
+    if "database space exceeded" not in refusal or not 0.9 < written / QUOTAS["quota"] <= 1:
+        outcome.broken.append("writes are refused at the quota")
+    if later:
+        outcome.broken.append("a full store takes writes again when keys are deleted")
     return outcome
 
 
@@ -239,6 +267,7 @@ PARTS: dict[str, Callable[[Cluster], Outcome]] = {
     "writes": writes,
     "leases": leases,
     "space": space,
+    "quota": quota,
     "keys": many_keys,
     "lists": lists,
     "watchers": watchers,
@@ -246,9 +275,11 @@ PARTS: dict[str, Callable[[Cluster], Outcome]] = {
 
 
 def outcome_of(name: str, system: str) -> Outcome:
-    flags = [f"--quota-backend-bytes={ETCD_QUOTA}"] if (name, system) == ("space", "etcd") else []
+    flags = [f"--quota-backend-bytes={QUOTAS[name]}"] if name in QUOTAS and system == "etcd" else []
     try:
         with Cluster(system, BUILT / f"beside.{name}.{system}", *flags) as cluster:
+            if name in QUOTAS and system == "zraft":
+                cluster.zraft("store", "--quota", str(QUOTAS[name]))
             return PARTS[name](cluster)
     except AssertionError as problem:  # On a slow machine, etcd may take too long. That is no fault of zraft.
         return Outcome(str(problem), ["it serves its clients"])

@@ -3,7 +3,6 @@
 # Three nodes of zraft, or of etcd, that serve the etcd API. A thread can kill their leader again and again.
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import pathlib
@@ -14,13 +13,14 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any, Self
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path += [str(ROOT / "test/system"), str(ROOT / "bench")]
 os.environ.setdefault("ZRAFT_BIN", str(ROOT / "build/release/bin"))
 import clusters
+import etcd_clients
 import processes
 import wait
 
@@ -119,10 +119,14 @@ class Cluster:
                 shutil.rmtree(node.data)
             self.start()
 
-    def zraft(self, *arguments: str) -> None:
+    def zraft(self, *arguments: str) -> str:
         hosts = ",".join(node.address for node in self.nodes)
         command = [str(processes.BIN / "zraft"), "--hosts", hosts, "--timeout", str(wait.PATIENCE), *arguments]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def call(self, path: str, **request: Any) -> dict[str, Any]:
+        """Calls the first node in JSON, and returns the answer or the error."""
+        return etcd_clients.call_in_json(self.endpoints[0], path, **request)
 
     def etcdctl(self, endpoint: str, *arguments: str) -> str:
         """The output, which is empty if the command fails."""
@@ -157,21 +161,18 @@ class Cluster:
         wait.until(f"{node.name} leads", leads)
 
 
-@contextlib.contextmanager
-def restarter(cluster: Cluster) -> Iterator[str]:
-    """Gives an address for tests in other processes. Each connection to it replaces the cluster by an empty one."""
+def start_restarter(cluster: Cluster) -> str:
+    """Returns an address for tests in other processes. Each connection to it replaces the cluster by an empty one."""
 
     class Restart(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             cluster.start_again_empty()
             self.request.sendall(b"done")
 
-    with socketserver.TCPServer(("127.0.0.1", 0), Restart) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield f"127.0.0.1:{server.server_address[1]}"
-        finally:
-            server.shutdown()
+    server = socketserver.TCPServer(("127.0.0.1", 0), Restart)
+    # The thread never ends, because the nodes die with the thread that has started them.
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"127.0.0.1:{server.server_address[1]}"
 
 
 class LeaderKiller(threading.Thread):

@@ -30,7 +30,7 @@ from dataclasses import dataclass, field
 
 import kubernetes
 import patroni
-from nodes import ROOT, Cluster, LeaderKiller, clusters, restarter
+from nodes import ROOT, Cluster, LeaderKiller, clusters, start_restarter
 
 BUILT = ROOT / "build/etcd"
 HERE = pathlib.Path(__file__).resolve().parent
@@ -305,18 +305,12 @@ def go_clientv3(cluster: Cluster, log: pathlib.Path) -> Outcome:
         sys.exit(f"suites: {framework}/cluster.go has changed: find where NewCluster returns")
     (framework / "cluster.go").write_text(text)
     shutil.copy(HERE / "clientv3/external.go", framework)
-    with restarter(cluster) as address:
-        return go_test(
-            place,
-            log,
-            {
-                "ETCD_ENDPOINTS": ",".join(cluster.lasting_endpoints),
-                "ETCD_NEW_FOR": NEW_FOR_CLIENTV3,
-                "ETCD_RESTARTER": address,
-            },
-            module,
-            *("-tags", "integration", "-skip", NOT_CLIENTV3, *packages),
-        )
+    environment = {
+        "ETCD_ENDPOINTS": ",".join(cluster.lasting_endpoints),
+        "ETCD_NEW_FOR": NEW_FOR_CLIENTV3,
+        "ETCD_RESTARTER": start_restarter(cluster),
+    }
+    return go_test(place, log, environment, module, "-tags", "integration", "-skip", NOT_CLIENTV3, *packages)
 
 
 # Cilium keeps the state of its network in etcd: identities with leases and locks, and lists that watches keep current.
