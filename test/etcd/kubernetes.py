@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The API server of Kubernetes keeps its objects in zraft: pages of lists, watches, conflicts, compaction, and writes
-# while the leader of zraft is dead.
+# while the leader of zraft is dead. At last it restarts with more Secrets than fit into 256 MiB.
 from __future__ import annotations
 
+import base64
 import http.client
 import json
 import os
@@ -21,6 +22,8 @@ COMPACTION = 3  # seconds between two compactions
 TOKEN = "suites"
 HEADERS = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
 MAPS = "/api/v1/namespaces/suites/configmaps"
+SECRETS = "/api/v1/namespaces/suites/secrets"
+SECRET_COUNT, SECRET_BYTES = 285, 1_000_000
 
 
 class ApiServer:
@@ -34,11 +37,15 @@ class ApiServer:
         key = self.place / "accounts.key"
         subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
         (self.place / "tokens").write_text(f"{TOKEN},admin,1,system:masters\n")
-        with open(cluster.logs / "kubernetes.log", "wb") as log:
+        self.cluster, self.program = cluster, program
+
+    def start(self) -> None:
+        key = self.place / "accounts.key"
+        with open(self.cluster.logs / "kubernetes.log", "ab") as log:
             self.process = subprocess.Popen(
                 [
-                    program,
-                    f"--etcd-servers={','.join(f'http://{one}' for one in cluster.endpoints)}",
+                    self.program,
+                    f"--etcd-servers={','.join(f'http://{one}' for one in self.cluster.endpoints)}",
                     f"--etcd-compaction-interval={COMPACTION}s",
                     "--endpoint-reconciler-type=none",
                     "--bind-address=127.0.0.1",
@@ -56,6 +63,11 @@ class ApiServer:
                 stdout=log,
                 stderr=log,
             )
+        wait.until("the API server is ready", self.is_ready, PATIENCE)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
 
     def begin(self, method: str, path: str, body: Any = None) -> http.client.HTTPResponse:
         connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=PATIENCE, context=self.context)
@@ -99,7 +111,7 @@ def check(cluster: Cluster, place: pathlib.Path) -> None:
     """Raises AssertionError if Kubernetes does not work on this cluster."""
     server = ApiServer(cluster, install(place))
     try:
-        wait.until("the API server is ready", server.is_ready, PATIENCE)
+        server.start()
         server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "suites"}}, expected=201)
         for number in range(OBJECTS):
             server.ask("POST", MAPS, config_map(f"m{number:02}"), expected=201)
@@ -110,9 +122,9 @@ def check(cluster: Cluster, place: pathlib.Path) -> None:
         server.ask("POST", MAPS, config_map("while-the-leader-is-dead"), expected=201)
         leader.start()
         compaction(server, old)
+        restart_with_secrets(server)
     finally:
-        server.process.kill()
-        server.process.wait()
+        server.kill()
 
 
 def lists(server: ApiServer) -> str:
@@ -145,3 +157,14 @@ def compaction(server: ApiServer, revision: str) -> None:
     exact = f"{MAPS}?resourceVersionMatch=Exact&resourceVersion={revision}&limit=1"
     wait.until("the old revision is compacted", lambda: server.begin("GET", exact).status == 410, PATIENCE)
     server.ask("GET", MAPS)
+
+
+def restart_with_secrets(server: ApiServer) -> None:
+    """The server is ready only when it has read all Secrets into its cache."""
+    data = {"text": base64.b64encode(b"a" * SECRET_BYTES).decode()}
+    for number in range(SECRET_COUNT):
+        server.ask("POST", SECRETS, {"metadata": {"name": f"s{number:03}"}, "data": data}, expected=201)
+    server.kill()
+    server.start()
+    assert server.ask("GET", f"{SECRETS}?limit=1")["metadata"]["remainingItemCount"] == SECRET_COUNT - 1
+    assert server.ask("GET", f"{SECRETS}/s{SECRET_COUNT - 1}?resourceVersion=0")["data"] == data
