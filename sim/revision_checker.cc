@@ -90,15 +90,14 @@ std::uint64_t RevisionChecker::data_bytes() const {
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
-  if (by == By::off) return;
+  if (settings_.quota() != 0 && changed_bytes_ > settings_.quota() / kv::history_share) retained_ = revision_;
   if (by == By::revisions) retained_ = std::max(retained_, revision_ - static_cast<std::int64_t>(amount));
   if (by == By::age) {
     const auto young = revision_at_.upper_bound({now.ns - Duration::seconds(static_cast<std::int64_t>(amount)).ns});
     if (young != revision_at_.begin()) retained_ = std::max(retained_, std::prev(young)->second);
     if (amount == 0) retained_ = revision_;
   }
-  const bool has_limit = by == By::size || settings_.quota() != 0;
-  if (has_limit && changed_bytes_ > (by == By::size ? amount : settings_.quota() / 4)) retained_ = revision_;
+  if (by == By::size && changed_bytes_ > amount) retained_ = revision_;
 }
 
 // Returns nothing for entries that pass no command to the store, also if a session has repeated a write.

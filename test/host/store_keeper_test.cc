@@ -21,6 +21,7 @@ class StoresOfHosts : public ::testing::Test {
   StoresOfHosts() {
     for (const std::string name : {"n2", "n3"}) hosts_.push_back(std::make_unique<HostWorld>(first_, name));
     for (std::size_t n = 1; n <= 3; ++n) {
+      host(n).options.seed = n;  // the beats of each process need a number of their own
       host(n).options.quota_bytes = n == 3 ? small_memory : 100 * small_memory;
       host(n).backends["counted"] = [] {
         return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
@@ -87,6 +88,50 @@ TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {
   host(3).end();
   first_.run(Duration::seconds(5));
   EXPECT_LT(fill(), 200);
+}
+
+TEST_F(StoresOfHosts, ALeaderThatNeverHeardAMemberDoesNotRaiseTheQuota) {
+  fill("kv", 20);
+  host(3).end();
+  host(1).restart();
+  first_.run(Duration::seconds(2));
+  host(2).told(net::TransferLeadership{"kv", member(1).id});
+  EXPECT_LT(fill(), 200);
+}
+
+TEST_F(StoresOfHosts, AMemberCountsNoMoreOnceItIsRemovedOrIsALearnerThatIsTooSmall) {
+  const auto change = [this](const raft::Membership& wanted) {
+    const net::ChangeMembers request{.group = "kv", .expected = status(1).membership_index, .wanted = wanted};
+    ASSERT_EQ(first_.told(request).error.code, Code::ok);
+  };
+  fill();
+  const raft::Membership three = status(1).membership;
+  raft::Membership learner = three;
+  std::erase(learner.voters, member(3).id);
+  change(learner);
+  EXPECT_LT(fill(), 200);
+  first_.propose("kv", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 2 * small_memory})));
+  fill();
+  first_.propose("kv", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 0})));
+  EXPECT_EQ(fill("kv", 250), 250);
+  for (int number = 20; number < 250; ++number) write(kv::Delete{std::to_string(number)});
+  host(3).end();
+  change(raft::membership_of({member(1), member(2)}));
+  EXPECT_EQ(fill("kv", 250), 250);
+}
+
+TEST_F(StoresOfHosts, TheQuotaStaysWhileTheMembersFreeADeletion) {
+  const int values = fill();
+  first_.run(Duration::seconds(1));
+  kv::Transaction all;
+  for (int number = 0; number < values; ++number) all.remove(std::to_string(number));
+  write(all);
+  write(kv::Put{"a", ""});
+  const std::uint64_t quota = status(1).quota_bytes;
+  first_.propose("kv", kv::encode(kv::RevisionCommand(kv::Compact{values + 3})));
+  first_.run(Duration::milliseconds(10));
+  EXPECT_LT(status(1).history_bytes, 1'000U);
+  EXPECT_EQ(status(1).quota_bytes, quota);
 }
 
 TEST_F(StoresOfHosts, GroupsShareTheMemory) {

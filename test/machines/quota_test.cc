@@ -138,6 +138,32 @@ TEST_F(StoreWithQuota, WithoutARetentionIsFullUntilAClientCompacts) {
   EXPECT_TRUE(puts("a"));
 }
 
+TEST_F(StoreWithQuota, WithoutARetentionHasRoomAfterADeletionAndACompaction) {
+  configure({.retention = Retention{.by = By::off}});
+  fill();
+  configure({.chosen_quota = quota / 4});
+  member_.apply(RevisionCommand(Compact{member_.run(erase(all)).revision}));
+  wait(Duration::seconds(120));
+  EXPECT_EQ(fill(), 22);
+  EXPECT_LT(member_.status().history_bytes, quota / 16);
+}
+
+TEST_F(StoreWithQuota, NoRetentionTakesMoreThanTheDataLeaves) {
+  for (const By by : {By::age, By::revisions, By::size}) {
+    configure({.retention = Retention{.by = by, .amount = 1'000'000'000}});
+    for (int i = 0; i < 200; ++i) puts("a");
+    EXPECT_NEAR(static_cast<double>(member_.status().history_bytes), 1.25 * quota, 3'000);
+  }
+}
+
+TEST_F(StoreWithQuota, TakesATransactionThatDeletesAsMuchAsItPuts) {
+  fill();
+  const Bytes value(1'000, 'v');
+  Operations twice{.then = {{erase({.key = "key1"})}, {erase({.key = "key1"})}, {put("a", value)}, {put("b", value)}}};
+  EXPECT_EQ(why(member_.apply(RevisionCommand(twice))), Refusal::Why::no_space);
+  EXPECT_TRUE(std::holds_alternative<Done>(member_.apply(kv::Command(Transaction().remove("key1").put("a", value)))));
+}
+
 TEST(StoreSettings, BeginNoHistoryAndSurviveASnapshot) {
   Member member;
   member.apply(RevisionCommand(Configure{.chosen_quota = 1'000}));

@@ -130,6 +130,8 @@ void LockQueue::write_key() {
                    if (life.is_over()) return;
                    if (outcome.error.code != Code::ok) return callbacks_.on_failed(outcome.error);
                    const auto answer = kv::decode_outcome(outcome.data);
+                   const auto* refused = answer ? std::get_if<kv::Refused>(&*answer) : nullptr;
+                   if (refused != nullptr) return callbacks_.on_failed(refused->error);
                    const auto* done = answer ? std::get_if<kv::Done>(&*answer) : nullptr;
                    if (done == nullptr) return callbacks_.on_failed(kv::not_a_store());
                    token_ = done->version;

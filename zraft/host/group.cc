@@ -170,7 +170,7 @@ net::PeerStatus Group::status(Instant now) const {
           .sessions = keeper_.open(),
           .watches = watches_.size(),
           .version = parts_.machine->version(),
-          .data_bytes = node_.runner().usage().data_bytes,
+          .data_bytes = node_.runner().usage().counted_bytes,
           .history_bytes = node_.runner().usage().history_bytes,
           .quota_bytes = store_keeper_.quota()};
 }

@@ -15,10 +15,9 @@ constexpr std::uint64_t quota_steps = 16;
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
+constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
 constexpr Duration proposal_timeout = Duration::seconds(5);
 constexpr Duration pause_after_failure = Duration::seconds(1);
-
-std::string mebibytes(std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
 }  // namespace
 
@@ -38,7 +37,12 @@ StoreKeeper::~StoreKeeper() {
 
 void StoreKeeper::on_applied() {
   const node::StateUsage& usage = node_.runner().usage();
-  count(usage.data_bytes + usage.history_bytes);
+  const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
+  if (bytes < bytes_ && (bytes_ >= peak_bytes_ || peak_until_ <= loop_.now())) {
+    peak_bytes_ = bytes_;
+    peak_until_ = loop_.now() + time_to_hear_of_shrinking;
+  }
+  count(bytes);
   warn(usage);
   tend();
 }
@@ -49,14 +53,27 @@ void StoreKeeper::count(std::uint64_t bytes) {
 }
 
 std::optional<std::uint64_t> StoreKeeper::default_quota() const {
-  if (!node_.runner().usage().default_quota) return std::nullopt;
-  std::optional<node::Room> room = transport_.least_room();
-  if (room_ != nullptr) room = room_->now().least(room.value_or(room_->now()));
-  if (!room) return std::nullopt;
-  // A member that is down or lags has less of this store than the leader, so it seems to have more left.
+  const std::optional<std::uint64_t> named = node_.runner().usage().default_quota;
+  if (!named) return std::nullopt;
   const auto own = static_cast<std::int64_t>(bytes_);
-  const std::int64_t total = std::clamp<std::int64_t>(room->total, 0, room_max);
-  return std::max<std::int64_t>((own + std::clamp(room->left, -own, total - own)) / (share + 1) * share, 1);
+  // The other members may not have said yet that the store has shrunk.
+  const auto recent = static_cast<std::int64_t>(std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0));
+  const raft::Membership& membership = node_.core().membership();
+  node::Room room = room_ == nullptr ? node::Room{} : room_->now();
+  bool is_complete = true;
+  for (const raft::Member& member : membership.members) {
+    const std::optional<node::Room> there = transport_.room_of(member.id);
+    is_complete = is_complete && there;
+    // A new member that is too small for the store fails by itself, and must not stop the others.
+    if (there && (membership.is_voter(member.id) || there->total >= own)) room = room.least(*there);
+  }
+  if (room.total == node::Room::unlimited && *named == 0) return std::nullopt;
+  // A member that is down or lags has less of this store than the leader, so it seems to have more left.
+  const std::int64_t total = std::clamp<std::int64_t>(room.total, 0, room_max);
+  const auto quota = static_cast<std::uint64_t>(
+      std::max<std::int64_t>((recent + std::clamp(room.left, -recent, total - recent)) / (share + 1) * share, 1));
+  // An earlier leader may have known the member that is silent.
+  return is_complete || *named == 0 ? quota : std::min(quota, *named);
 }
 
 std::uint64_t StoreKeeper::quota() const {
@@ -68,10 +85,11 @@ void StoreKeeper::warn(const node::StateUsage& usage) {
   const std::uint64_t tenths = has_warned_ ? relieved_tenths : nearly_full_tenths;
   const bool is_nearly_full = usage.quota_bytes != 0 && usage.counted_bytes * 10 >= usage.quota_bytes * tenths;
   if (std::exchange(has_warned_, is_nearly_full) == is_nearly_full) return;
-  const std::string used = "the store uses " + mebibytes(usage.counted_bytes);
-  if (!is_nearly_full) return say_(LogLevel::info, used + ", and has room again");
-  say_(LogLevel::warning, used + " of its quota of " + mebibytes(usage.quota_bytes) +
-                              ", where it refuses writes that add data: delete keys, or see `zraft store`");
+  const std::string used = "the store uses " +
+                           std::to_string(usage.counted_bytes * 100 / std::max<std::uint64_t>(usage.quota_bytes, 1)) +
+                           " % of its quota of " + std::to_string(usage.quota_bytes >> 20) + " MiB";
+  if (!is_nearly_full) return say_(LogLevel::info, "the store has room again");
+  say_(LogLevel::warning, used + ". At 100 % it refuses writes that add data: delete keys, or see `zraft store`");
 }
 
 void StoreKeeper::tend() {

@@ -61,7 +61,9 @@ class StoreKeeper {
   const node::Transport& transport_;
   const StoreRoom room_;
   const Say say_;
-  std::uint64_t bytes_ = 0;  // taken from `room_`
+  std::uint64_t bytes_ = 0;       // taken from `room_`
+  std::uint64_t peak_bytes_ = 0;  // before the store shrank; counts until `peak_until_`
+  Instant peak_until_;
   bool has_warned_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;

@@ -104,7 +104,7 @@ constexpr MemberMetric member_metrics[] = {
     {"zraft_applied_index", "Index up to which entries are applied.",
      [](const net::PeerStatus& peer) { return peer.applied.value; }},
     {"zraft_log_bytes", "Size of the log in memory.", [](const net::PeerStatus& peer) { return peer.log_bytes; }},
-    {"zraft_store_data_bytes", "Size of the keys, values and leases in the backend memory.",
+    {"zraft_store_data_bytes", "Size of the keys, values and leases, as the quota counts it.",
      [](const net::PeerStatus& peer) { return peer.data_bytes; }},
     {"zraft_store_history_bytes", "Size of their earlier revisions.",
      [](const net::PeerStatus& peer) { return peer.history_bytes; }},

@@ -437,13 +437,14 @@ struct StoreStatus {
   Revision compacted = 0;
   bool is_counted = false;    // the revisions
   bool has_settings = false;  // the group has version 7
+  bool has_history = false;   // otherwise the revision is 1
   std::uint64_t keys = 0;
   std::uint64_t data_bytes = 0;  // as the quota counts them
   std::uint64_t history_bytes = 0;
   StoreSettings settings = {};
   static void list(auto& self, auto& fields) {
-    fields(self.revision, self.compacted, self.is_counted, self.has_settings, self.keys, self.data_bytes,
-           self.history_bytes, self.settings);
+    fields(self.revision, self.compacted, self.is_counted, self.has_settings, self.has_history, self.keys,
+           self.data_bytes, self.history_bytes, self.settings);
   }
   friend bool operator==(const StoreStatus&, const StoreStatus&) = default;
 };

@@ -4,6 +4,7 @@
 #include "zraft/machines/evaluator.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -156,6 +157,7 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::PutOperation& put) {
 
 std::optional<Evaluator::Why> Evaluator::check(const kv::DeleteOperation& erase) {
   if (erase.wants_previous) add_size({.keys = erase.keys});
+  erased_.emplace_back(erase.keys);
   plan_.has_written = true;
   return std::nullopt;
 }
@@ -165,13 +167,20 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
   plan_.bytes_read += take(result_size(store_, range, plan_.has_written, result_bytes_max - plan_.bytes_read));
 }
 
-// Looks for the items that are replaced only if the store is nearly full.
+// Looks for the items that are replaced or deleted only if the store is nearly full.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
   std::int64_t growth = 0;
   for (const KvItem& item : puts) growth += quota_bytes_of(item);
   if (store_.has_room(growth)) return true;
   for (const KvItem& item : puts) {
     if (const std::optional<KvItem> before = find(item.key)) growth -= quota_bytes_of(*before);
+  }
+  std::set<BytesView> counted;  // deletions may overlap
+  for (const Keys keys : erased_) {
+    visit(keys, [&](const KvItem& item) {
+      if (counted.insert(item.key).second) growth -= quota_bytes_of(item);
+      return growth > 0;
+    });
   }
   return store_.has_room(growth);
 }

@@ -91,6 +91,7 @@ class Evaluator {
   std::uint64_t version_ = 0;  // of the changes
   Plan plan_;
   std::vector<KvItem> puts_;  // of the plan
+  std::vector<Keys> erased_;
   std::vector<node::Change> changes_;
   std::size_t failed_comparison_ = 0;
   bool has_replaced_ = false;

@@ -74,7 +74,7 @@ Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const nod
   const auto refused = [] {
     return Refused{{Code::no_space,
                     "the store has reached its quota, and nothing was written: delete keys, or see `zraft store` to "
-                    "raise the quota"}};
+                    "raise the quota or shorten the history"}};
   };
   if (const auto put = view_put(command.data)) return evaluator.put(*put, command.buffer) ? Outcome(done()) : refused();
   const Result<Operations> operations = operations_of(command.data);

@@ -56,14 +56,22 @@ void Quota::configure(const kv::Configure& wanted) {
 
 // Without a retention, a write that only replaces a value adds to the history for good.
 bool Quota::has_room(const VersionedMap& values, std::int64_t growth) const {
-  const bool adds = growth > 0 || (settings_.retention.by == By::off && history_bytes(values) > history_limit());
-  const auto added = static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
-  return settings_.quota() == 0 || !adds || counted_bytes(values) + added <= settings_.quota();
+  if (settings_.quota() == 0) return true;
+  const std::uint64_t counted = counted_bytes(values);
+  const bool adds = growth > 0 || counted > values.data_bytes();
+  return !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= settings_.quota();
 }
 
 std::uint64_t Quota::counted_bytes(const VersionedMap& values) const {
-  const std::uint64_t history = settings_.retention.by == By::off ? history_bytes(values) : 0;
-  return values.data_bytes() + history - std::min(history, history_limit());
+  if (settings_.retention.by != By::off) return values.data_bytes();
+  const std::uint64_t history = history_bytes(values) - compacted_bytes(values);
+  return values.data_bytes() + history - std::min(history, share());
+}
+
+std::uint64_t Quota::compacted_bytes(const VersionedMap& values) const {
+  if (!values.has_history() || values.moments().empty()) return 0;
+  const Moment& first = values.moments().front();
+  return first.revision == values.compacted() ? first.bytes - forgotten_bytes_ : 0;
 }
 
 std::uint64_t Quota::history_bytes(const VersionedMap& values) const {
@@ -72,9 +80,15 @@ std::uint64_t Quota::history_bytes(const VersionedMap& values) const {
   return values.moments().empty() ? 0 : values.numbers().bytes - values.moments().front().bytes;
 }
 
-std::uint64_t Quota::history_limit() const {
-  if (settings_.retention.by == By::size) return settings_.retention.amount;
+std::uint64_t Quota::share() const {
   return settings_.quota() == 0 ? history_bytes_max : settings_.quota() / kv::history_share;
+}
+
+std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const {
+  const kv::Retention& retention = settings_.retention;
+  const std::uint64_t room = share() + std::max(peak, retention.by == By::quota ? 0 : settings_.quota()) - data;
+  if (retention.by != By::size) return room;
+  return std::min(retention.amount + peak - data, settings_.quota() == 0 ? UINT64_MAX : room);
 }
 
 std::optional<Duration> Quota::age_limit() const {
@@ -104,12 +118,11 @@ void Quota::compact(VersionedMap& values, kv::Revision revision) {
 
 void Quota::forget(VersionedMap& values, ClusterTime time) {
   if (!values.has_history()) return;
-  add_moment(values, time, history_limit());
+  const kv::Retention& retention = settings_.retention;
+  add_moment(values, time, retention.by == By::size ? std::min(retention.amount, share()) : share());
   if (!has_begun_) return forget_by_constants(values, time);
   note_data(values.data_bytes(), time);
   compact(values, values.compacted());
-  const kv::Retention& retention = settings_.retention;
-  if (retention.by == By::off) return;
   if (retention.by == By::revisions && retention.amount < kv::version_of(values.revision())) {
     compact(values, values.revision() - static_cast<std::int64_t>(retention.amount));
   }
@@ -119,8 +132,10 @@ void Quota::forget(VersionedMap& values, ClusterTime time) {
     const auto young = std::ranges::find_if_not(moments, is_old);
     if (young != moments.begin()) compact(values, std::prev(young)->revision);
   }
-  const std::uint64_t limit = history_limit() + std::max(data_peak_, data_peak_before_) - values.data_bytes();
+  const std::uint64_t limit = history_limit(values.data_bytes(), std::max(data_peak_, data_peak_before_));
   while (history_bytes(values) > limit && !moments.empty() && moments.front().revision < values.revision()) {
+    // Without a retention, only the rest of a client's compaction may go.
+    if (retention.by == By::off && compacted_bytes(values) <= share()) return;
     compact(values, moments.front().revision + 1);
   }
 }
@@ -130,7 +145,8 @@ std::optional<ClusterTime> Quota::next_forget(const VersionedMap& values, Cluste
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;
   const ClusterTime soon{last.ns + minute.ns};
   const std::deque<Moment>& moments = values.moments();
-  const bool is_too_large = settings_.retention.by != By::off && history_bytes(values) > history_limit();
+  const std::uint64_t data = values.data_bytes();
+  const bool is_too_large = settings_.retention.by != By::off && history_bytes(values) > history_limit(data, data);
   if (is_too_large && !moments.empty() && moments.front().revision < values.revision()) return soon;
   const std::optional<Duration> age = age_limit();
   if (!age) return std::nullopt;

@@ -5,7 +5,8 @@
 //
 // The keys, values and leases may fill the quota, and the history a quarter of it in addition. A deletion only moves
 // bytes from the data to the history. So the history may also use what the data has lost in the last minute, and
-// watchers have time to read the events of a large deletion.
+// watchers have time to read the events of a large deletion. With a retention that an operator has chosen, it may use
+// all that the data leaves of the quota.
 //
 // The history is measured at its moments (VersionedMap::Moment), and compacted from one moment to the next.
 #pragma once
@@ -47,7 +48,11 @@ class Quota {
   }
 
  private:
-  [[nodiscard]] std::uint64_t history_limit() const;
+  [[nodiscard]] std::uint64_t share() const;  // of the history
+  // `peak`: the size of the data in the last minute.
+  [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
+  // Of the history: what a compaction has left only because watches may begin at its revision.
+  [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
   [[nodiscard]] std::optional<Duration> age_limit() const;
   void note_data(std::uint64_t bytes, ClusterTime time);
   void compact(VersionedMap& values, kv::Revision revision);

@@ -232,8 +232,9 @@ RevisionAnswer answer(const MemoryStore& store, const ReadStoreStatus&) {
                      .compacted = store.compacted(),
                      .is_counted = store.is_counted(),
                      .has_settings = store.quota().has_begun(),
+                     .has_history = store.values().has_history(),
                      .keys = store.values().now().size(),
-                     .data_bytes = store.values().data_bytes(),
+                     .data_bytes = store.quota().counted_bytes(store.values()),
                      .history_bytes = store.quota().history_bytes(store.values()),
                      .settings = store.quota().settings()};
 }

@@ -252,7 +252,7 @@ bool PeerMesh::HostLink::review() {
   const auto beat = mesh_.heard_.find(run_);
   const bool lives = run_ != 0 && beat != mesh_.heard_.end() &&
                      mesh_.loop_.now() - beat->second.when < mesh_.settings_.lost_after;
-  if (lives) room_ = beat->second.room;
+  if (lives) room_ = beat->second.room.value_or(node::Room{});
   const std::uint64_t before = std::exchange(lives_as_, lives ? run_ : 0);
   return before != lives_as_;
 }
@@ -297,7 +297,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   // for `member`, answers are sent to `address`.
   void hear(raft::NodeId member, const std::string& address) override;
   [[nodiscard]] std::optional<Instant> heard(raft::NodeId member) const override;
-  [[nodiscard]] std::optional<node::Room> least_room() const override;
+  [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const override;
   [[nodiscard]] bool may_campaign() override { return mesh_.may_campaign(); }
   [[nodiscard]] bool uses(const std::vector<const HostLink*>& links) const;
 
@@ -354,13 +354,10 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
   return link == nullptr ? std::nullopt : link->heard();
 }
 
-std::optional<node::Room> PeerMesh::GroupTransport::least_room() const {
-  std::optional<node::Room> least;
-  for (const Route& route : routes_) {
-    const std::optional<node::Room> room = is_here(route.member) ? std::nullopt : link_to(route.member)->room();
-    if (room) least = room->least(least.value_or(*room));
-  }
-  return least;
+std::optional<node::Room> PeerMesh::GroupTransport::room_of(raft::NodeId member) const {
+  if (is_here(member)) return node::Room{};
+  const HostLink* link = link_to(member);
+  return link == nullptr ? std::nullopt : link->room();
 }
 
 bool PeerMesh::GroupTransport::uses(const std::vector<const HostLink*>& links) const {

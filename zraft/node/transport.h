@@ -16,8 +16,9 @@ namespace zraft::node {
 
 // The memory that a process has for its stores (host/store_keeper.h), in bytes.
 struct Room {
-  std::int64_t total = 0;
-  std::int64_t left = 0;  // negative if the stores use more than they should
+  static constexpr std::int64_t unlimited = INT64_MAX;
+  std::int64_t total = unlimited;
+  std::int64_t left = unlimited;  // negative if the stores use more than they should
 
   [[nodiscard]] Room least(const Room& other) const {
     return {.total = std::min(total, other.total), .left = std::min(left, other.left)};
@@ -46,9 +47,11 @@ class Transport {
     return std::nullopt;
   }
 
-  // The least of the processes of the other members. A process that is lost counts with what it said last. Empty: none
-  // has named any.
-  [[nodiscard]] virtual std::optional<Room> least_room() const { return std::nullopt; }
+  // What the process of this member said last, also if it is lost. Empty: it was never heard.
+  [[nodiscard]] virtual std::optional<Room> room_of(raft::NodeId member) const {
+    static_cast<void>(member);
+    return Room{};
+  }
 
   // Whether the member may start an election now. Elections of thousands of groups at once would delay each other's
   // messages, which causes more elections.

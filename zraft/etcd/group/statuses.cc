@@ -16,7 +16,8 @@ Status status_of(const kv::Refusal& refusal) {
     case Why::too_many_leases: return statuses::too_many_requests;
     case Why::result_too_large:
       return {Status::Code::resource_exhausted,
-              "the result of the transaction is larger than 32 MiB: read less in it, or read outside of it"};
+              "this result is larger than 32 MiB, and cannot be sent in parts: read fewer keys, in the order of the "
+              "keys, or outside of a transaction"};
     case Why::no_space: return statuses::no_space;
     case Why::no_revisions: break;
   }
