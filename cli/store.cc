@@ -40,8 +40,8 @@ std::string retention_text(const kv::StoreStatus& status) {
   const kv::Retention& retention = status.settings.retention;
   switch (retention.by) {
     case By::quota: break;
-    case By::age: return age_text(retention.amount) + ", at most a quarter of the quota";
-    case By::revisions: return std::to_string(retention.amount) + " revisions, at most a quarter of the quota";
+    case By::age: return age_text(retention.amount);
+    case By::revisions: return std::to_string(retention.amount) + " revisions";
     case By::size: return size_text(retention.amount);
     case By::off: return "off: only clients compact";
   }
@@ -52,7 +52,7 @@ std::string store_json(const kv::StoreStatus& status, std::uint64_t quota) {
   constexpr std::array names{"default", "age", "revisions", "size", "off"};
   const kv::Retention& retention = status.settings.retention;
   return client::line_of({{"revisions", status.is_counted ? "counted" : "index"},
-                          {"revision", status.revision.value},
+                          {"revision", status.has_history ? client::Json(status.revision.value) : client::Json()},
                           {"compacted", status.compacted.value},
                           {"keys", status.keys},
                           {"data_bytes", status.data_bytes},
@@ -141,11 +141,12 @@ std::string store_text(const kv::StoreStatus& status, std::uint64_t quota) {
   const bool is_chosen = status.settings.chosen_quota != 0;
   const std::string no_quota = status.has_settings ? "none" : "none, until `zraft upgrade`";
   const std::string since = status.compacted < 0 ? "" : ", from revision " + std::to_string(status.compacted.value);
-  return table({{"revision", std::to_string(status.revision.value) + (status.is_counted ? " (counted)" : " (index)")},
+  const std::string revision = std::to_string(status.revision.value) + (status.is_counted ? " (counted)" : " (index)");
+  return table({{"revision", status.has_history ? revision : "the index in the log"},
                 {"keys", std::to_string(status.keys)},
                 {"data", size_text(status.data_bytes)},
                 {"quota", quota == 0 ? no_quota : size_text(quota) + (is_chosen ? "" : " (default)")},
-                {"history", size_text(status.history_bytes) + since},
+                {"history", status.has_history ? size_text(status.history_bytes) + since : "none yet"},
                 {"retention", retention_text(status)}});
 }
 

@@ -84,6 +84,7 @@ class Store(AdminTest):
         status, body = self.ask(self.node, "PUT", "/v1/kv/http", VALUE)
         self.assertEqual((status, json.loads(body)["error"]), (507, "no_space"))
         self.assertIn("etcdserver: mvcc: database space exceeded", self.etcdctl("put", "etcd", VALUE).stderr)
+        self.assertIn("has reached its quota", self.expect(None, 5, "lock", "x" * 60_000, "--", "true").stderr)
         wait.until("the node warns", lambda: re.search("WARNING .* the store uses .* quota", self.node.log()))
 
         self.expect(VALUE + "\n", 0, "get", "key0")
