@@ -93,6 +93,10 @@ TEST_F(LargeStore, KnowsWhichWritesAreLong) {
   EXPECT_TRUE(is_long(RevokeLease{7}));
   EXPECT_TRUE(is_long(EndLeases{{{.lease = 7}}}));
   EXPECT_FALSE(is_long(RevokeLease{8}));
+  Transaction native;
+  for (std::uint64_t number = 0; number < 300; ++number) native.remove(key_number(number));
+  EXPECT_TRUE(work_.is_long_command(encode(kv::Command(native))));
+  EXPECT_FALSE(work_.is_long_command(encode(kv::Command(Transaction().put("a", Bytes(9'000, 'v'))))));
   EXPECT_FALSE(work_.is_long_expiry({5}));
   for (std::uint64_t number = 0; number < 300; ++number) {
     const Bytes data = encode(kv::Command(Put{key_number(number), ""}));

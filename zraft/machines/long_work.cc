@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/kv/messages.h"
 #include "zraft/kv/put_view.h"
 #include "zraft/machines/ranges.h"
 #include "zraft/machines/revision_rules.h"
@@ -57,8 +58,17 @@ void LongWork::add_steps(const kv::Operations& operations, std::uint64_t& steps)
   }
 }
 
+// Each condition and write has more than half as many bytes as steps, so a small command need not be decoded.
+bool LongWork::is_long_native(BytesView command) const {
+  if (command.size() <= steps_max_ / 2) return false;
+  const auto decoded = kv::decode_command(command);
+  const auto* all = decoded ? std::get_if<kv::Transaction>(&*decoded) : nullptr;
+  return all != nullptr && steps_of_change * (all->conditions.size() + all->writes.size()) > steps_max_;
+}
+
 bool LongWork::is_long_command(BytesView command) const {
-  if (!kv::is_revision_command(command) || kv::view_put(command)) return false;
+  if (kv::view_put(command)) return false;
+  if (!kv::is_revision_command(command)) return is_long_native(command);
   const auto decoded = kv::decode_revision_command(command);
   if (!decoded) return false;
   std::uint64_t steps = 0;

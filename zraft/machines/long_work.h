@@ -2,7 +2,7 @@
 //
 // Tells the node which requests to the backend `memory` are too long for its loop (node/large_state.h). The estimate
 // counts the keys that a request may pass, in both branches of each transaction. It uses the counts of the tree, so it
-// reads no keys itself. Native commands and queries are short, because they name their keys or end with a page.
+// reads no keys itself. Native queries are short, because they count or end with a page.
 #pragma once
 
 #include <cstddef>
@@ -25,6 +25,7 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] node::StateUsage usage() const override { return store_.usage(); }
 
  private:
+  [[nodiscard]] bool is_long_native(BytesView command) const;
   [[nodiscard]] std::uint64_t keys_in(Keys keys) const;
   [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
   // Adds to `steps`, and stops early once they are too many.
