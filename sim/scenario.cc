@@ -226,10 +226,7 @@ void draw_snapshots(Dice dice, Scenario& s) {
   s.faults.full_disk_length = dice.ms(50, 3'000);
 }
 
-void draw_revisions(Dice dice, Scenario& s) {
-  if (dice.even()) return;
-  // The feed of a front end waits for changes at its node. With few requests per link, the others would wait behind it.
-  s.host.host.requests_per_link_max = host::Options{}.requests_per_link_max;
+void allow_for_history(Scenario& s) {
   // Snapshots contain the history, so they are large. With a limit, a member would fetch one longer than the liveness
   // phase takes.
   s.host.host.snapshot_rate = 0;
@@ -239,6 +236,13 @@ void draw_revisions(Dice dice, Scenario& s) {
     if (rules.entries > 0) rules.entries = std::max<std::uint64_t>(rules.entries, 200);
     if (rules.bytes > 0) rules.bytes = std::max<std::uint64_t>(rules.bytes, std::uint64_t{1} << 20);
   }
+}
+
+void draw_revisions(Dice dice, Scenario& s) {
+  if (dice.even()) return;
+  // The feed of a front end waits for changes at its node. With few requests per link, the others would wait behind it.
+  s.host.host.requests_per_link_max = host::Options{}.requests_per_link_max;
+  allow_for_history(s);
   s.revisions.front_ends = std::min<std::size_t>(dice.up_to(2) + 1, s.members);
   s.revisions.clients = dice.random().next();
   FrontEndOptions& user = s.revisions.front_end;
@@ -256,7 +260,10 @@ void draw_revisions(Dice dice, Scenario& s) {
 // The quota of the hosts is that of a few dozen values, so the default quota changes often.
 void draw_store(Dice dice, Scenario& s) {
   s.client.is_counted = dice.even();
-  if (s.client.is_counted) s.host.revisions = machines::Revisions::counted;
+  if (s.client.is_counted) {
+    s.host.revisions = machines::Revisions::counted;
+    allow_for_history(s);
+  }
   if (dice.one_in(3)) s.host.limits.steps_on_loop_max = dice.up_to(40);
   if (s.revisions.front_ends == 0 || dice.even()) return;
   FrontEndOptions& user = s.revisions.front_end;

@@ -46,7 +46,7 @@ class StoreWithQuota : public testing::Test {
 TEST_F(StoreWithQuota, RefusesWhatAddsDataUntilKeysAreDeleted) {
   const int keys = fill();
   EXPECT_EQ(keys, 89);
-  while (puts("small" + std::to_string(member_.index), 0)) continue;
+  for (int small = 0; small < 10; ++small) puts("small" + std::to_string(small), 0);
   const StoreStatus full = member_.status();
   EXPECT_LE(full.data_bytes, quota);
   EXPECT_EQ(why(member_.apply(RevisionCommand(put("key0", Bytes(2'000, 'v'))))), Refusal::Why::no_space);

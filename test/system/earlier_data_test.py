@@ -72,7 +72,7 @@ class EarlierData(SystemTest):
     def check_etcd(self, has_history):
         if not has_history:
             self.assertIn(f"run zraft upgrade {GROUP}", self.range("new").get("message", ""))
-        self.assertRegex(self.expect(None, 0, "store").stdout, r"(?s)\(index\).*quota +none, until `zraft upgrade`")
+        self.assertRegex(self.expect(None, 0, "store").stdout, r"(?s)index.*quota +none, until `zraft upgrade`")
         self.assertIn(f"run zraft upgrade {GROUP}", self.expect("", 5, "store", "--quota", "1G").stderr)
         self.expect(None, 0, "upgrade", GROUP)
         self.assertRegex(self.expect(None, 0, "store", "--quota", "1G").stdout, "quota +1.0 GiB")

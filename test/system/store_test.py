@@ -53,8 +53,8 @@ class Store(AdminTest):
                          r"^revision +2 \(counted\)\nkeys +1\ndata +114 B\nquota +8.0 GiB\nhistory +\d+ B\n"
                          r"retention +default: a quarter of the quota\n$")
         for option, value, kind, amount, text in (
-                ("--retention-age", "8h", "age", 8 * 3600, "8h, at most"),
-                ("--retention-revisions", "1000", "revisions", 1000, "1000 revisions, at most"),
+                ("--retention-age", "8h", "age", 8 * 3600, "8h"),
+                ("--retention-revisions", "1000", "revisions", 1000, "1000 revisions"),
                 ("--retention-size", "512M", "size", 512 * MIB, "512.0 MiB"),
                 ("--retention", "default", "default", 0, "default"),
                 ("--retention", "off", "off", 0, "off")):

@@ -300,7 +300,8 @@ TEST_F(ServerTest, AnswersOnlyProbesIfAllConnectionsAreInUse) {
   for (const std::string curl : {"curl --http1.1", "curl --http2-prior-knowledge"}) {
     const std::string request = curl + " -sS -w '%{http_code}' http://" + address_;
     EXPECT_EQ(run(request + "/livez"), "ok\n200");
-    const std::string refused = run(request + "/v3/kv/put -d {}");
+    // Without a body, because curl 7 reports an error if the answer of HTTP/2 comes before it has sent the body.
+    const std::string refused = run(request + "/v3/kv/put -X POST");
     EXPECT_TRUE(refused.contains("too many connections") && refused.ends_with("503")) << refused;
   }
   test::Http2Client late;
