@@ -30,6 +30,9 @@ void Cluster::live() {
   const Instant healed = world_.now();
   nemesis_->rest();
   churn_->rest();
+  for (const auto& group : groups_) {
+    for (const auto& front_end : group->front_ends) front_end->lift_quota();
+  }
   end_churn();
   if (!broken_.empty()) return;
   const bool is_led = run_until(timeout * 10 + links_mend, [this] {

@@ -136,7 +136,7 @@ void FrontEnd::act() {
     return is_here;
   };
   if (is_in(options_.compact_ppm)) return compact();
-  if (is_calm_ ? checker_.settings().quota() % ample_quota != 0 : is_in(options_.configure_ppm)) return configure();
+  if (lifts_quota_ ? checker_.settings().quota() % ample_quota != 0 : is_in(options_.configure_ppm)) return configure();
   if (is_in(options_.crash_ppm)) {
     if (!is_calm_) world_.after({}, the_world, EventKind::world, host_.value, [this] { crash(); });
   } else if (is_in(options_.pause_ppm)) {
@@ -203,13 +203,13 @@ void FrontEnd::compact() {
 }
 
 // The checker cannot tell when a store without a retention is full, so such a store gets no quota. After the faults,
-// the holders of leases need room.
+// all clients need room.
 void FrontEnd::configure() {
   using By = kv::Retention::By;
-  const auto by = is_calm_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
+  const auto by = lifts_quota_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
   const std::uint64_t amount = random_.below(by == By::size ? options_.quota_max : by == By::age ? 4 : 50);
   std::uint64_t quota = random_.chance(500'000) ? 0 : random_.below(options_.quota_max);
-  if (is_calm_ || (by == By::off && (quota != 0 || options_.has_default_quota))) quota = ample_quota;
+  if (lifts_quota_ || (by == By::off && (quota != 0 || options_.has_default_quota))) quota = ample_quota;
   const kv::Configure wanted{.chosen_quota = quota, .retention = kv::Retention{.by = by, .amount = amount}};
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }

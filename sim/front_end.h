@@ -60,6 +60,8 @@ class FrontEnd {
   FrontEnd& operator=(const FrontEnd&) = delete;
 
   void start() { come_up(); }
+  // From now on, it gives the store room for all writes.
+  void lift_quota() { lifts_quota_ = true; }
   // To be called after the faults are healed. The process is neither paused nor killed any more.
   void calm();
   // Ends the process.
@@ -116,6 +118,7 @@ class FrontEnd {
   std::set<Bytes> never_sent_;                           // values of writes that were given up
   std::uint64_t last_value_ = 0;
   bool is_calm_ = false;
+  bool lifts_quota_ = false;
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
 };
