@@ -82,7 +82,7 @@ void run_against_a_model(std::uint64_t seed) {
       const Revision lowest = std::get<Overview>(member.ask(ReadOverview{})).compacted;
       auto at = states.lower_bound(lowest);
       std::advance(at, static_cast<std::ptrdiff_t>(draw(static_cast<std::size_t>(std::distance(at, states.end())))));
-      ASSERT_EQ(state_at(member, at->first), at->second) << "at revision " << at->first;
+      ASSERT_EQ(state_at(member, at->first), at->second) << "at revision " << at->first.value;
       ASSERT_EQ(member.read({.keys = all, .revision = at->first, .only_count = true}).count, std::ssize(at->second));
     }
     if (draw(80) == 0) {
@@ -94,7 +94,7 @@ void run_against_a_model(std::uint64_t seed) {
       restored.time = member.time;
       const Revision lowest = std::get<Overview>(member.ask(ReadOverview{})).compacted;
       for (auto at = states.lower_bound(lowest); at != states.end(); ++at) {
-        ASSERT_EQ(state_at(restored, at->first), at->second) << "restored, at revision " << at->first;
+        ASSERT_EQ(state_at(restored, at->first), at->second) << "restored, at revision " << at->first.value;
       }
       EXPECT_EQ(restored.ask(ReadChanges{.from = lowest, .keys = all, .wants_previous = true}),
                 member.ask(ReadChanges{.from = lowest, .keys = all, .wants_previous = true}));
