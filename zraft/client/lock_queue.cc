@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <tuple>
 #include <utility>
 
 #include "zraft/client/async_admin.h"
@@ -50,7 +51,9 @@ Bytes Candidates::next() const {
 
 Result<bool> Candidates::add(BytesView answer) {
   const Result<bool> has_more = reads_creations_ ? add_with_creations(answer) : add_scanned(answer);
-  if (has_more && !*has_more) std::ranges::stable_sort(candidates_, {}, &Candidate::token);
+  // Also by key, because clang cannot compile stable_sort of this standard library.
+  const auto place_of = [](const Candidate& one) { return std::tie(one.token, one.item.key); };
+  if (has_more && !*has_more) std::ranges::sort(candidates_, {}, place_of);
   return has_more;
 }
 

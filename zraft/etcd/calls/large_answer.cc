@@ -94,7 +94,8 @@ void List::sort() {
   if (range.sorted_by == SortedBy::key) {
     std::ranges::reverse(keys);
   } else {
-    std::ranges::stable_sort(keys, [&range](const SortedKey& a, const SortedKey& b) {
+    std::ranges::sort(keys, [&range](const SortedKey& a, const SortedKey& b) {
+      if (a.rank == b.rank) return a.key < b.key;
       return range.is_descending ? b.rank < a.rank : a.rank < b.rank;
     });
   }
