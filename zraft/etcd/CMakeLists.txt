@@ -29,7 +29,7 @@ set_target_properties(zraft_etcd_messages PROPERTIES POSITION_INDEPENDENT_CODE O
 # What the simulator runs as well: it needs neither of them.
 file(GLOB group CONFIGURE_DEPENDS group/*.cc)
 zraft_layer(etcd_group SOURCES ${group} EXPORT none DEPENDS zraft_client)
-file(GLOB calls CONFIGURE_DEPENDS *.cc bbolt/*.cc calls/*.cc messages/*.cc transport/*.cc)
+file(GLOB calls CONFIGURE_DEPENDS *.cc bbolt/*.cc calls/*.cc cluster/*.cc files/*.cc messages/*.cc transport/*.cc)
 zraft_layer(etcd SOURCES ${calls} EXPORT none DEPENDS zraft_etcd_group zraft_host zraft_etcd_messages
   zraft_http PRIVATE ${NGHTTP2_LIBRARY} OpenSSL::Crypto ZLIB::ZLIB)
 target_include_directories(zraft_etcd SYSTEM PRIVATE ${NGHTTP2_INCLUDE_DIR})
