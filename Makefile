@@ -21,7 +21,7 @@ help:
 	@echo "make packages      build Debian packages: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
-	@echo "make test-etcd     run the tests of etcd's clients; LEADER_KILLS=10: kill the leader every 10 seconds"
+	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "make test-aarch64  cross-compile the tests of base and storage, and run them under qemu-user"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
@@ -78,7 +78,7 @@ test-upgrade:
 
 # The tests come from the registries of their languages, into build/etcd.
 test-etcd:
-	@tools/install_deps.sh build test
+	@tools/install_deps.sh build test etcd_test
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/etcd/beside.py

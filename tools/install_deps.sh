@@ -5,7 +5,7 @@
 # nothing and needs neither root nor a network.
 #
 #   tools/install_deps.sh [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [aarch64]      (no group: build)
+#     [package_test] [etcd_test] [aarch64]      (no group: build)
 set -euo pipefail
 
 build=(g++ cmake ninja-build ccache libssl-dev liburing-dev libcli11-dev libbrotli-dev
@@ -17,6 +17,7 @@ lint=(clang-format-19 python3-venv)
 chaos=(iproute2 python3)
 packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
+etcd_test=(iproute2)
 # redis-tools contains the server too, and does not start a service.
 bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3)
 micro=(libbenchmark-dev)
@@ -37,6 +38,7 @@ for group in "${@:-build}"; do
     aarch64) wanted+=("${aarch64[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
+    etcd_test) wanted+=("${etcd_test[@]}") ;;
     *)
       echo "install_deps: there is no group '$group'; the groups are in the comment at the start of this file" >&2
       exit 2

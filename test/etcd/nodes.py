@@ -24,7 +24,47 @@ import etcd_clients
 import processes
 import wait
 
+__all__ = ["clusters", "processes", "wait"]  # for the files that import this one
+
+BUILT = ROOT / "build/etcd"
 USUAL_PORT = 2379  # Some tests know no other.
+# Runs the command that follows in a network of its own. All its processes end with it.
+ALONE = [
+    "unshare",
+    *([] if os.geteuid() == 0 else ["--map-root-user"]),
+    *("--net", "--pid", "--kill-child", "--mount-proc"),
+    *("sh", "-c", 'PATH=$PATH:/usr/sbin ip link set lo up && "$@"; exit', "-"),
+]
+
+
+def need(command: list[object], **more: object) -> str:
+    """Runs a command that must succeed, and returns its output."""
+    words = [str(word) for word in command]
+    ran = subprocess.run(words, capture_output=True, text=True, check=False, **more)  # type: ignore[call-overload]
+    if ran.returncode != 0:
+        sys.exit(f"suites: {' '.join(map(str, command))}:\n{ran.stdout}{ran.stderr}")
+    return str(ran.stdout)
+
+
+def etcd_tools() -> pathlib.Path:
+    """A directory with the real etcd, etcdctl and etcdutl. The first call builds them from their Go modules."""
+    place = BUILT / f"programs-{clusters.ETCD}"
+    for program, module in (("etcd", "server"), ("etcdctl", "etcdctl"), ("etcdutl", "etcdutl")):
+        if not (place / program).exists():
+            place.mkdir(parents=True, exist_ok=True)
+            (place / "go.mod").write_text("module suites\n\ngo 1.26\n")
+            need(["go", "get", f"go.etcd.io/etcd/{module}/v3@{clusters.ETCD}"], cwd=place)
+            need(["go", "build", "-mod=mod", "-o", program, f"go.etcd.io/etcd/{module}/v3"], cwd=place)
+    return place
+
+
+def link_etcd(directory: pathlib.Path, system: str) -> pathlib.Path:
+    """Makes the program `etcd` in this directory zraftd, or the real one."""
+    program = processes.BIN / "zraftd" if system == "zraft" else etcd_tools() / "etcd"
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "etcd").unlink(missing_ok=True)
+    (directory / "etcd").symlink_to(program)
+    return directory / "etcd"
 
 
 def etcd_port() -> int:

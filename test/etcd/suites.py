@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs the tests that client libraries of etcd bring with them, on three nodes of zraft. They come from the package
-# registries into build/etcd, which stays for the next run.
+# Runs the tests that etcd and its client libraries bring with them, and programs that use etcd, on zraft. They come
+# from the package registries into build/etcd, which stays for the next run.
 #
 #   test/etcd/suites.py [--system etcd] [--kill SECONDS] [SUITE...]        (make test-etcd LEADER_KILLS=10)
+#   test/etcd/suites.py etcd-common --run '^TestKVPut$/NoTLS'              (one of etcd's own tests)
 #
 # --system etcd runs them on a real etcd: what fails there too is no fault of zraft. --kill kills the leader every
 # SECONDS, and restarts it. Prints each test that failed, with the reason if known_failures.toml has one. The exit
@@ -28,11 +29,11 @@ import xml.etree.ElementTree
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+import end_to_end
 import kubernetes
 import patroni
-from nodes import ROOT, Cluster, LeaderKiller, clusters, start_restarter
+from nodes import BUILT, Cluster, LeaderKiller, clusters, need, start_restarter
 
-BUILT = ROOT / "build/etcd"
 HERE = pathlib.Path(__file__).resolve().parent
 LONGEST = 1800  # seconds for a suite
 COMPARED = 60  # seconds
@@ -52,15 +53,6 @@ def run(command: list[object], log: pathlib.Path | None = None, **more: object) 
             [str(word) for word in command], stdout=out, stderr=out, check=False, timeout=LONGEST, **more
         )  # type: ignore[call-overload]
     return int(ran.returncode)
-
-
-def need(command: list[object], **more: object) -> str:
-    """Runs a command that must succeed, and returns its output."""
-    words = [str(word) for word in command]
-    ran = subprocess.run(words, capture_output=True, text=True, check=False, **more)  # type: ignore[call-overload]
-    if ran.returncode != 0:
-        sys.exit(f"suites: {' '.join(map(str, command))}:\n{ran.stdout}{ran.stderr}")
-    return str(ran.stdout)
 
 
 def python_source(name: str, version: str, *packages: str) -> tuple[pathlib.Path, pathlib.Path]:
@@ -417,6 +409,29 @@ SUITES: dict[str, Callable[[Cluster, pathlib.Path], Outcome]] = {
 KILL_THEMSELVES = ("postgresql", "kube-apiserver")  # the leader, with or without --kill
 
 
+def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
+    """The end-to-end tests in one package of etcd."""
+
+    def run_them(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
+        outcome = Outcome()
+        results = end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs)
+        for test, (result, message) in results.items():
+            if result == "failed":
+                outcome.failed[test] = message
+            else:
+                (outcome.passed if result == "passed" else outcome.skipped).append(test)
+        return outcome
+
+    return run_them
+
+
+# These start the program `etcd` themselves, so --kill does not apply.
+STARTING_SUITES: dict[str, Callable[[argparse.Namespace, pathlib.Path], Outcome]] = {
+    "etcd-common": own_tests("common"),
+    "etcd-e2e": own_tests("e2e"),
+}
+
+
 def reason_of(suite: str, test: str, killed: int) -> str | None:
     tables = tomllib.loads((HERE / "known_failures.toml").read_text())
     known = tables.get(suite, {}) | (tables.get(f"{suite} --kill", {}) if killed else {})
@@ -439,26 +454,34 @@ def report(suite: str, outcome: Outcome, seconds: float, killed: int) -> bool:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Run the tests of etcd's client libraries on zraft.")
-    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"default: all of {', '.join(SUITES)}")
+    names = [*SUITES, *STARTING_SUITES]
+    parser = argparse.ArgumentParser(description="Run the tests of etcd and of its client libraries on zraft.")
+    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"default: all of {', '.join(names)}")
     parser.add_argument("--system", choices=("zraft", "etcd"), default="zraft")
     parser.add_argument("--kill", type=float, default=0, metavar="SECONDS", help="kill the leader every SECONDS")
+    parser.add_argument("--run", metavar="PATTERN", help="only these of etcd's own tests, as for `go test -run`")
+    parser.add_argument("--jobs", type=int, default=4, help="how many of etcd's own tests run at once (default: 4)")
     arguments = parser.parse_args()
-    if unknown := set(arguments.suites) - set(SUITES):
+    if unknown := set(arguments.suites) - set(names):
         parser.error(f"there is no suite {', '.join(unknown)}")
     BUILT.mkdir(parents=True, exist_ok=True)
-    is_unknown = False
-    for suite in arguments.suites or SUITES:
-        log = BUILT / f"{suite}.{arguments.system}.log"
+    is_unknown, count = False, 0
+    for suite in arguments.suites or (["etcd-common", "etcd-e2e"] if arguments.run else names):
+        logs, log = (BUILT / f"{suite}.{arguments.system}.{ending}" for ending in ("nodes", "log"))
         log.unlink(missing_ok=True)
-        started = time.monotonic()
-        with (
-            Cluster(arguments.system, BUILT / f"{suite}.{arguments.system}.nodes") as cluster,
-            LeaderKiller(cluster, 0 if suite in KILL_THEMSELVES else arguments.kill) as killer,
-        ):
-            outcome = SUITES[suite](cluster, log)
-        is_unknown |= report(suite, outcome, time.monotonic() - started, killer.killed)
-    sys.exit(is_unknown)
+        started, killed = time.monotonic(), 0
+        if suite in STARTING_SUITES:
+            outcome = STARTING_SUITES[suite](arguments, logs)
+        else:
+            with (
+                Cluster(arguments.system, logs) as cluster,
+                LeaderKiller(cluster, 0 if suite in KILL_THEMSELVES else arguments.kill) as killer,
+            ):
+                outcome = SUITES[suite](cluster, log)
+            killed = killer.killed
+        is_unknown |= report(suite, outcome, time.monotonic() - started, killed)
+        count += len(outcome.passed) + len(outcome.failed) + len(outcome.skipped)
+    sys.exit(is_unknown if count else "suites: no test has run")
 
 
 if __name__ == "__main__":
