@@ -83,6 +83,7 @@ test-etcd:
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/etcd/beside.py
 	@test/etcd/restore.py
+	@test/etcd/move_in.py
 	@test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS))
 
 test-aarch64:

@@ -20,6 +20,7 @@
 #include "cli/temporary_files.h"
 #include "cli/transfers.h"
 #include "zraft/backup/backup.h"
+#include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
 
@@ -179,14 +180,18 @@ Outcome run_restore(const Command& command, const Restore& restore) {
       return run_restore(command, stored);
     });
   }
-  const auto restored = backup::restore_backup({.file = restore.file,
-                                                .group = command.group,
-                                                .peers = restore.peers,
-                                                .bytes_per_second = restore.bytes_per_second,
-                                                .timeout = command.timeout,
-                                                .is_dry_run = restore.is_dry_run,
-                                                .progress = progress_of(command),
-                                                .tls = command.tls});
+  const backup::RestoreOptions options{.file = restore.file,
+                                       .group = command.group,
+                                       .peers = restore.peers,
+                                       .bytes_per_second = restore.bytes_per_second,
+                                       .timeout = command.timeout,
+                                       .is_dry_run = restore.is_dry_run,
+                                       .progress = progress_of(command),
+                                       .tls = command.tls};
+  const Result<bool> is_of_etcd = etcd::is_snapshot_file(restore.file);
+  if (!is_of_etcd) return failed(command, is_of_etcd.error());
+  const auto tell = [](LogLevel, std::string_view text) { std::cerr << "zraft: " << text << "\n"; };
+  const auto restored = *is_of_etcd ? etcd::restore_snapshot_file(options, tell) : backup::restore_backup(options);
   if (!restored) return failed_to_read(command, restored.error());
   Outcome outcome{
       Exit::done, command.format == Format::json ? restoration_json(*restored) : restoration_text(*restored), {}};

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See backup.h. Runs each job on a loop of its own, on the caller's thread, with the real network and files.
+// See backup.h and import.h. Runs each job on a loop of its own, on the caller's thread, with the real network and
+// files.
 #include "zraft/backup/backup.h"
 
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <utility>
 
 #include "zraft/backup/backup_file.h"
 #include "zraft/backup/backup_job.h"
+#include "zraft/backup/import.h"
 #include "zraft/backup/restore_job.h"
 #include "zraft/backup/trial_restore.h"
+#include "zraft/base/codec.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
@@ -121,6 +125,61 @@ Result<Restoration> restore_backup(const RestoreOptions& options) {
   return wait_for<Restoration>(*place->loop, [&](auto done) {
     return std::make_unique<RestoreJob>(*place->loop, network, options, *backup,
                                         static_cast<std::uint64_t>(std::max<std::int64_t>(now.count(), 0)),
+                                        Random(net::seed_of_the_system()), std::move(done));
+  });
+}
+
+std::uint64_t quota_in(const net::Reply& reply) {
+  const auto* told = std::get_if<net::Data>(&reply.body);
+  return told == nullptr ? 0 : Decoder(told->data).u64();
+}
+
+// A host that refuses, or does not answer, is reported by the restore itself.
+Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
+                                       std::uint64_t store_bytes) {
+  if (Result<> valid = check_names(options.peers, "name@host:port", net::parse_peer); !valid) return fail(valid);
+  auto tls = net::TlsContext::load(options.tls);
+  if (!tls) return fail(tls);
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  net::TcpNetwork network(**loop, {.tls = std::move(*tls)});
+  client::AsyncClient client(
+      **loop, network,
+      {.hosts = {net::parse_peer(options.peers.front())->address}, .group = options.group, .name = "zraft restore"},
+      Random(net::seed_of_the_system()));
+  std::map<std::uint64_t, std::string> peers_by_quota;
+  std::size_t unanswered = options.peers.size();
+  for (const std::string& peer : options.peers) {
+    client.ask(net::parse_peer(peer)->address, net::CheckPeer{options.group, peer, backend},
+               (*loop)->now() + options.timeout, [&](const net::Reply& reply) {
+                 if (quota_in(reply) != 0) peers_by_quota.emplace(quota_in(reply), peer);
+                 if (--unanswered == 0) (*loop)->stop();
+               });
+  }
+  (*loop)->run();
+  if (peers_by_quota.empty()) return 0;
+  const auto& [quota, peer] = *peers_by_quota.begin();
+  if (store_bytes <= quota) return quota;
+  const std::uint64_t mebibytes = (store_bytes >> 20) + 1;
+  return fail(Code::too_large,
+              "the keys and their history need " + std::to_string(mebibytes) + " MiB in memory, and " + peer +
+                  " has room for " + std::to_string(quota >> 20) + " MiB. Nothing was done. Give each node " +
+                  std::to_string(4 * mebibytes) + " MiB of memory for this group, or run `etcdctl compaction` and " +
+                  "save a new snapshot");
+}
+
+Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state) {
+  if (Result<> valid = check_names(options.peers, "name@host:port", net::parse_peer); !valid) return fail(valid);
+  auto tls = net::TlsContext::load(options.tls);
+  if (!tls) return fail(tls);
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  Result<RestoreSource> source = source_of(std::move(state));
+  if (!source) return fail(source);
+  source->summary.file = options.file;
+  net::TcpNetwork network(**loop, {.tls = std::move(*tls)});
+  return wait_for<Restoration>(**loop, [&](auto done) {
+    return std::make_unique<RestoreJob>(**loop, network, options, std::move(*source),
                                         Random(net::seed_of_the_system()), std::move(done));
   });
 }

@@ -21,45 +21,42 @@ raft::Index beginning_after(raft::Index last, std::uint64_t now) {
   return {std::max(last.value + raft::indexes_skipped_min, now)};
 }
 
-// The state in the file, as that of the new group.
-std::shared_ptr<snapshots::SharedSnapshot> snapshot_for(const net::RestorePeer& first, raft::Index begins_after,
-                                                        const std::shared_ptr<const BackupReader>& backup) {
-  storage::SnapshotManifest manifest = backup->header().manifest;
-  manifest.group = first.group_id;
-  manifest.meta.last.index = begins_after;
-  manifest.meta.membership = first.membership;
-  manifest.meta.membership_index = manifest.meta.last.index;
-  return std::make_shared<snapshots::SharedSnapshot>(snapshots::SharedSnapshot{
-      .manifest = storage::encode(manifest), .parsed = manifest, .files = files_of(backup), .pin = nullptr});
+RestoreSource source_of_backup(const std::shared_ptr<const BackupReader>& backup, const std::string& file,
+                               std::uint64_t now) {
+  RestoreSource source{.summary = summary_of(backup->header(), file, backup->bytes()),
+                       .manifest = backup->header().manifest,
+                       .files = files_of(backup)};
+  source.manifest.meta.last.index = beginning_after(source.manifest.meta.last.index, now);
+  return source;
 }
 
 }  // namespace
 
-RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options,
-                       std::shared_ptr<const BackupReader> backup, std::uint64_t now, Random random,
+RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, const RestoreOptions& options,
+                       const std::shared_ptr<const BackupReader>& backup, std::uint64_t now, Random random,
                        std::move_only_function<void(Result<Restoration>)> done)
+    : RestoreJob(loop, network, options, source_of_backup(backup, options.file, now), random, std::move(done)) {}
+
+RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options, RestoreSource source,
+                       Random random, std::move_only_function<void(Result<Restoration>)> done)
     : loop_(loop),
       network_(network),
       options_(std::move(options)),
-      backup_(std::move(backup)),
-      begins_after_(beginning_after(backup_->header().manifest.meta.last.index, now)),
+      source_(std::move(source)),
       done_(std::move(done)),
       client_(loop, network,
               {.hosts = {net::parse_peer(options_.peers.front())->address},
                .group = options_.group,
                .name = "zraft restore"},
               random.fork()),
-      restoration_{.backup = summary_of(backup_->header(), options_.file, backup_->bytes()),
-                   .group = options_.group,
-                   .group_id = {},
-                   .peers = {}} {
+      restoration_{.backup = source_.summary, .group = options_.group, .group_id = {}, .peers = {}} {
   for (const std::string& peer : options_.peers) restoration_.peers.push_back({.name = peer, .problem = {}});
   options_.is_dry_run ? check() : restore(random);
 }
 
 void RestoreJob::restore(Random random) {
   const client::NewGroup group{
-      .name = options_.group, .peers = options_.peers, .backend = backup_->header().manifest.backend};
+      .name = options_.group, .peers = options_.peers, .backend = source_.manifest.backend};
   client::restore_group(
       loop_, client_, group, [this](const net::RestorePeer& first, auto sent) { upload(first, std::move(sent)); },
       options_.timeout, random,
@@ -72,7 +69,7 @@ void RestoreJob::restore(Random random) {
 void RestoreJob::check() {
   unanswered_ = restoration_.peers.size();
   for (Restoration::Peer& peer : restoration_.peers) {
-    const net::CheckPeer body{options_.group, peer.name, backup_->header().manifest.backend};
+    const net::CheckPeer body{options_.group, peer.name, source_.manifest.backend};
     client_.ask(net::parse_peer(peer.name)->address, body, loop_.now() + options_.timeout,
                 [this, &peer](const net::Reply& reply) {
                   peer.problem = reply.error;
@@ -90,7 +87,7 @@ void RestoreJob::on_checked() {
 
 void RestoreJob::upload(const net::RestorePeer& first, std::move_only_function<void(Result<>)> done) {
   restoration_.group_id = first.group_id;
-  auto snapshot = snapshot_for(first, begins_after_, backup_);
+  auto snapshot = snapshot_for(first, source_);
   upload_ = std::make_unique<SnapshotUpload>(loop_, network_,
                                              SnapshotUpload::Wanted{.peer = first,
                                                                     .snapshot = std::move(snapshot),

@@ -9,6 +9,7 @@
 
 #include "zraft/backup/backup.h"
 #include "zraft/backup/backup_file.h"
+#include "zraft/backup/restore_source.h"
 #include "zraft/backup/snapshot_upload.h"
 #include "zraft/client/async_client.h"
 
@@ -18,8 +19,10 @@ class RestoreJob {
  public:
   // `now`: microseconds since 1970. `done` is called once, never from within a call. Requires: the job lives until
   // then.
-  RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options,
-             std::shared_ptr<const BackupReader> backup, std::uint64_t now, Random random,
+  RestoreJob(node::Loop& loop, node::Network& network, const RestoreOptions& options,
+             const std::shared_ptr<const BackupReader>& backup, std::uint64_t now, Random random,
+             std::move_only_function<void(Result<Restoration>)> done);
+  RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options, RestoreSource source, Random random,
              std::move_only_function<void(Result<Restoration>)> done);
   RestoreJob(const RestoreJob&) = delete;
   RestoreJob& operator=(const RestoreJob&) = delete;
@@ -33,8 +36,7 @@ class RestoreJob {
   node::Loop& loop_;
   node::Network& network_;
   const RestoreOptions options_;
-  const std::shared_ptr<const BackupReader> backup_;
-  const raft::Index begins_after_;
+  const RestoreSource source_;
   std::move_only_function<void(Result<Restoration>)> done_;
   client::AsyncClient client_;
   std::unique_ptr<SnapshotUpload> upload_;

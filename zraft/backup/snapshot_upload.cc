@@ -24,7 +24,8 @@ SnapshotUpload::SnapshotUpload(node::Loop& loop, node::Network& network, Wanted 
       wanted_(std::move(wanted)),
       done_(std::move(done)),
       rate_(loop, wanted_.bytes_per_second),
-      link_(network.connect(net::parse_peer(wanted_.peer.peer)->address, this)),
+      link_(network.connect(wanted_.address.empty() ? net::parse_peer(wanted_.peer.peer)->address : wanted_.address,
+                            this)),
       heard_at_(loop.now()),
       moved_at_(heard_at_) {
   sender_ = std::make_unique<snapshots::SnapshotSender>(

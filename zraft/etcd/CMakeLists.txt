@@ -10,7 +10,7 @@ find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 
 file(GLOB protos CONFIGURE_DEPENDS messages/*.proto)
 set(generated "")
-foreach(name auth election health kv lock rpc)
+foreach(name auth election files health kv lock rpc)
   set(output ${CMAKE_CURRENT_BINARY_DIR}/generated/zraft/etcd/messages/${name}.pb)
   add_custom_command(OUTPUT ${output}.cc ${output}.h
     COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated
@@ -29,7 +29,7 @@ set_target_properties(zraft_etcd_messages PROPERTIES POSITION_INDEPENDENT_CODE O
 # What the simulator runs as well: it needs neither of them.
 file(GLOB group CONFIGURE_DEPENDS group/*.cc)
 zraft_layer(etcd_group SOURCES ${group} EXPORT none DEPENDS zraft_client)
-file(GLOB calls CONFIGURE_DEPENDS *.cc bbolt/*.cc calls/*.cc cluster/*.cc files/*.cc messages/*.cc transport/*.cc)
+file(GLOB calls CONFIGURE_DEPENDS *.cc calls/*.cc cluster/*.cc files/*.cc messages/*.cc transport/*.cc)
 zraft_layer(etcd SOURCES ${calls} EXPORT none DEPENDS zraft_etcd_group zraft_host zraft_etcd_messages
-  zraft_http PRIVATE ${NGHTTP2_LIBRARY} OpenSSL::Crypto ZLIB::ZLIB)
+  zraft_backup zraft_http zraft_machines PRIVATE ${NGHTTP2_LIBRARY} OpenSSL::Crypto ZLIB::ZLIB)
 target_include_directories(zraft_etcd SYSTEM PRIVATE ${NGHTTP2_INCLUDE_DIR})

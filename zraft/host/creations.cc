@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include "zraft/base/codec.h"
+
 namespace zraft::host {
 namespace {
 
@@ -120,7 +122,14 @@ void Shard::Creations::on(net::CheckPeer&& body, Answer answer) {
     good = fail(Code::bad_request, "the node at " + parsed->address + " is named " + shard_.options_.name + ", not " +
                                        parsed->name + "; use " + shard_.options_.name + "@" + parsed->address);
   }
-  answer(reply_of(good));
+  net::Reply reply = reply_of(good);
+  if (good && shard_.around_.room != nullptr) {
+    constexpr auto share = static_cast<std::int64_t>(kv::history_share);
+    net::Data quota;
+    Encoder(quota.data).i64(std::max<std::int64_t>(shard_.around_.room->now().left / (share + 1) * share, 1));
+    reply.body = std::move(quota);
+  }
+  answer(std::move(reply));
 }
 
 // The catalogue entry for a StartPeer or RestorePeer. It is empty if the member runs already: then the request is a

@@ -192,20 +192,24 @@ Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
   if (files == std::vector<std::string>{history_file_name}) {
     Result<VersionedMap> values = read_history_file(reader);
     if (!values) return fail(values);
-    store.values_ = std::move(*values);
+    store.set_values(std::move(*values));
   } else if (files == std::vector<std::string>{kv_file_name}) {
     Result<CowMap> values = read_kv_file(reader);
     if (!values) return fail(values);
-    store.values_ = VersionedMap(std::move(*values));
+    store.set_values(VersionedMap(std::move(*values)));
   } else {
     return fail(Code::corrupt,
                 "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
                 "wrote it");
   }
-  for (auto cursor = store.values_.now().begin(); const CowMap::Item* item = cursor.item(); cursor.advance()) {
-    store.gain(item->owner(), item->key());
-  }
   return store;
+}
+
+void MemoryStore::set_values(VersionedMap values) {
+  values_ = std::move(values);
+  for (auto cursor = values_.now().begin(); const CowMap::Item* item = cursor.item(); cursor.advance()) {
+    gain(item->owner(), item->key());
+  }
 }
 
 }  // namespace zraft::machines

@@ -25,6 +25,9 @@ namespace zraft::machines {
 
 constexpr const char* settings_file_name = "settings";
 
+// Of a version that only stands for one that an import did not have (store_import.h). No lease has the id 0.
+constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
+
 [[nodiscard]] KvItem view_of(const CowMap::Item& item);
 
 class MemoryStore final : public KvStore {
@@ -57,6 +60,7 @@ class MemoryStore final : public KvStore {
 
   [[nodiscard]] VersionedMap& values() { return values_; }
   [[nodiscard]] const VersionedMap& values() const { return values_; }
+  void set_values(VersionedMap values);  // requires: the store has no keys
   [[nodiscard]] Quota& quota() { return quota_; }
   [[nodiscard]] const Quota& quota() const { return quota_; }
 

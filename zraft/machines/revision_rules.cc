@@ -170,7 +170,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
     // One entry may delete a key and then put it again. The previous item is the one before the entry.
     const bool is_creation = change.now->created() == change.version;
     const CowMap::Item* before = is_creation ? nullptr : CowMap::Item::at(change.before, change.version - 1);
-    if (query.wants_previous && before != nullptr) {
+    if (query.wants_previous && before != nullptr && before->owner() != owner_of_stand_in) {
       one.previous = stored_of(view_of(*before));
       bytes += size_of(view_of(*before));
     }

@@ -11,8 +11,6 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t change_bytes = 128;  // of a change, besides the key and value that it replaced
-
 std::uint64_t count_in(const CowMap& map, Keys keys) {
   const std::uint64_t before_end = keys.end == kv::no_end ? map.size() : map.count_before(keys.end);
   return before_end - std::min(before_end, map.count_before(keys.key));

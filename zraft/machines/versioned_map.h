@@ -28,6 +28,8 @@
 
 namespace zraft::machines {
 
+constexpr std::uint64_t change_bytes = 128;  // of a change, besides the key and value that it replaced
+
 class VersionedMap {
  public:
   using Item = CowMap::Item;

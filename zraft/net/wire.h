@@ -90,6 +90,7 @@ struct GetStatus {
   std::string group;  // empty: all groups of the host
 };
 // Asks whether a peer of the group can be started on this host. Errors: already_present, bad_request, ...
+// A host whose memory is limited answers with Data: a u64, the default quota that a new store would have there.
 struct CheckPeer {
   std::string group;
   std::string peer;

@@ -8,8 +8,8 @@
 
 #include "test/etcd/calls/one_node.h"
 #include "zraft/base/codec.h"
-#include "zraft/etcd/bbolt/bolt_file.h"
-#include "zraft/etcd/bbolt/sha256.h"
+#include "zraft/etcd/files/bolt_file.h"
+#include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/kv/messages.h"

@@ -13,11 +13,11 @@
 #include <variant>
 #include <vector>
 
-#include "zraft/etcd/bbolt/bolt_file.h"
-#include "zraft/etcd/bbolt/sha256.h"
 #include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/files/bolt_file.h"
+#include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"

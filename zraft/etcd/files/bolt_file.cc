@@ -2,20 +2,15 @@
 //
 // See bolt_file.h. A page has a head, then a head for each item, then their keys and values. An item that is larger
 // than a page has several pages for itself.
-#include "zraft/etcd/bbolt/bolt_file.h"
+#include "zraft/etcd/files/bolt_file.h"
 
 #include <algorithm>
 
 #include "zraft/base/codec.h"
+#include "zraft/etcd/files/bolt_format.h"
 
 namespace zraft::etcd::bolt {
 namespace {
-
-constexpr std::size_t head_size = 16;  // of a page, and of each item
-
-enum class Kind : std::uint16_t { branch = 1, leaf = 2, head = 4, free_pages = 16 };
-
-constexpr std::uint32_t is_bucket = 1;  // the flag of an item
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
 
@@ -82,13 +77,6 @@ std::size_t end_of_branch(std::span<const Child> children) {
   return end + 1 == children.size() ? end - 1 : end;
 }
 
-// FNV-1a with 64 bits.
-std::uint64_t checksum_of(BytesView bytes) {
-  std::uint64_t sum = 0xcbf29ce484222325;
-  for (const char each : bytes) sum = (sum ^ static_cast<unsigned char>(each)) * 0x100000001b3;
-  return sum;
-}
-
 }  // namespace
 
 Tree::Tree(std::uint64_t first, std::size_t items, const KeyOf& key_of, const SizeOf& size_of) : end_(first) {
@@ -134,8 +122,6 @@ Bucket bucket_of(std::uint64_t first, std::span<const Item> items) {
 }
 
 Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_t pages) {
-  constexpr std::uint32_t magic = 0xed0cdaed;
-  constexpr std::uint32_t version = 2;
   constexpr std::uint64_t free_pages = 2;
   constexpr std::uint64_t list_of_buckets = 3;
   Bytes all;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See sha256.h.
-#include "zraft/etcd/bbolt/sha256.h"
+#include "zraft/etcd/files/sha256.h"
 
 #include <openssl/evp.h>
 

@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See data_directory.h. The folder `member` has:
+//
+//   snap/db                  the database (database.h)
+//   snap/INDEX.snap.db       one that the leader has sent. It replaces `db` after the WAL has recorded its snapshot
+//   snap/TERM-INDEX.snap     the v2 store at a snapshot (member_list.h)
+//   wal/NUMBER-INDEX.wal     the segments of the WAL (wal_reader.h)
+#include "zraft/etcd/files/data_directory.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cinttypes>
+#include <cstdio>
+#include <memory>
+#include <ranges>
+#include <utility>
+
+#include "zraft/backup/import.h"
+#include "zraft/base/checksum.h"
+#include "zraft/etcd/files/read_only.h"
+#include "zraft/etcd/files/replay.h"
+#include "zraft/host/embedded_network.h"
+#include "zraft/net/event_loop.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::chrono::seconds import_report_interval{5};
+constexpr std::uint64_t fingerprint_part_bytes = std::uint64_t{1} << 20;
+
+std::string sixteen_digits(std::uint64_t number) {
+  char text[17];
+  std::snprintf(text, sizeof text, "%016" PRIx64, number);
+  return text;
+}
+
+std::string wal_folder(const DataDirectory& directory) {
+  return directory.wal.empty() ? directory.member + "/wal" : directory.wal;
+}
+
+// Adds what leads on.
+std::unexpected<Error> refusal_of_directory(const Error& error) {
+  if (error.code != Code::corrupt && error.code != Code::not_found) return std::unexpected(error);
+  return fail(Code::corrupt,
+              error.text +
+                  ". Nothing was changed. Start etcd again and run `etcdctl snapshot save FILE` at a healthy member, "
+                  "or take a backup. Then make new directories for all members with `etcdutl snapshot restore FILE`");
+}
+
+// The files of a directory, checked and ready for a replay.
+class MemberFiles {
+ public:
+  // `on_read` hears of each read of a file. Its error ends the work.
+  using OnRead = std::function<Result<>(const Input& file, std::size_t bytes)>;
+  MemberFiles(const DataDirectory& directory, OnRead on_read) : directory_(directory), on_read_(std::move(on_read)) {}
+
+  struct Opened {
+    Database database;
+    WalReader wal;
+    raft::Index applied;  // the last entry that the database contains
+    MembersAt members;
+  };
+
+  [[nodiscard]] Result<Opened> open() const {
+    // First the database, whose lock tells that etcd runs.
+    Result<Database> database = read_with(Database::open, file_at(directory_.member + "/snap/db"));
+    if (!database) return fail(database);
+    Result<WalReader> wal = read_with(WalReader::open, segments());
+    if (!wal) return fail(wal);
+    raft::Index applied = database->applied();
+    if (!wal->snapshots().empty() && wal->snapshots().back().index > applied) {
+      const raft::Index index = wal->snapshots().back().index;
+      Result<Database> sent =
+          read_with(Database::open, file_at(directory_.member + "/snap/" + sixteen_digits(index.value) + ".snap.db"));
+      if (!sent && sent.error().code != Code::not_found) return fail(sent);
+      if (sent) {
+        applied = std::max(index, sent->applied());
+        database = std::move(sent);
+      }
+    }
+    Result<MembersAt> members = MembersAt{.list = database->members(), .index = applied};
+    if (!database->has_true_members()) members = v2_members(*wal, std::move(*members));
+    if (!members) return fail(members);
+    return Opened{
+        .database = std::move(*database), .wal = std::move(*wal), .applied = applied, .members = std::move(*members)};
+  }
+
+ private:
+  [[nodiscard]] Result<Input> file_at(const std::string& path) const {
+    Result<Input> file = open_read_only(path);
+    if (!file || !on_read_) return file;
+    file->read = [plain = *file, on_read = on_read_](std::uint64_t offset, std::size_t length) {
+      const Result<> goes_on = on_read(plain, length);
+      return goes_on ? plain.read(offset, length) : fail(goes_on);
+    };
+    return file;
+  }
+
+  [[nodiscard]] Result<std::vector<Input>> segments() const {
+    const std::string folder = wal_folder(directory_) + "/";
+    const auto names = names_in(folder, ".wal");
+    if (!names) return fail(names);
+    if (names->empty()) {
+      return fail(Code::unsupported, "there is a database of etcd in " + directory_.member + ", but no WAL in " +
+                                         folder + ". Name its folder with --wal-dir, or make a new directory with " +
+                                         "`etcdutl snapshot restore --skip-hash-check " + directory_.member +
+                                         "/snap/db`");
+    }
+    std::vector<Input> files;
+    for (const std::string& name : *names) {
+      Result<Input> file = file_at(folder + name);
+      if (!file) return fail(file);
+      files.push_back(std::move(*file));
+    }
+    return files;
+  }
+
+  // Without a snapshot, the WAL has all changes of the members. A snapshot without a v2 store is from a later etcd.
+  [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, MembersAt in_database) const {
+    if (wal.snapshots().empty()) return MembersAt{};
+    for (const raft::Position& at : wal.snapshots() | std::views::reverse) {
+      const std::string name = sixteen_digits(at.term.value) + "-" + sixteen_digits(at.index.value) + ".snap";
+      Result<MemberList> list = read_with(MemberList::of_snap_file, file_at(directory_.member + "/snap/" + name));
+      if (!list && list.error().code == Code::not_found) continue;
+      if (!list) return fail(list);
+      if (!list->all().empty()) return MembersAt{.list = std::move(*list), .index = at.index};
+    }
+    return in_database;
+  }
+
+  const DataDirectory& directory_;
+  const OnRead on_read_;
+};
+
+Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directory) {
+  const auto segments = names_in(wal_folder(directory), ".wal");
+  if (!segments) return fail(segments);
+  const Result<Database> database = read_with(Database::open, open_read_only(directory.member + "/snap/db"));
+  if (!database) {
+    if (database.error().code == Code::not_found && segments->empty()) return std::nullopt;
+    return fail(database);
+  }
+  std::string text = "db " + std::to_string(database->transaction()) + " " + std::to_string(database->applied().value);
+  if (segments->empty()) {
+    // An etcd that has never come up leaves an empty database.
+    const Result<std::uint64_t> bytes = database->store_bytes();
+    if (!bytes) return fail(bytes);
+    return *bytes == 0 && database->applied() == raft::Index{} ? std::nullopt : std::optional(text);
+  }
+  const Result<Input> last = open_read_only(wal_folder(directory) + "/" + segments->back());
+  if (!last) return fail(last);
+  std::uint32_t checksum = 0;
+  for (std::uint64_t offset = 0; offset < last->size; offset += fingerprint_part_bytes) {
+    const Result<Bytes> part = last->read(offset, std::min(fingerprint_part_bytes, last->size - offset));
+    if (!part) return fail(part);
+    checksum = crc32c(*part, checksum);
+  }
+  return text + " wal " + segments->back() + " " + std::to_string(checksum);
+}
+
+Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSink& log) {
+  Result<MemberFiles::Opened> files = MemberFiles(directory, nullptr).open();
+  if (!files) return fail(files);
+  Result<std::uint64_t> bytes = files->database.store_bytes();
+  if (!bytes) return fail(bytes);
+  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members),
+                                      [&bytes](const kv::RevisionCommand& command) -> Result<> {
+                                        *bytes += growth_of(command);
+                                        return {};
+                                      });
+  if (!end) return fail(end);
+  if (Result<> allowed = end->guards.check(log); !allowed) return fail(allowed);
+  if (end->members.all().empty()) return damaged(directory.member, "it names no members");
+  if (log && end->members.has_v2_keys()) log(LogLevel::warning, "the keys of etcd's v2 API are left behind");
+  // etcd may apply an entry before its own copy is in the WAL.
+  return DirectorySurvey{.cluster_id = files->wal.owner().cluster(),
+                         .member_id = files->wal.owner().member(),
+                         .members = end->members.all(),
+                         .last = {files->wal.last().term, std::max(files->wal.last().index, files->applied)},
+                         .committed = std::max(files->wal.committed(), files->applied),
+                         .store_bytes = *bytes};
+}
+
+Result<machines::StoreImport> read_store(const DataDirectory& directory, const MemberFiles::OnRead& on_read) {
+  Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();
+  if (!files) return fail(files);
+  Result<machines::StoreImport> store = files->database.load();
+  if (!store) return store;
+  const Result<Replayed> end =
+      replay(files->wal, files->database, files->applied, std::move(files->members),
+             [&store](kv::RevisionCommand command) { return store->apply(std::move(command)); });
+  if (!end) return fail(end);
+  if (Result<> allowed = end->guards.check(nullptr); !allowed) return fail(allowed);
+  return store;
+}
+
+// Tells the log from time to time what an import does, and asks whether it should go on.
+class ImportProgress {
+ public:
+  ImportProgress(const std::function<bool()>& is_stopped, const LogSink& log)
+      : is_stopped_(is_stopped), log_(log), due_(now() + import_report_interval) {}
+
+  void say(const std::string& text) const {
+    if (log_) log_(LogLevel::info, "import of etcd's data: " + text);
+  }
+  template <class Text>
+  Result<> step(Text text) {
+    if (is_stopped_ && is_stopped_()) return fail(Code::cancelled, "the import was stopped; the next start repeats it");
+    if (now() < due_) return {};
+    due_ = now() + import_report_interval;
+    say(text());
+    return {};
+  }
+
+ private:
+  static std::chrono::steady_clock::time_point now() { return std::chrono::steady_clock::now(); }
+
+  const std::function<bool()>& is_stopped_;
+  const LogSink& log_;
+  std::chrono::steady_clock::time_point due_;
+};
+
+Result<> hand_to_host(backup::ImportedState state, host::EmbeddedHost& host, const net::RestorePeer& peer,
+                      ImportProgress& progress) {
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  Result<backup::RestoreSource> source = backup::source_of(std::move(state));
+  if (!source) return fail(source);
+  host::EmbeddedNetwork network(host, **loop);
+  Result<> result;
+  const auto end = [&](Result<> how) {
+    if (result) result = std::move(how);
+    (*loop)->stop();
+  };
+  const auto tell = [&](const client::Waiting& waiting) {
+    if (Result<> goes_on = progress.step([&waiting] { return waiting.what; }); !goes_on) end(std::move(goes_on));
+  };
+  const backup::SnapshotUpload upload(
+      **loop, network,
+      {.peer = peer, .snapshot = backup::snapshot_for(peer, *source), .progress = tell, .address = host.address()},
+      end);
+  (*loop)->run();
+  return result;
+}
+
+}  // namespace
+
+Result<std::optional<std::string>> fingerprint_of(const DataDirectory& directory) {
+  auto text = read_fingerprint(directory);
+  if (!text) return refusal_of_directory(text.error());
+  return text;
+}
+
+Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log) {
+  Result<DirectorySurvey> found = read_survey(directory, log);
+  if (!found) return refusal_of_directory(found.error());
+  return found;
+}
+
+Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host, const net::RestorePeer& peer,
+                       const std::function<bool()>& is_stopped, const LogSink& log) {
+  ImportProgress progress(is_stopped, log);
+  progress.say("reading " + directory.member);
+  std::uint64_t bytes_read = 0;
+  Result<machines::StoreImport> store = read_store(directory, [&](const Input& file, std::size_t bytes) {
+    bytes_read += bytes;
+    return progress.step([&] { return std::to_string(bytes_read >> 20) + " MiB read, now in " + file.name; });
+  });
+  if (!store) return refusal_of_directory(store.error());
+  const net::CheckPeer check{.group = peer.group, .peer = peer.peer, .backend = peer.backend};
+  const net::Reply room = host.call(check, Duration::seconds(5));
+  machines::StoreImport::Finished done = std::move(*store).finish(backup::quota_in(room));
+  progress.say(done.summary);
+  return hand_to_host({.backend = peer.backend,
+                       .index = done.index,
+                       .write = std::move(done.write),
+                       .write_again = std::move(done.write_again)},
+                      host, peer, progress);
+}
+
+}  // namespace zraft::etcd

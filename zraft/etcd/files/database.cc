@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See database.h.
+#include "zraft/etcd/files/database.h"
+
+#include <algorithm>
+#include <map>
+
+#include "zraft/etcd/messages/kv.pb.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::size_t revision_key_size = 17;
+
+std::uint64_t big_endian_at(BytesView bytes) {
+  std::uint64_t number = 0;
+  for (const char each : bytes.substr(0, 8)) number = number << 8 | static_cast<unsigned char>(each);
+  return number;
+}
+
+bool parse_into(google::protobuf::MessageLite& message, BytesView bytes) {
+  return bytes.size() <= INT32_MAX && message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+}
+
+// Adds up what a store needs for a history, without knowing its keys. The bytes of each version count once: as data,
+// or when a change replaces it.
+class HistorySize {
+ public:
+  HistorySize(kv::Revision compacted, bool is_compaction_done) : compacted_(compacted), is_done_(is_compaction_done) {}
+
+  void add(const kv::ChangeOfKey& change) {
+    const kv::Stored& item = change.now;
+    const std::int64_t whole = machines::quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
+    if (item.changed < compacted_) {
+      const std::int64_t kept = change.is_deletion ? 0 : whole;
+      bytes_ += kept - (is_done_ ? 0 : std::exchange(newest_[std::hash<Bytes>()(item.key)], kept));
+      return;
+    }
+    const std::int64_t of_any_key = machines::quota_bytes(0, 0, false);
+    const bool is_first = item.changed == compacted_;  // the store may need a stand-in for the version before it
+    bytes_ += std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
+    if (change.is_deletion) {
+      bytes_ -= is_first ? 0 : of_any_key;
+    } else {
+      bytes_ += item.writes == 1 || is_first ? whole : whole - of_any_key;
+    }
+  }
+  [[nodiscard]] std::uint64_t bytes() const { return static_cast<std::uint64_t>(bytes_); }
+
+ private:
+  const kv::Revision compacted_;
+  const bool is_done_;  // otherwise a key may have many versions before the compaction
+  std::map<std::size_t, std::int64_t> newest_;
+  std::int64_t bytes_ = 0;
+};
+
+}  // namespace
+
+std::unexpected<Error> authentication_refused() {
+  return fail(Code::unsupported,
+              "the data of etcd is protected by authentication, and zraft cannot take its users and roles. Start etcd, "
+              "run `etcdctl --user root auth disable`, and then stop etcd or save a new snapshot. Protect zraft with "
+              "client certificates");
+}
+
+bool Guards::has(etcdserverpb::AlarmType alarm) const {
+  const auto next = alarms.lower_bound({alarm, 0});
+  return next != alarms.end() && next->first == alarm;
+}
+
+Result<> Guards::check(const LogSink& log) const {
+  if (has_authentication) return authentication_refused();
+  if (!log) return {};
+  if (has_users) log(LogLevel::warning, "the users and roles of etcd are left behind; its authentication was off");
+  if (has(etcdserverpb::NOSPACE)) log(LogLevel::warning, "the alarm NOSPACE of etcd is left behind");
+  if (has(etcdserverpb::CORRUPT)) {
+    log(LogLevel::warning, "etcd had the alarm CORRUPT: the data of its members differed. Check the imported keys");
+  }
+  return {};
+}
+
+Result<Database> Database::open(Input file) {
+  Result<bolt::Reader> bolt = bolt::Reader::open(std::move(file));
+  if (!bolt) return fail(bolt);
+  Database it(std::move(*bolt));
+  const auto note_user = [&it](BytesView, BytesView) { return it.guards_.has_users = true; };
+  const auto note_auth = [&it](BytesView key, BytesView value) {
+    if (key == "authEnabled") it.guards_.has_authentication = value == "\1";
+    return true;
+  };
+  const std::pair<std::string, std::function<bool(BytesView, BytesView)>> buckets[] = {
+      {"meta", [&it](BytesView key, BytesView value) { return it.take_meta(key, value); }},
+      {"alarm", [&it](BytesView key, BytesView) { return it.take_alarm(key); }},
+      {"members", [&it](BytesView, BytesView value) { return it.members_.add_stored(value); }},
+      {"members_removed", [&it](BytesView key, BytesView) { return it.members_.add_removed(key); }},
+      {"auth", note_auth},
+      {"authUsers", note_user},
+      {"authRoles", note_user}};
+  for (const auto& bucket : buckets) {
+    const Result<> read = it.bolt_.visit(bucket.first, [&](BytesView key, BytesView value) -> Result<> {
+      if (bucket.second(key, value)) return {};
+      return damaged(it.name(), "its bucket `" + bucket.first + "` has an invalid item");
+    });
+    if (!read) return fail(read);
+  }
+  return it;
+}
+
+// A compaction holds for clients as soon as it is scheduled.
+bool Database::take_meta(BytesView key, BytesView value) {
+  has_storage_version_ = has_storage_version_ || key == "storageVersion";
+  if (key == "consistent_index") {
+    applied_ = {big_endian_at(value)};
+    return value.size() == 8;
+  }
+  if (key != "scheduledCompactRev" && key != "finishedCompactRev") return true;
+  const kv::Revision revision = kv::revision_of_version(big_endian_at(value));
+  compacted_ = std::max(compacted_, revision);
+  if (key == "finishedCompactRev") removed_before_ = revision;
+  return value.size() == revision_key_size && revision <= machines::StoreImport::revision_max;
+}
+
+bool Database::take_alarm(BytesView key) {
+  etcdserverpb::AlarmMember alarm;
+  if (!parse_into(alarm, key)) return false;
+  guards_.alarms.emplace(alarm.alarm(), alarm.memberid());
+  return true;
+}
+
+Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const {
+  mvccpb::KeyValue record;
+  kv::ChangeOfKey change;
+  return bolt_.visit("key", [&](BytesView key, BytesView value) -> Result<> {
+    change.is_deletion = key.size() == revision_key_size + 1 && key.back() == 't';
+    change.now.changed = kv::revision_of_version(big_endian_at(key));
+    // `etcdutl snapshot restore --bump-revision` writes an empty record.
+    if (value.empty() && change.now.changed <= compacted_) return {};
+    if ((change.is_deletion || key.size() == revision_key_size) && parse_into(record, value)) {
+      change.now.key.swap(*record.mutable_key());
+      change.now.value.swap(*record.mutable_value());
+      change.now.created = record.create_revision();
+      change.now.writes = record.version();
+      change.now.owner = kv::owner_of_lease(record.lease());
+      if ((change.is_deletion || record.mod_revision() == change.now.changed) && take(change)) return {};
+    }
+    return damaged(name(), "its revision " + std::to_string(change.now.changed.value) +
+                               " is invalid, or does not follow from the revisions before it");
+  });
+}
+
+Result<std::uint64_t> Database::store_bytes() const {
+  HistorySize size(compacted_, removed_before_ == compacted_);
+  Result<> read = visit_changes([&size](const kv::ChangeOfKey& change) {
+    size.add(change);
+    return true;
+  });
+  if (!read) return fail(read);
+  std::uint64_t bytes = size.bytes();
+  read = bolt_.visit("lease", [&bytes](BytesView, BytesView) -> Result<> {
+    bytes += machines::lease_bytes;
+    return {};
+  });
+  if (!read) return fail(read);
+  return bytes;
+}
+
+Result<machines::StoreImport> Database::load() const {
+  machines::StoreImport store(compacted_);
+  Result<> read = visit_changes([&store](const kv::ChangeOfKey& change) { return store.add(change); });
+  if (!read) return fail(read);
+  if (!store.end_history()) return damaged(name(), "the changes of its compacted revision contradict each other");
+  read = bolt_.visit("lease", [&](BytesView, BytesView value) -> Result<> {
+    etcdserverpb::StoredLease lease;
+    if (!parse_into(lease, value) || lease.id() == 0) return damaged(name(), "it has an invalid lease");
+    return store.apply(kv::GrantLease{.lease = lease.id(), .seconds = lease.ttl()});
+  });
+  if (!read) return fail(read);
+  return store;
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The database of etcd: `member/snap/db`, and also the contents of a snapshot file. Numbers in it are big-endian.
+//
+//   bucket            key                                          value
+//   key               u64 revision, '_', u64 number, 't': deleted  KeyValue
+//   lease             u64 id                                       StoredLease
+//   meta              consistent_index                             u64: the last entry of the WAL that it contains
+//                     scheduledCompactRev, finishedCompactRev      as a key of the bucket `key`
+//                     storageVersion                               only since etcd 3.6
+//   alarm             AlarmMember
+//   members           id, hexadecimal                              JSON (member_list.h)
+//   members_removed   the same
+//   auth              authEnabled                                  one byte
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/etcd/files/bolt_reader.h"
+#include "zraft/etcd/files/member_list.h"
+#include "zraft/machines/store_import.h"
+
+namespace zraft::etcd {
+
+// What decides whether etcd allows a request. An import takes none of it.
+struct Guards {
+  std::set<std::pair<etcdserverpb::AlarmType, std::uint64_t>> alarms = {};  // each with its member
+  bool has_authentication = false;
+  bool has_users = false;  // or roles
+
+  [[nodiscard]] bool has(etcdserverpb::AlarmType alarm) const;
+  // Logs what is left behind. Errors: unsupported, if the data was protected by authentication.
+  [[nodiscard]] Result<> check(const LogSink& log) const;
+};
+
+[[nodiscard]] std::unexpected<Error> authentication_refused();
+
+class Database {
+ public:
+  // Reads everything but keys and leases. Errors, here and below: corrupt, and those of the file.
+  [[nodiscard]] static Result<Database> open(Input file);
+
+  [[nodiscard]] const std::string& name() const { return bolt_.name(); }
+  [[nodiscard]] std::uint64_t transaction() const { return bolt_.transaction(); }
+  [[nodiscard]] raft::Index applied() const { return applied_; }
+  [[nodiscard]] const Guards& guards() const { return guards_; }
+  [[nodiscard]] const MemberList& members() const { return members_; }
+  [[nodiscard]] bool has_true_members() const { return has_storage_version_; }  // see member_list.h
+
+  // At least what load() needs, as the quota counts data and history. Needs little memory.
+  [[nodiscard]] Result<std::uint64_t> store_bytes() const;
+  // Also fails with unsupported.
+  [[nodiscard]] Result<machines::StoreImport> load() const;
+
+ private:
+  explicit Database(bolt::Reader bolt) : bolt_(std::move(bolt)) {}
+  [[nodiscard]] bool take_meta(BytesView key, BytesView value);
+  [[nodiscard]] bool take_alarm(BytesView key);
+  [[nodiscard]] Result<> visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const;
+
+  bolt::Reader bolt_;
+  raft::Index applied_;
+  kv::Revision compacted_ = -1;
+  kv::Revision removed_before_ = -1;  // the compaction that etcd has finished
+  bool has_storage_version_ = false;
+  Guards guards_;
+  MemberList members_;
+};
+
+}  // namespace zraft::etcd

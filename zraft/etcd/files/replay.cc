@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See replay.h. Checkpoints of leases are passed over, because each lease gets its whole time from a new leader.
+#include "zraft/etcd/files/replay.h"
+
+#include <google/protobuf/io/coded_stream.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/messages/messages.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr int nested_messages_max = 300;  // two for each inner transaction
+
+bool parse_request(const Bytes& bytes, etcdfiles::Request& request) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                            static_cast<int>(bytes.size()));
+  in.SetRecursionLimit(nested_messages_max);
+  return request.ParseFromCodedStream(&in) && in.ConsumedEntireMessage();
+}
+
+std::optional<kv::RevisionCommand> command_in(const etcdfiles::Request& request) {
+  if (request.has_put()) return only(operation_of(request.put()));
+  if (request.has_delete_range()) return only(operation_of(request.delete_range()));
+  if (request.has_txn()) return operation_of(request.txn());
+  if (request.has_compaction()) return kv::Compact{request.compaction().revision()};
+  if (request.has_lease_revoke()) return kv::RevokeLease{request.lease_revoke().id()};
+  const pb::LeaseGrantRequest& grant = request.lease_grant();
+  if (grant.id() == 0 || grant.ttl() > machines::StoreImport::lease_seconds_max) return std::nullopt;
+  return kv::GrantLease{.lease = grant.id(), .seconds = grant.ttl()};
+}
+
+// etcd looks into both branches, but not into inner transactions.
+bool needs_space(const etcdfiles::Request& request) {
+  const auto has_put = [](const auto& branch) { return std::ranges::any_of(branch, &pb::RequestOp::has_request_put); };
+  return request.has_put() || request.has_lease_grant() || has_put(request.txn().success()) ||
+         has_put(request.txn().failure());
+}
+
+void change_guards(Guards& guards, const etcdfiles::Request& request) {
+  const pb::AlarmRequest& alarm = request.alarm();
+  if (alarm.action() == pb::AlarmRequest::ACTIVATE) guards.alarms.emplace(alarm.alarm(), alarm.memberid());
+  if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
+  if (request.has_user_add() || request.has_role_add()) guards.has_users = true;
+  if (request.has_auth_enable() && guards.has_users) guards.has_authentication = true;
+  if (request.has_auth_disable()) guards.has_authentication = false;
+}
+
+Result<> apply_request(const etcdfiles::Request& request, Guards& guards,
+                       const std::function<Result<>(kv::RevisionCommand)>& apply) {
+  change_guards(guards, request);
+  std::optional<kv::RevisionCommand> command = command_in(request);
+  if (!command || guards.has(pb::CORRUPT) || (guards.has(pb::NOSPACE) && needs_space(request))) return {};
+  // Only the roles would tell whether it had an effect.
+  if (guards.has_authentication) return authentication_refused();
+  return apply(std::move(*command));
+}
+
+std::uint64_t growth_of_puts(const kv::Operations& operations) {  // NOLINT(misc-no-recursion): nested_messages_max
+  std::uint64_t bytes = 0;
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const kv::Operation& one : *branch) {
+      if (const auto* inner = std::get_if<kv::Operations>(&one.what)) bytes += growth_of_puts(*inner);
+      if (const auto* put = std::get_if<kv::PutOperation>(&one.what)) {
+        const bool has_owner = put->lease != 0 || put->keeps_owner;
+        bytes += machines::change_bytes +
+                 static_cast<std::uint64_t>(machines::quota_bytes(put->key.size(), put->value.size(), has_owner));
+      }
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
+
+Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied, MembersAt members,
+                        const std::function<Result<>(kv::RevisionCommand)>& apply) {
+  Replayed now{.members = std::move(members.list), .guards = database.guards()};
+  const Result<> read =
+      wal.visit_after(std::min(applied, members.index), [&](const etcdfiles::Entry& entry) -> Result<> {
+        const bool changes_members = entry.index() > members.index.value;
+        etcdfiles::MemberChange change;
+        etcdfiles::V2Request old;
+        etcdfiles::Request request;
+        if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
+          if (!changes_members || now.members.apply(change, database.members())) return {};
+        } else if (entry.type() == etcdfiles::Entry::REQUEST && old.ParseFromString(entry.data())) {
+          if (!old.method().empty()) {
+            if (changes_members) now.members.apply(old);
+            return {};
+          }
+          if (parse_request(entry.data(), request)) {
+            if (changes_members && request.has_publication()) now.members.apply(request.publication());
+            return entry.index() > applied.value ? apply_request(request, now.guards, apply) : Result<>();
+          }
+        }
+        return damaged("the WAL of " + database.name(), "its entry " + std::to_string(entry.index()) + " is invalid");
+      });
+  if (!read) return fail(read);
+  return now;
+}
+
+std::uint64_t growth_of(const kv::RevisionCommand& command) {
+  if (const auto* operations = std::get_if<kv::Operations>(&command)) return growth_of_puts(*operations);
+  return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
+}
+
+}  // namespace zraft::etcd

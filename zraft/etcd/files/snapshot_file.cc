@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See snapshot_file.h.
+#include "zraft/etcd/files/snapshot_file.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/etcd/files/database.h"
+#include "zraft/etcd/files/read_only.h"
+#include "zraft/etcd/files/sha256.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::uint64_t hash_bytes = 32;
+constexpr std::uint64_t database_unit_bytes = 512;  // the size of a database is a multiple of it
+constexpr std::uint64_t hashed_at_once = std::uint64_t{1} << 20;
+
+// Returns the database in the file.
+Result<Input> without_hash(Input file, const LogSink& log) {
+  if (file.size % database_unit_bytes == 0) {
+    if (log) log(LogLevel::warning, file.name + " has no hash. A copy of etcd's database lacks the last writes");
+    return file;
+  }
+  if (file.size % database_unit_bytes != hash_bytes) return damaged(file.name, "its end is missing");
+  const std::uint64_t size = file.size - hash_bytes;
+  Sha256 sum;
+  for (std::uint64_t offset = 0; offset < size; offset += hashed_at_once) {
+    const Result<Bytes> part = file.read(offset, std::min(hashed_at_once, size - offset));
+    if (!part) return fail(part);
+    sum.add(*part);
+  }
+  const Result<Bytes> hash = file.read(size, hash_bytes);
+  if (!hash) return fail(hash);
+  if (*hash != sum.end()) return damaged(file.name, "its hash is wrong");
+  file.size = size;
+  return file;
+}
+
+Result<backup::Restoration> restore_database(const backup::RestoreOptions& options, const LogSink& log) {
+  const Result<Input> file = open_read_only(options.file);
+  if (!file) return fail(file);
+  const Result<Database> database = read_with(Database::open, without_hash(*file, log));
+  if (!database) return fail(database);
+  if (Result<> allowed = database->guards().check(log); !allowed) return fail(allowed);
+  const Result<std::uint64_t> bytes = database->store_bytes();
+  if (!bytes) return fail(bytes);
+  const std::string backend = "memory-counted";
+  const Result<std::uint64_t> quota = backup::quota_for_import(options, backend, *bytes);
+  if (!quota) return fail(quota);
+  Result<machines::StoreImport> store = database->load();
+  if (!store) return fail(store);
+  machines::StoreImport::Finished done = std::move(*store).finish(*quota);
+  if (log) log(LogLevel::info, options.file + " is a snapshot of etcd: " + done.summary);
+  Result<backup::Restoration> restored = backup::restore_import(options, {.backend = backend,
+                                                                          .index = done.index,
+                                                                          .write = std::move(done.write),
+                                                                          .write_again = std::move(done.write_again)});
+  if (restored) restored->backup.bytes = file->size;
+  return restored;
+}
+
+}  // namespace
+
+Result<bool> is_snapshot_file(const std::string& path) {
+  const Result<Input> file = open_read_only(path);
+  if (!file && file.error().code == Code::busy) {
+    return fail(Code::busy, file.error().text + ", or restore a file of `etcdctl snapshot save`");
+  }
+  return file && bolt::has_magic(*file);
+}
+
+Result<backup::Restoration> restore_snapshot_file(const backup::RestoreOptions& options, const LogSink& log) {
+  Result<backup::Restoration> restored = restore_database(options, log);
+  if (!restored && restored.error().code == Code::corrupt) {
+    restored.error().text += ". Nothing was done; use another copy of the file, or run `etcdctl snapshot save` again";
+  }
+  return restored;
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads the WAL of etcd. A segment is a sequence of frames, and then zeros:
+//
+//   frame   u64, little-endian: 56 bits size of the record; if the highest bit is set, 3 bits size of the padding
+//           a WalRecord (files.proto), then padding to a multiple of 8 bytes
+//
+// The checksum of a record continues that of the record before it, also across segments. The WAL is only appended to:
+// an entry replaces all earlier ones from its index on. A crash may tear the last write, which nobody was promised.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "zraft/etcd/files/input.h"
+#include "zraft/etcd/messages/files.pb.h"
+#include "zraft/raft/types.h"
+
+namespace zraft::etcd {
+
+class WalReader {
+ public:
+  // Reads and checks all segments, which are in the order of their names. Errors, here and below: corrupt, and those
+  // of the files.
+  [[nodiscard]] static Result<WalReader> open(std::vector<Input> segments);
+
+  [[nodiscard]] const etcdfiles::WalOwner& owner() const { return owner_; }
+  [[nodiscard]] raft::Position last() const { return last_; }
+  [[nodiscard]] raft::Index committed() const { return committed_; }
+  // The committed snapshots, oldest first.
+  [[nodiscard]] const std::vector<raft::Position>& snapshots() const { return snapshots_; }
+
+  // Visits the entries from after this index to last(). Also fails if one is missing.
+  [[nodiscard]] Result<> visit_after(raft::Index index,
+                                     const std::function<Result<>(const etcdfiles::Entry&)>& visit) const;
+
+ private:
+  // Entries that were written one after the other, and not replaced.
+  struct Run {
+    std::uint64_t written_before = 0;  // entries in all segments
+    std::uint64_t first = 0;           // index
+    std::uint64_t count = 0;
+  };
+
+  WalReader() = default;
+  [[nodiscard]] bool take(const etcdfiles::WalRecord& record);
+  void take_entry(raft::Position position);
+
+  std::vector<Input> segments_;
+  etcdfiles::WalOwner owner_;
+  std::vector<Run> runs_;
+  std::uint64_t written_ = 0;  // entries
+  raft::Position last_;
+  raft::Index committed_;
+  std::vector<raft::Position> snapshots_;
+};
+
+}  // namespace zraft::etcd

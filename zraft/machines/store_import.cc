@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See store_import.h. Each command has an index of its own, because leases are listed in the order of their indexes.
+#include "zraft/machines/store_import.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <variant>
+
+#include "zraft/machines/evaluator.h"
+#include "zraft/machines/revision_rules.h"
+#include "zraft/raft/record.h"
+
+namespace zraft::machines {
+namespace {
+
+constexpr std::size_t imported_item_bytes_max = std::size_t{64} << 20;  // fits into a block of a snapshot
+constexpr std::uint64_t quota_of_import = std::uint64_t{1} << 60;
+
+bool is_possible(const kv::ChangeOfKey& change) {
+  const kv::Stored& item = change.now;
+  if (item.key.empty() || item.key.size() + item.value.size() >= imported_item_bytes_max) return false;
+  if (item.changed > StoreImport::revision_max) return false;
+  return change.is_deletion || (item.created > 0 && item.created <= item.changed && item.writes > 0 &&
+                                item.writes <= StoreImport::revision_max);
+}
+
+// Nobody reads the results, and the store would refuse large ones. A range at a revision can still fail the request.
+void drop_results(kv::Operations& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
+  for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
+    std::erase_if(*branch, [](const kv::Operation& one) {
+      const auto* range = std::get_if<kv::RangeOperation>(&one.what);
+      return range != nullptr && range->revision == 0;
+    });
+    for (kv::Operation& one : *branch) {
+      if (auto* range = std::get_if<kv::RangeOperation>(&one.what)) range->only_count = true;
+      if (auto* put = std::get_if<kv::PutOperation>(&one.what)) put->wants_previous = false;
+      if (auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) erase->wants_previous = false;
+      if (auto* inner = std::get_if<kv::Operations>(&one.what)) drop_results(*inner);
+    }
+  }
+}
+
+std::unexpected<Error> cannot_take(const std::string& what, const std::string& remedy) {
+  return fail(Code::unsupported, "zraft cannot take " + what + ". Start etcd, " + remedy + ", and try again");
+}
+
+std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (1U << 20) - 1) >> 20) + " MiB"; }
+
+}  // namespace
+
+StoreImport::StoreImport(kv::Revision compacted) : compacted_(compacted), store_(std::make_unique<MemoryStore>(true)) {
+  store_->quota().configure({.chosen_quota = quota_of_import});
+  begin_entry();
+}
+
+void StoreImport::begin_entry() {
+  index_ = next(index_);
+  store_->begin_entry({.index = index_, .time = {}, .version = raft::version_newest});
+}
+
+bool StoreImport::add(const kv::ChangeOfKey& change) {
+  if (!is_possible(change) || change.now.changed < std::exchange(last_, change.now.changed)) return false;
+  if (change.now.changed > compacted_) return end_history() && record(change);
+  change.now.changed < compacted_ ? set_first(change) : at_compacted_.push_back(change);
+  return true;
+}
+
+void StoreImport::set_first(const kv::ChangeOfKey& change) {
+  const kv::Stored& item = change.now;
+  first_.erase(item.key);
+  if (change.is_deletion) return;
+  first_.exchange({.key = item.key,
+                   .version = kv::version_of(item.changed),
+                   .value = item.value,
+                   .owner = item.owner,
+                   .keeps_past = true,
+                   .created = kv::version_of(item.created),
+                   .writes = static_cast<std::uint64_t>(item.writes)});
+}
+
+// `change` is the first one of its key in the compacted revision.
+void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
+  kv::Stored before{.key = change.now.key,
+                    .created = compacted_ - 1,
+                    .changed = compacted_ - 1,
+                    .writes = 1,
+                    .owner = owner_of_stand_in};
+  if (!change.is_deletion) {
+    before.created = change.now.created;
+    before.writes = change.now.writes - 1;
+  }
+  set_first({.now = before, .is_deletion = before.writes == 0 || before.created > before.changed});
+}
+
+bool StoreImport::end_history() {
+  if (std::exchange(is_first_complete_, true)) return true;
+  const std::vector<kv::ChangeOfKey> changes = std::move(at_compacted_);
+  std::set<BytesView> prepared;
+  for (const kv::ChangeOfKey& change : changes) {
+    if (prepared.insert(change.now.key).second) prepare_first(change);
+  }
+  VersionedMap values(std::exchange(first_, {}));
+  values.begin_history();
+  if (compacted_ > 0) values.skip_to(compacted_);
+  if (compacted_ == 0) values.compact(compacted_);
+  store_->set_values(std::move(values));
+  return std::ranges::all_of(changes, [this](const kv::ChangeOfKey& change) { return record(change); });
+}
+
+bool StoreImport::record(const kv::ChangeOfKey& change) {
+  const kv::Stored& item = change.now;
+  // The history is measured, and later compacted, from one such moment to the next.
+  if (item.changed > store_->revision()) store_->forget({}, 0);
+  store_->values().begin_change(kv::version_of(item.changed));
+  if (change.is_deletion) return store_->erase(item.key).value();
+  static_cast<void>(store_->put({.key = item.key, .value = item.value, .owner = item.owner}, nullptr));
+  const CowMap::Item* now = store_->values().now().find(item.key);
+  return now->created() == kv::version_of(item.created) && std::cmp_equal(now->writes(), item.writes);
+}
+
+Result<> StoreImport::apply(kv::RevisionCommand command) {
+  begin_entry();
+  store_->forget({}, SIZE_MAX);
+  if (auto* operations = std::get_if<kv::Operations>(&command)) {
+    drop_results(*operations);
+    const auto result = Evaluator(*store_, index_).run(*operations);
+    if (result || result.error() != kv::Refusal::Why::result_too_large) return {};
+    return cannot_take("a large transaction at the end of the WAL", "stop it with SIGTERM");
+  }
+  if (auto* grant = std::get_if<kv::GrantLease>(&command)) {
+    if (!kv::has_own_number(grant->lease)) {
+      return cannot_take("the id of the lease " + std::to_string(grant->lease), "revoke that lease");
+    }
+    if (store_->values().leases().size() >= leases_max) return cannot_take("more than a million leases", "revoke some");
+    grant->seconds = std::min(grant->seconds, lease_seconds_max);
+  }
+  const Bytes data = encode(command);
+  static_cast<void>(apply_revision_command(*store_, {.index = index_, .time = {}, .data = data}));
+  return {};
+}
+
+StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
+  const std::unique_ptr<MemoryStore> store = std::move(store_);
+  store->forget({}, SIZE_MAX);
+  const VersionedMap& values = store->values();
+  const std::uint64_t history = store->quota().history_bytes(values);
+  std::string summary = std::to_string(values.now().size()) + " keys and " + std::to_string(values.leases().size()) +
+                        " leases (" + mebibytes_of(values.data_bytes()) + ") at revision " +
+                        std::to_string(values.revision().value) + ", with the history since revision " +
+                        std::to_string(std::max<kv::Revision>(values.compacted(), 1).value) + " (" +
+                        mebibytes_of(history) + ")";
+  // The leader names its quota with a command, before which the store would keep only history_bytes_max.
+  kv::Configure settings{.chosen_quota = 0, .default_quota = quota};
+  const std::uint64_t wanted = history + history / 4;
+  if (wanted > (quota == 0 ? history_bytes_max : quota / kv::history_share)) {
+    settings.retention = {.by = kv::Retention::By::size, .amount = wanted};
+    summary += ". To keep this history, the retention is " + mebibytes_of(wanted) + "; see `zraft store`";
+  }
+  store->quota().configure(settings);
+  return {.index = index_, .write = store->snapshot(), .write_again = store->snapshot(), .summary = std::move(summary)};
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Fills a store of the backend `memory-counted` with the history of another system, and returns it as the first
+// snapshot of a group. The revisions stay as they are. Call add() for all changes, end_history(), apply() for leases
+// and later commands, and finish(). Any input is safe.
+//
+// A store derives when a key was created, and how often it was written, from its version before. For the changes of the
+// compacted revision that version is gone, so it gets a stand-in without a value, which nobody can read.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "zraft/machines/memory_store.h"
+
+namespace zraft::machines {
+
+class StoreImport {
+ public:
+  static constexpr kv::Revision revision_max = std::int64_t{1} << 55;
+  static constexpr std::int64_t lease_seconds_max = 9'000'000'000;
+
+  // `compacted`: the lowest revision that can be read; -1: all. Requires: it is at most revision_max.
+  explicit StoreImport(kv::Revision compacted);
+
+  // Takes the changes in their order. Those before the compacted revision only make the first state, and may have gaps.
+  // Both return false if a change is impossible; the import is useless then.
+  [[nodiscard]] bool add(const kv::ChangeOfKey& change);
+  [[nodiscard]] bool end_history();
+  // Runs the command without a quota. It is no error if the store refuses it as etcd does. Errors: unsupported.
+  [[nodiscard]] Result<> apply(kv::RevisionCommand command);
+
+  [[nodiscard]] const MemoryStore& store() const { return *store_; }
+
+  struct Finished {
+    raft::Index index;  // of the snapshot, whose cluster time is 0
+    // Both write the same files. The memory is free when both have run.
+    node::SnapshotTask write;
+    node::SnapshotTask write_again;
+    std::string summary;  // for users
+  };
+  // `quota`: the default quota that the group will have; 0: none. If the default retention would not keep the history
+  // then, the store gets a retention by size.
+  [[nodiscard]] Finished finish(std::uint64_t quota) &&;
+
+ private:
+  void set_first(const kv::ChangeOfKey& change);
+  void prepare_first(const kv::ChangeOfKey& change);
+  [[nodiscard]] bool record(const kv::ChangeOfKey& change);
+  void begin_entry();
+
+  kv::Revision compacted_;
+  kv::Revision last_ = 2;                      // of the changes so far
+  CowMap first_;                               // the state before the compacted revision
+  std::vector<kv::ChangeOfKey> at_compacted_;  // they wait until `first_` is complete
+  bool is_first_complete_ = false;
+  std::unique_ptr<MemoryStore> store_;
+  raft::Index index_;
+};
+
+}  // namespace zraft::machines
