@@ -124,6 +124,7 @@ class MemberFiles {
       Result<MemberList> list = read_with(MemberList::of_snap_file, file_at(directory_.member + "/snap/" + name));
       if (!list && list.error().code == Code::not_found) continue;
       if (!list) return fail(list);
+      list->add_names_from(in_database.list);
       if (!list->all().empty()) return MembersAt{.list = std::move(*list), .index = at.index};
     }
     return in_database;

@@ -162,6 +162,13 @@ void MemberList::apply(const etcdfiles::V2Request& request) {
   if (known != members_.end()) take_attributes(known->second, document_of(request.value()));
 }
 
+void MemberList::add_names_from(const MemberList& in_database) {
+  for (auto& [id, member] : members_) {
+    const auto stored = in_database.members_.find(id);
+    if (member.name.empty() && stored != in_database.members_.end()) member.name = stored->second.name;
+  }
+}
+
 std::vector<Member> MemberList::all() const {
   std::vector<Member> list;
   list.reserve(members_.size());

@@ -32,6 +32,9 @@ class MemberList {
   void apply(const etcdfiles::Publication& publication);
   void apply(const etcdfiles::V2Request& request);
 
+  // etcdutl 3.6 and later write the names only to the database.
+  void add_names_from(const MemberList& in_database);
+
   [[nodiscard]] std::vector<Member> all() const;  // by id
   // Whether clients have used the v2 API, whose keys zraft does not take.
   [[nodiscard]] bool has_v2_keys() const { return has_v2_keys_; }
