@@ -402,7 +402,7 @@ class Grammar {
   void add_restore() {
     auto* restore = add("restore", "Create a new group from a backup; --group gives its name.",
                         {.action = [](const Words& words) { return restore_of(words); }});
-    restore->add_option("FILE", words_.backup.file, "Backup file; - reads it from stdin.")->required();
+    restore->add_option("FILE", words_.backup.file, "Backup, or snapshot of etcd; - reads it from stdin.")->required();
     restore->add_option("PEER", words_.peers, "NAME@HOST:PORT of each node; the first gets the state.")->required();
     restore->add_option("--rate", words_.backup.bytes_per_second, "Maximum transfer rate; 0: no limit.")
         ->check(not_negative())

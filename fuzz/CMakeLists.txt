@@ -47,6 +47,9 @@ zraft_fuzzer(manifest DEPENDS zraft_storage)
 zraft_fuzzer(backup DEPENDS zraft_backup)
 zraft_fuzzer(kv_file DEPENDS zraft_machines)
 zraft_fuzzer(history_file DEPENDS zraft_machines)
+zraft_fuzzer(etcd_database DEPENDS zraft_etcd)
+zraft_fuzzer(etcd_snap DEPENDS zraft_etcd)
+zraft_fuzzer(etcd_wal DEPENDS zraft_etcd)
 
 # Input of users.
 zraft_fuzzer(settings DEPENDS zraft_server)

@@ -14,10 +14,10 @@ shift
 build=${FUZZ_BUILD:-build/fuzz}
 [[ $seconds =~ ^[1-9][0-9]*$ ]] || { echo "fuzz/run.sh: \"$seconds\" is not a positive number of seconds" >&2; exit 2; }
 
-# Long inputs make a fuzzer slow. Only the log needs them.
+# Long inputs make a fuzzer slow. Only the log and the files *.snap of etcd need them.
 length_max() {
   case $1 in
-    wal) echo 16384 ;;
+    wal | etcd_snap) echo 16384 ;;
     *) echo 4096 ;;
   esac
 }

@@ -93,6 +93,9 @@ Result<MemberList> MemberList::of_snap_file(const Input& file) {
     Member member = member_in(value_below(node, "raftAttributes"));
     member.id = id_in(id);
     take_attributes(member, value_below(node, "attributes"));
+    // An update of its URLs takes this mark from a learner in the v2 store, but gives it no vote.
+    const auto& learners = snap.metadata().configuration().learners();
+    member.is_learner = member.is_learner || std::ranges::find(learners, member.id) != learners.end();
     if (member.id == 0) return damaged(file.name, "a member has no id");
     list.members_.emplace(member.id, member);
   }

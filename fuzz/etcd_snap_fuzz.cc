@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The files *.snap of etcd. Each input is read as such a file, and, to pass the checksum, as the v2 store in one.
+#include "fuzz/etcd_import.h"
+#include "test/etcd/files/samples.h"
+#include "zraft/etcd/files/member_list.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace zraft;
+  const BytesView input = fuzz::view(data, size);
+  for (const Bytes& file : {Bytes(input), test::snap_file_of(input)}) {
+    const auto list = fuzz::decode_within(file, fuzz::memory_of_an_import, [](BytesView bytes) {
+      return etcd::MemberList::of_snap_file(etcd::input_of("snap", bytes));
+    });
+    if (!list) {
+      fuzz::expect_refusal(list.error());
+      continue;
+    }
+    for (const etcd::Member& member : list->all()) CHECK(member.id != 0, "each member has an id");
+  }
+  return 0;
+}

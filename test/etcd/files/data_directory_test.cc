@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Directories and snapshot files of etcd on the disk, and their import into a real host.
+#include "zraft/etcd/files/data_directory.h"
+
+#include <fcntl.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "test/etcd/files/samples.h"
+#include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/files/snapshot_file.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::etcd {
+namespace {
+
+using Change = etcdfiles::MemberChange;
+using test::member_json;
+using test::sample_member;
+
+class EtcdDirectory : public testing::Test {
+ protected:
+  EtcdDirectory() {
+    std::filesystem::remove_all(place_);
+    std::filesystem::create_directories(place_ / "member/snap");
+    std::filesystem::create_directories(place_ / "member/wal");
+  }
+  ~EtcdDirectory() override {
+    host_.reset();
+    std::filesystem::remove_all(place_);
+  }
+
+  void write(const std::string& name, const Bytes& bytes) const { std::ofstream(place_ / name) << bytes; }
+  const DataDirectory& saved() {
+    write("member/snap/db", database_.bytes());
+    write("member/wal/0000000000000000-0000000000000000.wal", wal_.segments[0]);
+    return directory_;
+  }
+  void request(const std::string& text) {
+    etcdfiles::Request request;
+    ASSERT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request));
+    wal_.entry(1, ++index_, request.SerializeAsString());
+  }
+  void change(Change::Type type, std::uint64_t id, const std::string& json = "") {
+    Change change;
+    change.set_type(type);
+    change.set_member(id);
+    change.set_json(json);
+    wal_.entry(1, ++index_, change.SerializeAsString(), etcdfiles::Entry::MEMBER_CHANGE);
+  }
+
+  void start_host(std::uint64_t quota = 1U << 30) {
+    host::EmbedOptions options;
+    options.host = {.name = "n1", .listen = "127.0.0.1:0", .election_timeout = Duration::milliseconds(50)};
+    options.host.max_segment_size = std::size_t{64} << 10;
+    options.host.quota_bytes = quota;
+    options.data_dir = place_ / "zraft";
+    const auto make = [] {
+      return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
+    };
+    host_ = host::EmbeddedHost::start(std::move(options), {{"memory-counted", make}}, nullptr).value();
+    peer_ = "n1@" + host_->address();
+  }
+  Result<> import(bool is_stopped = false) {
+    if (host_ == nullptr) start_host();
+    const net::RestorePeer peer{.group = "kv",
+                                .group_id = {77},
+                                .backend = "memory-counted",
+                                .self = {1},
+                                .peer = peer_,
+                                .membership = raft::membership_of({{{1}, peer_}})};
+    return import_member(saved(), *host_, peer, [is_stopped] { return is_stopped; }, nullptr);
+  }
+  // "REVISION KEY" for each change in the history of the group.
+  std::string history() {
+    const kv::RevisionQuery query =
+        kv::ReadChanges{.from = 1, .keys = kv::KeyRange::of_prefix(""), .page_bytes = 8U << 20};
+    Result<Bytes> bytes;
+    do {  // until the election is over
+      bytes = host_->query("kv", encode(query), Duration::seconds(20));
+    } while (!bytes && bytes.error().code == Code::not_leader);
+    const auto answer = kv::decode_revision_answer(bytes.value());
+    std::string text;
+    for (const kv::ChangeOfKey& change : std::get<kv::Changes>(answer.value()).changes) {
+      text += std::to_string(change.now.changed.value) + (change.is_deletion ? "-" : "+") + change.now.key + " ";
+    }
+    return text;
+  }
+  Result<backup::Restoration> restore(const Bytes& bytes) {
+    write("snapshot", bytes);
+    EXPECT_TRUE(is_snapshot_file(place_ / "snapshot").value());
+    return restore_snapshot_file({.file = place_ / "snapshot", .group = "kv", .peers = {peer_}}, nullptr);
+  }
+
+  const std::filesystem::path place_ = testing::TempDir() + "zraft-etcd-files-" + std::to_string(::getpid());
+  const DataDirectory directory_{.member = place_ / "member"};
+  test::DatabaseSample database_;
+  test::WalSample wal_;
+  std::uint64_t index_ = 0;
+  std::unique_ptr<host::EmbeddedHost> host_;
+  std::string peer_;
+};
+
+TEST_F(EtcdDirectory, ImportsTheDatabaseAndAllLaterEntries) {
+  database_.put(2, "a", Bytes(3 << 20, 'v'), 2, 1);
+  database_.set_applied(1);
+  request("put { key: 'a' }");
+  request("put { key: 'no-lease' lease: 5 }");
+  request("lease_grant { ID: 5 TTL: 60 }");
+  request("put { key: 'b' lease: 5 }");
+  wal_.commit(index_);
+  request("txn { success { request_range { key: 'a' revision: 9 } } success { request_put { key: 'future' } } }");
+  request("alarm { action: ACTIVATE alarm: NOSPACE }");
+  request("put { key: 'no-space' }");
+  request("lease_revoke { ID: 5 }");
+  request("alarm { action: DEACTIVATE alarm: NOSPACE }");
+  request("txn { compare { key: 'b' } success { request_put { key: 'c' } } }");
+  const DirectorySurvey found = survey(saved(), nullptr).value();
+  EXPECT_EQ(found.cluster_id, test::sample_cluster);
+  EXPECT_EQ(found.member_id, sample_member);
+  EXPECT_EQ(found.last, (raft::Position{{1}, {10}}));
+  EXPECT_EQ(found.committed, raft::Index{4});
+  EXPECT_EQ(import(true).error().code, Code::cancelled);
+  ASSERT_EQ(import(), Result<>());
+  EXPECT_EQ(history(), "2+a 3+b 4-b 5+c ");
+}
+
+TEST_F(EtcdDirectory, TakesTheDatabaseThatTheLeaderHasSent) {
+  test::DatabaseSample sent;
+  sent.put(2, "sent", "", 2, 1);
+  sent.set_applied(index_ = 16);
+  wal_.snapshot(1, 16);
+  wal_.commit(16);
+  request("put { key: 'later' }");
+  const Error lost = survey(saved(), nullptr).error();
+  EXPECT_NE(lost.text.find("it lacks the entry 1. Nothing was changed. Start etcd"), std::string::npos) << lost.text;
+  write("member/snap/0000000000000010.snap.db", sent.bytes());
+  ASSERT_EQ(import(), Result<>());
+  EXPECT_EQ(history(), "2+sent 3+later ");
+}
+
+TEST_F(EtcdDirectory, FollowsTheChangesOfMembersThatEtcdAllows) {
+  const std::string learner = R"(,"isLearner":true)";
+  change(Change::ADD_LEARNER, 2, member_json(2, learner));
+  change(Change::ADD_LEARNER, 3, member_json(3, learner));  // one too many
+  change(Change::ADD, 2, member_json(2, R"(,"isPromote":true)"));
+  change(Change::ADD, 4, R"({"id":4,"peerURLs":["http://m2"]})");  // the URL is taken
+  change(Change::UPDATE, 2, R"({"id":2,"peerURLs":["http://moved"]})");
+  change(Change::REMOVE, sample_member);
+  change(Change::ADD, sample_member, member_json(sample_member));  // never again
+  change(Change::ADD_LEARNER, 5, member_json(5, learner));
+  request("publication { member: 2 attributes { name: 'two' client_urls: 'http://c' } }");
+  EXPECT_EQ(survey(saved(), nullptr).value().members,
+            (std::vector<Member>{{.id = 2, .name = "two", .peer_urls = {"http://moved"}, .client_urls = {"http://c"}},
+                                 {.id = 5, .peer_urls = {"http://m5"}, .is_learner = true}}));
+}
+
+TEST_F(EtcdDirectory, Before36TheMembersAreThoseOfTheV2Store) {
+  database_.buckets["meta"].erase("storageVersion");
+  database_.set_applied(9);
+  write("member/snap/0000000000000001-0000000000000008.snap",
+        test::snap_file_of(R"({"Root":{"Children":{"0":{"Children":{"members":{"Children":{"b2":{"Children":
+            {"raftAttributes":{"Value":"{\"peerURLs\":[\"http://p\"]}"}}}}}}}}}})"));
+  wal_.snapshot(1, 8);
+  wal_.commit(8);
+  etcdfiles::V2Request publication;
+  publication.set_method("PUT");
+  publication.set_path("/0/members/b2/attributes");
+  publication.set_value(R"({"name":"old","clientURLs":["http://c"]})");
+  wal_.entry(1, 9, publication.SerializeAsString());
+  EXPECT_EQ(survey(saved(), nullptr).value().members,
+            (std::vector<Member>{{.id = 0xb2, .name = "old", .peer_urls = {"http://p"}, .client_urls = {"http://c"}}}));
+}
+
+TEST_F(EtcdDirectory, RefusesDataThatAuthenticationProtects) {
+  request("user_add {}");
+  request("auth_enable {}");
+  const Error refused = survey(saved(), nullptr).error();
+  EXPECT_NE(refused.text.find("auth disable"), std::string::npos) << refused.text;
+  request("auth_disable {}");
+  std::string said;
+  EXPECT_TRUE(survey(saved(), [&said](LogLevel, std::string_view text) { said += text; }));
+  EXPECT_EQ(said, "the users and roles of etcd are left behind; its authentication was off");
+}
+
+TEST_F(EtcdDirectory, HasAFingerprintUnlessEtcdRunsOrNeverCameUp) {
+  EXPECT_EQ(fingerprint_of(directory_).value(), std::nullopt);
+  write("member/snap/db", database_.bytes());
+  EXPECT_EQ(fingerprint_of(directory_).value(), std::nullopt);
+  const std::optional<std::string> first = fingerprint_of(saved()).value();
+  ASSERT_TRUE(first);
+  EXPECT_EQ(fingerprint_of(saved()).value(), first);
+  request("");
+  EXPECT_NE(fingerprint_of(saved()).value(), first);
+  const int etcd = ::open((place_ / "member/snap/db").c_str(), O_RDWR | O_CLOEXEC);
+  ASSERT_EQ(::flock(etcd, LOCK_EX | LOCK_NB), 0);
+  EXPECT_EQ(fingerprint_of(directory_).error().code, Code::busy);
+  EXPECT_EQ(survey(directory_, nullptr).error().code, Code::busy);
+  ::close(etcd);
+}
+
+TEST_F(EtcdDirectory, ASnapshotFileIsRestoredIfItIsIntactAndFits) {
+  start_host(1U << 20);
+  database_.put(2, "a", "", 2, 1);
+  database_.erase(3, "a");
+  const Bytes bytes = database_.bytes();
+  Sha256 sum;
+  sum.add(bytes);
+  EXPECT_NE(restore(bytes + Bytes(32, 'x')).error().text.find("its hash is wrong"), std::string::npos);
+  database_.put(4, "large", Bytes(2 << 20, 'v'), 4, 1);
+  const Error large = restore(database_.bytes()).error();
+  EXPECT_EQ(large.code, Code::too_large);
+  EXPECT_NE(large.text.find("Give each node 12 MiB"), std::string::npos) << large.text;
+  ASSERT_TRUE(restore(bytes + sum.end()));
+  EXPECT_EQ(history(), "2+a 3-a ");
+}
+
+}  // namespace
+}  // namespace zraft::etcd
