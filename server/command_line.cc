@@ -3,6 +3,8 @@
 // Parses flags with CLI11. Its exceptions are caught here.
 #include "server/command_line.h"
 
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
@@ -13,6 +15,7 @@
 #include <memory>
 #include <utility>
 
+#include "server/etcd_flags/translation.h"
 #include "zraft/net/tls.h"
 
 namespace zraft::server {
@@ -21,6 +24,7 @@ namespace {
 constexpr const char* about =
     "Run a node that stores replicated groups and serves clients.\n"
     "Every setting can be a flag or a key in a settings file. Flags override the file.\n"
+    "As `zraftd etcd`, or under the name etcd, it takes the settings of etcd instead.\n"
     "Exit status: 0 stopped by SIGTERM or SIGINT, 1 the node could not start or its disk failed, 2 invalid settings.";
 
 // Accepts --election-timeout for --election_timeout.
@@ -59,9 +63,13 @@ std::vector<std::string> strangers_in(const std::vector<std::string>& arguments)
   return problems;
 }
 
-}  // namespace
+std::vector<std::string> environment() {
+  std::vector<std::string> variables;
+  for (char* const* variable = environ; *variable != nullptr; ++variable) variables.emplace_back(*variable);
+  return variables;
+}
 
-CommandLine parse_command_line(std::vector<std::string> arguments) {
+CommandLine parse_own_flags(std::vector<std::string> arguments) {
   CommandLine asked;
   std::string path;
   std::map<std::string, std::string> flags;
@@ -116,6 +124,15 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
   }
   // A setting that could not be parsed would also be reported as missing.
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
+  return asked;
+}
+
+}  // namespace
+
+CommandLine parse_command_line(std::vector<std::string> arguments) {
+  const bool is_etcd = !arguments.empty() && arguments.front() == "etcd";
+  CommandLine asked = is_etcd ? etcd_flags::translate({arguments.begin() + 1, arguments.end()}, environment())
+                              : parse_own_flags(std::move(arguments));
   if (asked.action == CommandLine::Action::check_config) {
     const Result<> good = net::TlsContext::check(asked.settings.host.tls, asked.settings.host.host.name);
     if (!good) asked.problems.push_back(good.error().text);

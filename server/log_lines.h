@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/settings.h"
 
@@ -19,5 +20,7 @@ namespace zraft::server {
 // Returns a sink that writes lines of all levels. It never blocks on stderr (line_writer.h). When its last copy is
 // destroyed, it waits at most a second for the remaining lines.
 [[nodiscard]] LogSink log_to_stderr(LogFormat format);
+// The same for several outputs: "stderr", "stdout", or the path of a file. Errors: io.
+[[nodiscard]] Result<LogSink> log_to(const std::vector<std::string>& outputs, LogFormat format);
 
 }  // namespace zraft::server

@@ -9,10 +9,12 @@
 #include <atomic>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "server/command_line.h"
@@ -68,9 +70,9 @@ struct FrontEnds {
   std::optional<server::PortKeeper> keeper;
 };
 
-// `given`: the settings before they got their defaults.
-void start_front_ends(FrontEnds& ends, const server::Settings& given, host::EmbeddedHost& host,
-                      const http::RecentLog& recent_log, const LogSink& log) {
+// `given`: the settings before they got their defaults. Fails only with the setting ports_required.
+Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::EmbeddedHost& host,
+                          const http::RecentLog& recent_log, const LogSink& log) {
   const server::Settings settings = server::in_force(given);
   const std::string scheme = settings.host.tls.is_on() ? "https://" : "http://";
   const auto open_admin = [&, settings, scheme]() -> Result<> {
@@ -84,18 +86,28 @@ void start_front_ends(FrontEnds& ends, const server::Settings& given, host::Embe
     log(LogLevel::info, "dashboard and metrics: " + scheme + ends.admin->address());
     return {};
   };
-  const auto open_etcd = [&, settings, scheme]() -> Result<> {
-    auto front_end = etcd::FrontEnd::start(
-        {.listen = settings.etcd_listen, .directory = settings.host.data_dir, .limits = settings.etcd, .log = log},
-        host);
+  const auto open_etcd = [&, settings]() -> Result<> {
+    auto front_end = etcd::FrontEnd::start({.listen = settings.etcd_listen,
+                                            .directory = settings.host.data_dir,
+                                            .limits = settings.etcd,
+                                            .log = log,
+                                            .metrics_listen = settings.etcd_metrics_listen,
+                                            .has_json = settings.has_etcd_json},
+                                           host);
     if (!front_end) return fail(front_end);
     ends.etcd = std::move(*front_end);
-    log(LogLevel::info, "API of etcd: " + scheme + ends.etcd->address());
+    for (const net::Url& url : ends.etcd->urls()) log(LogLevel::info, "API of etcd: " + net::to_text(url));
+    for (const net::Url& url : ends.etcd->metrics_urls()) log(LogLevel::info, "probes of etcd: " + net::to_text(url));
     return {};
   };
   std::vector<server::PortKeeper::Port> ports;
   if (settings.admin_listen != "none") ports.push_back({"admin", !given.admin_listen.empty(), open_admin});
   if (settings.etcd_listen != "none") ports.push_back({"etcd", !given.etcd_listen.empty(), open_etcd});
+  if (settings.are_ports_required) {
+    for (const server::PortKeeper::Port& port : std::exchange(ports, {})) {
+      if (Result<> opened = port.open(); !opened) return opened;
+    }
+  }
   // The setting keeps the name of a host, which a certificate may need. It is empty if it has port 0.
   const auto report = [&ends, &host, named = settings.host.host.etcd_address](const std::string& problem) {
     const std::string address = ends.etcd == nullptr ? "" : named.empty() ? ends.etcd->address() : named;
@@ -104,22 +116,35 @@ void start_front_ends(FrontEnds& ends, const server::Settings& given, host::Embe
     host.post([open](host::Host& running) { running.set_ports(open); });
   };
   ends.keeper.emplace(std::move(ports), port_retry_pause, log, report);
+  return {};
 }
 
-int run(const std::vector<std::string>& arguments, const server::Settings& given) {
+host::Backends built_in_backends(const machines::KvLimits& limits) {
+  using Machine = Result<std::unique_ptr<node::StateMachine>>;
+  return {{"memory", [limits] { return std::make_unique<machines::MemoryKv>(limits); }},
+          {"memory-counted",
+           [limits] { return std::make_unique<machines::MemoryKv>(limits, machines::Revisions::counted); }},
+          {"rocksdb", [limits](const host::MachinePlace& place) -> Machine {
+             return machines::RocksKv::open(place.directory, limits);
+           }}};
+}
+
+int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
+  const server::Settings& given = asked.settings;
   server::Settings settings = server::in_force(given);
-  ::umask(077);  // for the files of RocksDB
   // Without these signals, the write fails with an error code.
   std::signal(SIGPIPE, SIG_IGN);
   std::signal(SIGXFSZ, SIG_IGN);
   server::OnHangup::block();
 
+  const auto output = server::log_to(settings.log_outputs, settings.log_format);
+  if (!output) return refuse({output.error().text});
+  ::umask(077);  // for the files of RocksDB
   http::RecentLog recent_log;
   std::atomic<LogLevel> log_level = settings.log_level;
-  const LogSink log = [&recent_log, &log_level, to_stderr = server::log_to_stderr(settings.log_format)](
-                          LogLevel level, std::string_view text) {
+  const LogSink log = [&recent_log, &log_level, &output](LogLevel level, std::string_view text) {
     recent_log.add(level, text);
-    if (level >= log_level) to_stderr(level, text);
+    if (level >= log_level) (*output)(level, text);
   };
   const server::OnHangup on_hangup([&log, &log_level, &arguments, running = settings]() mutable {
     const server::Reread result = server::reread(arguments, running);
@@ -127,6 +152,7 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
     log(result.line_level, result.line);
   });
   log(LogLevel::info, "zraftd " ZRAFT_VERSION " starts as " + settings.host.host.name);
+  for (const std::string& note : asked.notes) log(LogLevel::warning, note);
   settings = server::with_room_for_etcd(std::move(settings));
   fit_into_limit_of_files(settings.host.host, log);
   server::fit_into_memory(settings.host.host, server::usable_memory());
@@ -136,22 +162,16 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
   settings.host.host.check_laws = ZRAFT_CHECK_LAWS;
   settings.host.catch_signals = true;
   settings.host.host.etcd_address.clear();  // until the port is open
-  using Machine = Result<std::unique_ptr<node::StateMachine>>;
-  const host::Backends backends{
-      {"memory", [limits = settings.kv] { return std::make_unique<machines::MemoryKv>(limits); }},
-      {"memory-counted",
-       [limits = settings.kv] { return std::make_unique<machines::MemoryKv>(limits, machines::Revisions::counted); }},
-      {"rocksdb",
-       [limits = settings.kv](const host::MachinePlace& place) -> Machine {
-         return machines::RocksKv::open(place.directory, limits);
-       }}};
-  auto started = host::EmbeddedHost::start(settings.host, backends, log);
+  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
   if (!started) {
     log(LogLevel::error, "zraftd cannot start: " + started.error().text);
     return exit_failed;
   }
   FrontEnds ends;
-  start_front_ends(ends, given, **started, recent_log, log);
+  if (const Result<> opened = start_front_ends(ends, given, **started, recent_log, log); !opened) {
+    log(LogLevel::error, "zraftd cannot start: " + opened.error().text);
+    return exit_failed;
+  }
   const server::HeapTrimmer trimmer;
   const std::jthread systemd = server::notify_systemd(**started);
   const Result<> ended = (*started)->wait();
@@ -175,7 +195,8 @@ int run(const std::vector<std::string>& arguments, const server::Settings& given
 
 int main(int argc, char** argv) {
   net::reserve_standard_descriptors();
-  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  std::vector<std::string> arguments(argv + 1, argv + argc);
+  if (std::filesystem::path(argv[0]).filename() == "etcd") arguments.insert(arguments.begin(), "etcd");
   CommandLine asked = server::parse_command_line(arguments);
   if (asked.action == CommandLine::Action::show_help) {
     print(asked.help);
@@ -185,10 +206,14 @@ int main(int argc, char** argv) {
     print("zraftd " ZRAFT_VERSION "\n");
     return 0;
   }
+  if (asked.action == CommandLine::Action::show_etcd_version) {
+    print("etcd Version: 3.7.0\nThis is zraft " ZRAFT_VERSION ", with the settings and the API of etcd.\n");
+    return 0;
+  }
   if (!asked.problems.empty()) return refuse(asked.problems);
   switch (asked.action) {
     case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;
-    default: return run(arguments, asked.settings);
+    default: return run(arguments, asked);
   }
 }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "zraft/net/address.h"
+#include "zraft/net/url.h"
 
 namespace zraft::server {
 namespace {
@@ -92,14 +93,56 @@ bool is_loopback(const std::string& address) {
   return parsed->host == "localhost" || parsed->host == "::1" || (is_ipv4 && parsed->host.starts_with("127."));
 }
 
+bool has_urls(const std::string& listen) { return listen.contains('/'); }
+
+std::vector<net::Url> urls_in(const std::string& list) {
+  return net::parse_urls(list).value_or(std::vector<net::Url>());  // an invalid list is reported separately
+}
+
+void check_urls(const Settings& settings, std::vector<std::string>& problems) {
+  const auto expect_urls = [&problems](const std::string& name, const std::string& list) {
+    if (const auto urls = net::parse_urls(list); !urls) problems.push_back(name + ": " + urls.error().text);
+  };
+  if (has_urls(settings.etcd_listen)) expect_urls("etcd_listen", settings.etcd_listen);
+  expect_urls("etcd_metrics_listen", settings.etcd_metrics_listen);
+  expect_urls("advertise_peer_urls", net::join_list(settings.cluster.peer_urls));
+  expect_urls("advertise_client_urls", net::join_list(settings.cluster.client_urls));
+  for (const std::string& member : net::split_list(settings.cluster.initial_cluster)) {
+    const std::size_t equals = member.find('=');
+    const auto url = net::parse_url(equals == std::string::npos ? "" : member.substr(equals + 1));
+    if (url) continue;
+    problems.push_back("initial_cluster: " +
+                       (equals == std::string::npos ? "write \"" + member + "\" as NAME=URL" : url.error().text));
+  }
+  for (const std::string& further : settings.host.listen_also) {
+    const auto address = net::parse_address(further);
+    if (!address) problems.push_back("listen_also: " + address.error().text);
+  }
+  if (!settings.etcd_metrics_listen.empty() && settings.etcd_listen == no_port) {
+    problems.emplace_back("etcd_metrics_listen needs the etcd port; set etcd_listen to an address");
+  }
+}
+
+// The addresses that serve keys without TLS, each with the name of its setting.
+std::vector<std::pair<std::string, std::string>> plain_addresses_of(const Settings& effective) {
+  std::vector<std::pair<std::string, std::string>> plain;
+  if (!effective.host.tls.is_on()) {
+    plain = {{"listen", effective.host.host.listen},
+             {"snapshot_listener_addr", effective.host.host.snapshot_listen},
+             {"admin_listen", effective.admin_listen}};
+    for (const std::string& further : effective.host.listen_also) plain.emplace_back("listen_also", further);
+    if (!has_urls(effective.etcd_listen)) plain.emplace_back("etcd_listen", effective.etcd_listen);
+  }
+  for (const net::Url& url : urls_in(effective.etcd_listen)) {
+    if (!url.has_tls && !url.is_unix) plain.emplace_back("etcd_listen", url.address);
+  }
+  return plain;
+}
+
 // Without TLS, only this machine may connect, unless the operator says otherwise.
 void check_security(const Settings& settings, std::vector<std::string>& problems) {
-  if (settings.insecure || settings.host.tls.is_on()) return;
-  const Settings effective = in_force(settings);
-  for (const auto& [name, address] : {std::pair<std::string, std::string>{"listen", effective.host.host.listen},
-                                      {"snapshot_listener_addr", effective.host.host.snapshot_listen},
-                                      {"admin_listen", effective.admin_listen},
-                                      {"etcd_listen", effective.etcd_listen}}) {
+  if (settings.insecure) return;
+  for (const auto& [name, address] : plain_addresses_of(in_force(settings))) {
     if (address == no_port || is_loopback(address)) continue;
     problems.push_back(name + " is " + address +
                        ", so other machines can connect, but TLS is off: set tls_cert, "
@@ -165,7 +208,8 @@ std::vector<std::string> problems_of(const Settings& settings) {
     problems.push_back(name + ": " + address.error().text + "; give none for no " + port + " port");
   };
   expect_port("admin_listen", settings.admin_listen, "admin");
-  expect_port("etcd_listen", settings.etcd_listen, "etcd");
+  if (!has_urls(settings.etcd_listen)) expect_port("etcd_listen", settings.etcd_listen, "etcd");
+  check_urls(settings, problems);
   if (problems.empty()) check_security(settings, problems);
   check_sizes(settings, problems);
   return problems;
@@ -176,7 +220,8 @@ Settings in_force(Settings settings) {
   if (host.request_timeout.ns == 0) host.request_timeout = host.election_timeout * 2;
   if (settings.admin_listen.empty()) settings.admin_listen = address_beside(host.listen, admin_port_offset);
   if (settings.etcd_listen.empty()) settings.etcd_listen = address_beside(host.listen, etcd_port_offset);
-  const bool has_etcd_address = settings.etcd_listen != no_port && !settings.etcd_listen.ends_with(":0");
+  const bool has_etcd_address =
+      settings.etcd_listen != no_port && !settings.etcd_listen.ends_with(":0") && !has_urls(settings.etcd_listen);
   host.etcd_address = has_etcd_address ? settings.etcd_listen : "";
   if (settings.host.log_dir.empty()) settings.host.log_dir = settings.host.data_dir;
   if (settings.host.snapshot_dir.empty()) settings.host.snapshot_dir = settings.host.data_dir;

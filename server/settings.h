@@ -9,27 +9,33 @@
 #include <string_view>
 #include <vector>
 
+#include "zraft/etcd/cluster_settings.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
 #include "zraft/machines/memory_kv.h"
 
 namespace zraft::server {
 
-enum class LogFormat : std::uint8_t { text, json };
+enum class LogFormat : std::uint8_t { text, json, etcd };
 
 struct Settings {
   Settings();
   host::EmbedOptions host;
   machines::KvLimits kv;
+  etcd::ClusterSettings cluster;
   etcd::PortLimits etcd;
   // Together the address for snapshots. in_force() copies it to EmbedOptions::host.snapshot_listen.
   std::string snapshot_listener_addr;        // without a port; empty: the host of `listen`
   std::uint16_t snapshot_listener_port = 0;  // 0 without an address: snapshots use `listen`
   std::string admin_listen;  // empty: loopback, with the port of `listen` plus 1000; "none": no admin port
   std::string etcd_listen;   // empty: loopback, with the port of `listen` plus 2000; "none": no etcd port
+  std::string etcd_metrics_listen;  // URLs
+  bool has_etcd_json = true;
+  bool are_ports_required = false;
   bool insecure = false;     // listen on other addresses than loopback without TLS
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;
+  std::vector<std::string> log_outputs = {"stderr"};
 };
 
 struct Setting {

@@ -2,36 +2,16 @@
 //
 // All settings. Each has a name, a placeholder for its value, a description, and the field that stores it. The first
 // line of the description is shown by --help. All lines are comments in the settings file, so they are short.
-#include <algorithm>
-#include <cctype>
-#include <charconv>
-#include <cmath>
-#include <type_traits>
 #include <utility>
 
+#include "server/setting_kinds.h"
 #include "server/settings.h"
 #include "zraft/directories/catalogue.h"
 
 namespace zraft::server {
 namespace {
 
-constexpr std::int64_t milliseconds_max = 3'600'000;
-constexpr std::int64_t hour_ms = 3'600'000;
-constexpr std::int64_t hours_max = 87'600;
 constexpr std::int64_t entries_max = 1'000'000'000'000;
-
-struct Words {
-  std::string_view name;
-  std::string_view takes;
-  std::string_view brief;
-  std::string_view more;
-};
-
-template <class T>
-struct Choice {
-  std::string_view name;
-  T value;
-};
 
 constexpr Choice<node::SyncMode> sync_modes[] = {{"durable", node::SyncMode::durable},
                                                  {"leader_dirty", node::SyncMode::leader_dirty},
@@ -40,183 +20,11 @@ constexpr Choice<LogLevel> log_levels[] = {{name_of(LogLevel::debug), LogLevel::
                                            {name_of(LogLevel::info), LogLevel::info},
                                            {name_of(LogLevel::warning), LogLevel::warning},
                                            {name_of(LogLevel::error), LogLevel::error}};
-constexpr Choice<LogFormat> log_formats[] = {{"text", LogFormat::text}, {"json", LogFormat::json}};
+constexpr Choice<LogFormat> log_formats[] = {
+    {"text", LogFormat::text}, {"json", LogFormat::json}, {"etcd", LogFormat::etcd}};
 
 constexpr Choice<host::Audit> audits[] = {
     {"none", host::Audit::none}, {"admin", host::Audit::admin}, {"writes", host::Audit::writes}};
-
-// A basic string of TOML, with the necessary escapes.
-std::string toml_string(std::string_view text) {
-  static constexpr char digits[] = "0123456789ABCDEF";
-  std::string out = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += {'\\', c};
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += {'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]};
-    } else {
-      out += c;
-    }
-  }
-  return out + '"';
-}
-
-std::string show_bytes(std::size_t size) {
-  for (const auto& [shift, letter] : {std::pair{30, 'G'}, {20, 'M'}, {10, 'K'}}) {
-    const std::size_t units = size >> shift;
-    if (units != 0 && units << shift == size) return toml_string(std::to_string(units) + letter);
-  }
-  return std::to_string(size);
-}
-
-Result<std::int64_t> parse_number(std::string_view text, std::int64_t least, std::int64_t most) {
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error == std::errc() && end == text.data() + text.size() && value >= least && value <= most) return value;
-  return fail(Code::bad_request, "invalid value \"" + std::string(text) + "\": use a whole number from " +
-                                     std::to_string(least) + " to " + std::to_string(most));
-}
-
-// A number of `unit_ms`, or a time with a unit of its own, as in 500ms or 7d.
-Result<std::int64_t> parse_time(std::string_view text, std::int64_t unit_ms, std::int64_t least, std::int64_t most) {
-  constexpr Choice<std::int64_t> units[] = {
-      {"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", hour_ms}, {"d", 24 * hour_ms}};
-  const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789."));
-  const auto* unit = std::ranges::find(units, text.substr(digits.size()), &Choice<std::int64_t>::name);
-  double number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (unit != std::end(units) && error == std::errc() && end == digits.data() + digits.size()) {
-    const std::int64_t ms = std::llround(std::min(number * static_cast<double>(unit->value), 1e18));
-    if (ms % unit_ms == 0 && ms / unit_ms >= least && ms / unit_ms <= most) return ms / unit_ms;
-  }
-  return parse_number(text, least, most);
-}
-
-Setting setting(const Words& words, Setting::Kind kind) {
-  return {words.name, words.takes, words.brief, words.more, kind, nullptr, nullptr};
-}
-
-// One function for each kind of setting. `at` returns the field that stores it.
-
-template <class Place>
-Setting text(const Words& words, Place at) {
-  Setting made = setting(words, Setting::Kind::text);
-  made.set = [at](Settings& settings, std::string_view value) -> Result<> {
-    at(settings) = value;
-    return {};
-  };
-  made.show = [at](Settings settings) { return toml_string(at(settings)); };
-  return made;
-}
-
-template <class Place>
-Setting boolean(const Words& words, Place at) {
-  Setting made = setting(words, Setting::Kind::boolean);
-  made.set = [at](Settings& settings, std::string_view value) -> Result<> {
-    if (value != "true" && value != "false") return fail(Code::bad_request, "use true or false");
-    at(settings) = value == "true";
-    return {};
-  };
-  made.show = [at](Settings settings) { return at(settings) ? "true" : "false"; };
-  return made;
-}
-
-template <class Place>
-Setting milliseconds(const Words& words, std::int64_t least, Place at) {
-  Setting made = setting(words, Setting::Kind::time);
-  made.set = [at, least](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_time(value, 1, least, milliseconds_max);
-    if (!number) return fail(number);
-    at(settings) = Duration::milliseconds(*number);
-    return {};
-  };
-  made.show = [at](Settings settings) { return std::to_string(at(settings).to_milliseconds()); };
-  return made;
-}
-
-template <class Place>
-Setting count(const Words& words, std::int64_t most, Place at) {
-  Setting made = setting(words, Setting::Kind::number);
-  made.set = [at, most](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_number(value, 1, most);
-    if (!number) return fail(number);
-    at(settings) = static_cast<std::size_t>(*number);
-    return {};
-  };
-  made.show = [at](Settings settings) { return std::to_string(at(settings)); };
-  return made;
-}
-
-template <class Place>
-Setting bytes(const Words& words, Place at) {
-  Setting made = setting(words, Setting::Kind::bytes);
-  made.set = [at](Settings& settings, std::string_view value) -> Result<> {
-    const auto size = parse_bytes(value);
-    if (!size) return fail(size);
-    at(settings) = *size;
-    return {};
-  };
-  made.show = [at](Settings settings) { return show_bytes(at(settings)); };
-  return made;
-}
-
-// The value may be 0.
-template <class Place>
-Setting hours(const Words& words, Place at) {
-  constexpr std::int64_t seconds = 3'600;
-  Setting made = setting(words, Setting::Kind::time);
-  made.set = [at](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_time(value, hour_ms, 0, hours_max);
-    if (!number) return fail(number);
-    at(settings) = Duration::seconds(*number * seconds);
-    return {};
-  };
-  made.show = [at](Settings settings) { return std::to_string(at(settings).to_milliseconds() / (1'000 * seconds)); };
-  return made;
-}
-
-// The value may be 0, unlike that of count().
-template <class Place>
-Setting whole(const Words& words, std::int64_t most, Place at) {
-  Setting made = setting(words, Setting::Kind::number);
-  made.set = [most, at](Settings& settings, std::string_view value) -> Result<> {
-    const auto number = parse_number(value, 0, most);
-    if (!number) return fail(number);
-    using Number = std::remove_reference_t<decltype(at(settings))>;
-    at(settings) = static_cast<Number>(*number);
-    return {};
-  };
-  made.show = [at](Settings settings) { return std::to_string(at(settings)); };
-  return made;
-}
-
-template <class T, std::size_t n, class Place>
-Setting choice(const Words& words, const Choice<T> (&choices)[n], Place at) {
-  Setting made = setting(words, Setting::Kind::text);
-  made.set = [at, &choices](Settings& settings, std::string_view value) -> Result<> {
-    std::string name(value);
-    for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    if (name == "warn") name = name_of(LogLevel::warning);
-    std::string known;
-    for (const Choice<T>& one : choices) {
-      if (one.name == name) {
-        at(settings) = one.value;
-        return {};
-      }
-      known += (known.empty() ? "" : ", ") + std::string(one.name);
-    }
-    return fail(Code::bad_request, "invalid value \"" + std::string(value) + "\": use one of " + known);
-  };
-  made.show = [at, &choices](Settings settings) {
-    std::string_view name;
-    for (const Choice<T>& one : choices) {
-      if (one.value == at(settings)) name = one.name;
-    }
-    return toml_string(name);
-  };
-  return made;
-}
 
 std::vector<Setting> addresses_and_directories() {
   return {
@@ -232,14 +40,26 @@ std::vector<Setting> addresses_and_directories() {
             "Other nodes connect to the HOST:PORT in NAME@HOST:PORT, which must lead to this address.\n"
             "An address other than loopback requires TLS, or insecure."},
            [](Settings& s) -> auto& { return s.host.host.listen; }),
+      list({"listen_also", "HOST:PORT,...", "Further addresses that serve like listen.", ""},
+           [](Settings& s) -> auto& { return s.host.listen_also; }),
+      boolean({"unix_sockets", "", "Take the HOST:PORT of each node as the name of a Unix socket.",
+               "The sockets are in the working directory, which all nodes must share. For tests."},
+              [](Settings& s) -> auto& { return s.host.uses_unix_sockets; }),
       text({"admin_listen", "HOST:PORT", "Address of the admin port: dashboard, metrics, health checks, HTTP/JSON API.",
             "Empty: 127.0.0.1, with the port of listen plus 1000. none: no admin port.\n"
             "It can write keys. It uses the same TLS settings as listen."},
            [](Settings& s) -> auto& { return s.admin_listen; }),
       text({"etcd_listen", "HOST:PORT", "Address where clients of etcd reach the keys of the group kv: gRPC and JSON.",
             "Empty: 127.0.0.1, with the port of listen plus 2000. none: no such port.\n"
-            "Clients of etcd expect port 2379. It uses the same TLS settings as listen."},
+            "Clients of etcd expect port 2379. It uses the same TLS settings as listen.\n"
+            "Or URLs with commas: http://HOST:PORT, unix://PATH, and with TLS https:// and unixs://."},
            [](Settings& s) -> auto& { return s.etcd_listen; }),
+      text({"etcd_metrics_listen", "URL,...", "URLs that serve only the probes and the metrics of the etcd port.",
+            "They show no keys, so they need neither TLS nor insecure."},
+           [](Settings& s) -> auto& { return s.etcd_metrics_listen; }),
+      boolean({"ports_required", "", "End the process if the admin port or the etcd port cannot be opened.",
+               "Otherwise the node serves without the port, and tries again."},
+              [](Settings& s) -> auto& { return s.are_ports_required; }),
       text({"data", "DIR", "Data directory of this node. It is created if it does not exist.", ""},
            [](Settings& s) -> auto& { return s.host.data_dir; }),
       text({"log_dir", "DIR", "Directory of the log, for example on a separate disk. Empty: the same as data.",
@@ -273,6 +93,9 @@ std::vector<Setting> timeouts_and_log() {
                     "times the latency to the farthest member, and more than the time of a slow disk write.\n"
                     "The leader sends five heartbeats in this time. 10 to 3600000."},
                    10, [](Settings& s) -> auto& { return s.host.host.election_timeout; }),
+      milliseconds({"heartbeat_interval", "MS", "Interval of the heartbeats of a leader, in milliseconds.",
+                    "0: a fifth of election_timeout. At most half of it."},
+                   0, [](Settings& s) -> auto& { return s.host.host.heartbeat_interval; }),
       milliseconds({"request_timeout", "MS", "Timeout for requests without a timeout of their own, in milliseconds.",
                     "0: twice election_timeout. At most 3600000."},
                    0, [](Settings& s) -> auto& { return s.host.host.request_timeout; }),
@@ -375,6 +198,11 @@ std::vector<Setting> limits() {
       count({"etcd_calls_max", "N", "Maximum number of in-flight calls per connection to the etcd port.",
              "Further calls are refused (too many requests). All watches of one stream are one call."},
             1'000'000'000, [](Settings& s) -> auto& { return s.etcd.calls_per_connection; }),
+      whole({"etcd_streams_max", "N", "Number of in-flight calls per connection above which clients of etcd wait.",
+             "The calls in JSON of all connections count as one connection. 0: clients do not wait."},
+            1'000'000'000, [](Settings& s) -> auto& { return s.etcd.streams; }),
+      boolean({"etcd_json", "", "Serve the calls of etcd in JSON too, and not only in gRPC.", ""},
+              [](Settings& s) -> auto& { return s.has_etcd_json; }),
       milliseconds({"etcd_progress_interval", "MS", "Interval of the progress notices to a quiet watch of etcd.",
                     "In milliseconds, 100 to 3600000. Only watches with progress_notify get them."},
                    100, [](Settings& s) -> auto& { return s.etcd.progress_interval; }),
@@ -414,8 +242,11 @@ std::vector<Setting> log_output() {
               "admin: changes of groups, members and roles, and refused requests. writes: also writes of keys.\n"
               "Without TLS, clients have no names, and nothing is logged."},
              audits, [](Settings& s) -> auto& { return s.host.host.audit; }),
-      choice({"log_format", "FORMAT", "Format of the log lines on stderr: text, or json (one object per line).", ""},
+      choice({"log_format", "FORMAT", "Format of the log lines on stderr: text, or json (one object per line).",
+              "etcd: JSON with the keys and levels of the log of etcd."},
              log_formats, [](Settings& s) -> auto& { return s.log_format; }),
+      list({"log_output", "FILE,...", "Where the log lines go: stderr, stdout, or the end of files.", ""},
+           [](Settings& s) -> auto& { return s.log_outputs; }),
   };
 }
 
@@ -425,7 +256,7 @@ const std::vector<Setting>& all_settings() {
   static const std::vector<Setting> all = [] {
     std::vector<Setting> gathered;
     for (auto part : {addresses_and_directories(), security(), timeouts_and_log(), snapshots(), threads(), limits(),
-                      log_output()}) {
+                      log_output(), settings_for_etcd()}) {
       for (Setting& one : part) gathered.push_back(std::move(one));
     }
     return gathered;

@@ -56,15 +56,29 @@ Limits limits_of_transport(const PortLimits& port) {
   Limits limits;
   limits.connections = port.connections;
   limits.calls_per_connection = port.calls_per_connection;
+  limits.streams = port.streams;
   limits.request_bytes = port.request_bytes;
   limits.message_bytes = port.request_bytes + message_overhead;
   return limits;
+}
+
+std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
+  std::array<char, 256> machine{};
+  ::gethostname(machine.data(), machine.size() - 1);
+  std::vector<std::string> names{machine.data()};
+  for (const net::Url& url : urls) {
+    if (const auto address = net::parse_address(url.address)) names.push_back(address->host);
+  }
+  return names;
 }
 
 }  // namespace
 
 // The thread is the last member, so it stops first.
 struct FrontEnd::World {
+  [[nodiscard]] Result<> open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
+                                    Methods methods);
+
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<host::EmbeddedNetwork> network;
   std::unique_ptr<host::EmbeddedAccess> access;
@@ -75,8 +89,32 @@ struct FrontEnd::World {
   std::unique_ptr<ClientUrls> urls;
   std::unique_ptr<NodeHealth> health;
   std::unique_ptr<http::Port> port;
+  std::unique_ptr<http::Port> metrics_port;  // null: there is none
   std::optional<net::LoopThread> thread;
 };
+
+// The metrics port is the same service without methods, so it has all pages, and connections of its own.
+Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
+                                     Methods methods) {
+  http::PortOptions wanted{.name = "etcd API",
+                           .listen = options.listen,
+                           .tls = host.tls(),
+                           .has_http2 = true,
+                           .log = options.log,
+                           .has_roles = host.tls() != nullptr};
+  auto opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, service, std::move(methods)));
+  if (!opened) return fail(opened);
+  port = std::move(*opened);
+  if (options.metrics_listen.empty()) return {};
+  wanted.name = "metrics port";
+  wanted.listen = options.metrics_listen;
+  service.has_json = false;
+  service.instead = [](std::string_view) { return "this port serves only probes and metrics; use a client URL"; };
+  opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, std::move(service), Methods()));
+  if (!opened) return fail(opened);
+  metrics_port = std::move(*opened);
+  return {};
+}
 
 FrontEnd::FrontEnd(std::unique_ptr<World> world) : world_(std::move(world)) {}
 
@@ -93,8 +131,14 @@ void FrontEnd::send_away() {
 
 const std::string& FrontEnd::address() const { return world_->port->address(); }
 
+const std::vector<net::Url>& FrontEnd::urls() const { return world_->port->urls(); }
+
+std::vector<net::Url> FrontEnd::metrics_urls() const {
+  return world_->metrics_port == nullptr ? std::vector<net::Url>() : world_->metrics_port->urls();
+}
+
 Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::EmbeddedHost& host) {
-  const auto listen = net::parse_address(options.listen);
+  const auto listen = http::urls_of(options.listen, false);
   if (!listen) return fail(listen);
   auto world = std::make_unique<World>();
   auto loop = net::EventLoop::open();
@@ -133,19 +177,16 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   const auto problem = [&group = *world->group] { return group.leader_problem(); };
   const auto health = [&node = *world->health] { return node.now(); };
   add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
-  std::array<char, 256> machine{};
-  ::gethostname(machine.data(), machine.size() - 1);
   ServiceOptions service{.limits = limits_of_transport(options.limits),
                          .version = etcd_version,
-                         .own_names = {listen->host, machine.data()},
+                         .own_names = own_names_of(*listen),
                          .instead = instead_of,
                          .problem = problem,
-                         .health = health};
-  auto port = http::Port::open(
-      {.name = "etcd API", .listen = options.listen, .tls = host.tls(), .has_http2 = true, .log = options.log},
-      *world->loop, std::make_unique<Service>(*world->loop, std::move(service), std::move(methods)));
-  if (!port) return fail(port);
-  world->port = std::move(*port);
+                         .health = health,
+                         .has_json = options.has_json};
+  if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
+    return fail(open);
+  }
   auto thread = net::LoopThread::start(*world->loop);
   if (!thread) return fail(thread);
   world->thread.emplace(std::move(*thread));

@@ -6,22 +6,26 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
+#include "zraft/net/url.h"
 
 namespace zraft::etcd {
 
 class FrontEnd {
  public:
   struct Options {
-    std::string listen = {};     // "HOST:PORT"; port 0: any free one
+    std::string listen = {};     // "HOST:PORT", or URLs with commas; port 0: any free one
     std::string group = "kv";    // whose keys the clients see
     std::string directory = {};  // for the file with the addresses of the members; empty: there is none
     PortLimits limits = {};
     LogSink log = {};
+    std::string metrics_listen = {};  // URLs that serve only the probes and the metrics
+    bool has_json = true;             // false: calls need gRPC
   };
 
   // Serves until it is destroyed. Requires: the host outlives it. Errors: bad_request, io (it cannot listen there).
@@ -34,7 +38,10 @@ class FrontEnd {
   // seconds. See http::Port.
   void send_away();
 
-  [[nodiscard]] const std::string& address() const;  // "HOST:PORT", with the real port
+  // With the real ports.
+  [[nodiscard]] const std::string& address() const;  // the first "HOST:PORT"; empty: there are only Unix sockets
+  [[nodiscard]] const std::vector<net::Url>& urls() const;
+  [[nodiscard]] std::vector<net::Url> metrics_urls() const;
 
  private:
   struct World;

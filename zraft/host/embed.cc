@@ -136,6 +136,7 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
                  .inbound_max = options.host.client_links_max + options.host.greeting_links_max + host_links_max,
                  .inbound_bytes_max = options.inbound_bytes_max,
                  .tls = std::move(tls),
+                 .is_unix = options.uses_unix_sockets,
              });
   return {};
 }
@@ -148,6 +149,7 @@ struct EmbeddedHost::World {
   // The reason why a call that waits for the host would never return, or nothing.
   [[nodiscard]] Result<> check_wait(bool is_possible) const;
   [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& log_sink);
+  [[nodiscard]] Result<> listen_also(const std::vector<std::string>& addresses);
   [[nodiscard]] Result<> run_loops();
   void post(node::Task task);
   void submit(net::Request request, Host::Answer answer);
@@ -159,6 +161,7 @@ struct EmbeddedHost::World {
   const ::pid_t process = ::getpid();
   std::string address;
   std::shared_ptr<net::TlsContext> tls;
+  bool uses_unix_sockets = false;
 
   std::mutex stopping;  // held by the call that stops the host; others wait for it
   std::mutex mutex;     // guards the next six members
@@ -172,6 +175,7 @@ struct EmbeddedHost::World {
   std::mutex speaking;  // for the log sink, which gets one line at a time
   std::vector<ShardWorld> shards;
   std::unique_ptr<Host> host;
+  std::vector<std::unique_ptr<node::Listener>> further_listeners;
 };
 
 Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends& backends, const LogSink& log_sink) {
@@ -228,6 +232,8 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   if (!running) return std::unexpected(naming(options.data_dir, running.error()));
   host = std::move(*running);
   address = host->address();
+  uses_unix_sockets = options.uses_unix_sockets;
+  if (Result<> opened = listen_also(options.listen_also); !opened) return opened;
   if (one_at_a_time) {
     one_at_a_time(LogLevel::info,
                   "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
@@ -240,6 +246,16 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   const auto is_told_to_stop = [this] { return ending && ending->has_value(); };
   has_news.wait(lock, [&] { return loading || is_told_to_stop(); });
   if (loading && !*loading) return std::unexpected(naming(log_dir, loading->error()));
+  return {};
+}
+
+Result<> EmbeddedHost::World::listen_also(const std::vector<std::string>& addresses) {
+  for (const std::string& further : addresses) {
+    auto listener = shards.front().network->listen(
+        further, [this](std::unique_ptr<node::Link> link) { host->accept(std::move(link)); });
+    if (!listener) return fail(listener);
+    further_listeners.push_back(std::move(*listener));
+  }
   return {};
 }
 
@@ -329,6 +345,7 @@ void EmbeddedHost::World::stop() {
   const std::lock_guard only_once(stopping);
   for (std::size_t number = 1; number < shards.size(); ++number) shards[number].thread.reset();
   const auto close = [this] {
+    further_listeners.clear();
     host.reset();
     for (ShardWorld& shard : shards) shard.network.reset();
   };
@@ -396,6 +413,7 @@ Result<std::unique_ptr<EmbeddedHost>> EmbeddedHost::start(EmbedOptions options, 
 
 const std::string& EmbeddedHost::address() const { return world_->address; }
 const std::shared_ptr<net::TlsContext>& EmbeddedHost::tls() const { return world_->tls; }
+bool EmbeddedHost::uses_unix_sockets() const { return world_->uses_unix_sockets; }
 
 void EmbeddedHost::post(std::move_only_function<void(Host&)> task) {
   if (world_->is_in_child()) return;

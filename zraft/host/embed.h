@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/log_sink.h"
@@ -56,6 +57,9 @@ struct EmbedOptions {
   bool catch_signals = false;
   // How long start() waits for a data directory that is in use, for example by a process that was just killed.
   Duration busy_patience = Duration::seconds(2);
+  std::vector<std::string> listen_also = {};  // further addresses that serve like Options::listen
+  // true: the "host:port" of each host is the name of a Unix socket in the working directory.
+  bool uses_unix_sockets = false;
 };
 
 class EmbeddedHost {
@@ -95,6 +99,7 @@ class EmbeddedHost {
 
   // The certificates of this host, for other servers and clients in the process. Null: no TLS.
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
+  [[nodiscard]] bool uses_unix_sockets() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(std::move_only_function<void(Host&)> task);
   // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host

@@ -17,7 +17,7 @@ class EmbeddedNetwork final : public node::Network {
  public:
   // The host and the loop must outlive it.
   EmbeddedNetwork(EmbeddedHost& host, net::EventLoop& loop)
-      : host_(host), loop_(loop), tcp_(loop, {.tls = host.tls()}) {}
+      : host_(host), loop_(loop), tcp_(loop, {.tls = host.tls(), .is_unix = host.uses_unix_sockets()}) {}
 
   Result<std::unique_ptr<node::Listener>> listen(const std::string& address,
                                                  std::function<void(std::unique_ptr<node::Link>)> accept) override {

@@ -42,6 +42,8 @@ bool Connection::choose_protocol(BytesView& input) {
   return true;
 }
 
+const node::Principal* Connection::client() const { return principal() != nullptr ? principal() : all_.stranger(); }
+
 void Connection::want_flush() {
   count_unread();
   count_memory();

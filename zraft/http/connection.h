@@ -26,7 +26,7 @@ class Connection final : public net::TcpConnection, public Outlet {
   void stop();       // tells the client that the server stops, if that needs no waiting
 
   void want_flush() override;
-  [[nodiscard]] const node::Principal* client() const override { return principal(); }
+  [[nodiscard]] const node::Principal* client() const override;
   [[nodiscard]] std::string client_address() const override { return remote(); }
   [[nodiscard]] std::string date() const override;
   [[nodiscard]] bool is_spare() const override { return is_spare_; }

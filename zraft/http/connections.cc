@@ -29,6 +29,7 @@ Connections::Connections(net::EventLoop& loop, const PortOptions& options, std::
     : loop_(loop),
       name_(options.name),
       log_(options.log),
+      has_roles_(options.has_roles),
       application_(std::move(application)),
       shared_(std::make_shared<net::TcpConnections>(
           loop, net::TcpConnections::Settings{.inbound_bytes_max = application_->limits().memory_bytes,
@@ -38,7 +39,7 @@ Connections::Connections(net::EventLoop& loop, const PortOptions& options, std::
 
 Connections::~Connections() { stop(); }
 
-void Connections::accept(int socket, std::string remote) {
+void Connections::accept(int socket, std::string remote, Connection::Encryption encryption) {
   const std::size_t connections_max = application_->limits().connections;
   const std::size_t regular = connections_.size() - spares_.size();
   const bool lacks_descriptors = net::is_one_too_many(socket);
@@ -56,7 +57,7 @@ void Connections::accept(int socket, std::string remote) {
   connection->position = connections_.size();
   connections_.push_back(connection);
   check_later();
-  connection->open(socket);
+  connection->open(socket, encryption);
 }
 
 // Closes the connection whose client has been silent for the longest time, so hostile clients cannot keep others out.

@@ -23,12 +23,13 @@ class Connections : public std::enable_shared_from_this<Connections> {
   Connections(const Connections&) = delete;
   Connections& operator=(const Connections&) = delete;
 
-  void accept(int socket, std::string remote);
+  void accept(int socket, std::string remote, Connection::Encryption encryption);
   void send_away(std::move_only_function<void()> done);  // see Port
   void stop();                                           // closes all
 
   // For the connections.
   [[nodiscard]] Application& application() { return *application_; }
+  [[nodiscard]] const node::Principal* stranger() const { return has_roles_ ? &nameless_ : nullptr; }
   void remove(const Connection& connection);
   [[nodiscard]] std::size_t write_size() const;  // bytes that a connection may put into its queue at once
   [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
@@ -44,6 +45,8 @@ class Connections : public std::enable_shared_from_this<Connections> {
   net::EventLoop& loop_;
   const std::string name_;
   const LogSink log_;
+  const bool has_roles_;
+  const node::Principal nameless_ = {};
   const std::unique_ptr<Application> application_;
   const std::shared_ptr<net::TcpConnections> shared_;
   std::vector<std::shared_ptr<Connection>> connections_;

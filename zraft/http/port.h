@@ -7,12 +7,14 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
 #include "zraft/http/application.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tls.h"
+#include "zraft/net/url.h"
 
 namespace zraft::net {
 class TcpAcceptor;
@@ -24,11 +26,15 @@ class Connections;
 
 struct PortOptions {
   std::string name = {};                      // for messages, for example "admin port"
-  std::string listen = {};                    // "HOST:PORT"; port 0: any free one
-  std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS
+  std::string listen = {};                    // "HOST:PORT", or URLs with commas; port 0: any free one
+  std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS. Of URLs, only https and unixs use it
   bool has_http2 = false;                     // offers it to clients with TLS
   LogSink log = {};                           // for problems of the port; may be null
+  bool has_roles = false;  // a client without a certificate counts as one without a name, which roles limit
 };
+
+// The URLs that PortOptions::listen stands for. `has_tls`: for "HOST:PORT". Errors: bad_request.
+[[nodiscard]] Result<std::vector<net::Url>> urls_of(const std::string& listen, bool has_tls);
 
 class Port {
  public:
@@ -44,14 +50,18 @@ class Port {
   // present requests are answered, or after Limits::farewell_time. Watches and other streams go on until the end.
   void send_away(std::move_only_function<void()> done);
 
-  [[nodiscard]] const std::string& address() const { return address_; }  // with the real port
+  // With the real ports.
+  [[nodiscard]] const std::vector<net::Url>& urls() const { return urls_; }
+  [[nodiscard]] const std::string& address() const { return address_; }  // the first "HOST:PORT"; empty: there is none
 
  private:
-  Port(std::shared_ptr<Connections> connections, std::unique_ptr<net::TcpAcceptor> acceptor);
+  explicit Port(std::shared_ptr<Connections> connections);
+  [[nodiscard]] Result<> listen(net::EventLoop& loop, const std::string& name, net::Url url, bool has_both_forms);
 
   const std::shared_ptr<Connections> connections_;
-  std::unique_ptr<net::TcpAcceptor> acceptor_;  // null after send_away()
-  const std::string address_;
+  std::vector<std::unique_ptr<net::TcpAcceptor>> acceptors_;  // empty after send_away()
+  std::vector<net::Url> urls_;
+  std::string address_;
 };
 
 }  // namespace zraft::http

@@ -3,6 +3,7 @@
 // See tcp_acceptor.h. The callbacks of the loop own the state, because one of them may destroy the acceptor.
 #include "zraft/net/tcp_acceptor.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,6 +14,16 @@ namespace zraft::net {
 namespace {
 
 constexpr int connections_per_turn = 64;
+
+// A process that was killed leaves its socket behind.
+void remove_dead_socket(const std::string& path, const Endpoint& endpoint) {
+  struct stat status {};
+  if (::lstat(path.c_str(), &status) != 0 || !S_ISSOCK(status.st_mode)) return;
+  const int probe = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (probe < 0) return;
+  if (::connect(probe, endpoint.address(), endpoint.size) != 0 && errno == ECONNREFUSED) ::unlink(path.c_str());
+  ::close(probe);
+}
 
 }  // namespace
 
@@ -26,6 +37,7 @@ class TcpAcceptor::Listening : public std::enable_shared_from_this<Listening> {
 
   // Returns 0 or the error.
   [[nodiscard]] int open(const Endpoint& endpoint);
+  void remove_at_end(std::string path) { path_ = std::move(path); }
   void wait();
   void stop();
   [[nodiscard]] std::uint16_t port() const { return local_endpoint(socket_).to_address().port; }
@@ -39,6 +51,7 @@ class TcpAcceptor::Listening : public std::enable_shared_from_this<Listening> {
   const Take take_;
   const Report report_;
   int socket_ = -1;
+  std::string path_;  // of a Unix socket
   node::TimerId timer_;
 };
 
@@ -80,6 +93,7 @@ void TcpAcceptor::Listening::stop() {
   loop_.cancel(timer_);
   if (socket_ < 0) return;
   loop_.forget(socket_);
+  if (!path_.empty()) ::unlink(path_.c_str());
   ::close(std::exchange(socket_, -1));
 }
 
@@ -102,6 +116,21 @@ Result<std::unique_ptr<TcpAcceptor>> TcpAcceptor::listen(EventLoop& loop, const 
   listening->wait();
   wanted->port = listening->port();
   return std::unique_ptr<TcpAcceptor>(new TcpAcceptor(std::move(listening), to_text(*wanted)));
+}
+
+Result<std::unique_ptr<TcpAcceptor>> TcpAcceptor::listen_at_path(EventLoop& loop, const std::string& path,
+                                                                 Duration pause, Take take, Report report) {
+  const auto endpoint = unix_endpoint(path);
+  if (!endpoint) return fail(endpoint);
+  remove_dead_socket(path, *endpoint);
+  auto listening = std::make_shared<Listening>(loop, pause, std::move(take), std::move(report));
+  if (const int error = listening->open(*endpoint); error != 0) {
+    return fail(Code::io, "cannot listen on " + path + ": " + std::system_category().message(error) +
+                              "; choose an unused path in a directory that this process may write");
+  }
+  listening->remove_at_end(path);
+  listening->wait();
+  return std::unique_ptr<TcpAcceptor>(new TcpAcceptor(std::move(listening), path));
 }
 
 }  // namespace zraft::net

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Accepts TCP connections on one address. Part of tcp_network.
+// Accepts connections on one TCP address, or on a Unix socket. Part of tcp_network.
 #pragma once
 
 #include <functional>
@@ -22,6 +22,9 @@ class TcpAcceptor {
   // descriptors. `report` is told of each; may be null. The loop must outlive the acceptor. Errors: io, bad_request.
   static Result<std::unique_ptr<TcpAcceptor>> listen(EventLoop& loop, const std::string& address, Duration pause,
                                                      Take take, Report report = {});
+  // The same for a Unix socket. Replaces a socket on which nobody listens any more, and removes its own at the end.
+  static Result<std::unique_ptr<TcpAcceptor>> listen_at_path(EventLoop& loop, const std::string& path, Duration pause,
+                                                             Take take, Report report = {});
   ~TcpAcceptor();  // stops listening
   TcpAcceptor(const TcpAcceptor&) = delete;
   TcpAcceptor& operator=(const TcpAcceptor&) = delete;

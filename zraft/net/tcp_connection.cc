@@ -24,6 +24,7 @@ constexpr std::size_t small_max = std::size_t{64} << 10;
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
 constexpr int fill_turn_max = 16;
 constexpr int read_turn_max = 4;  // in full buffers
+constexpr char handshake_record = 0x16;
 
 }  // namespace
 
@@ -38,6 +39,7 @@ TcpConnection::~TcpConnection() { shut(); }
 
 void TcpConnection::dial(Duration timeout) {
   dialer_ = std::make_unique<TcpDialer>(shared_->loop, shared_->resolver, remote_, timeout);
+  if (shared_->settings.is_unix) dialer_->use_unix_socket();
   dialer_->start([self = shared_from_this()](Result<int> socket) {
     self->dialer_.reset();
     if (!socket) return self->close(socket.error());
@@ -46,17 +48,25 @@ void TcpConnection::dial(Duration timeout) {
   });
 }
 
-void TcpConnection::open(int socket) {
+void TcpConnection::open(int socket, Encryption encryption) {
   socket_ = socket;
   state_ = State::open;
   set_options(socket_);
   if (!is_inbound_) use_short_timeout();
-  if (has_tls()) {
-    auto tls = shared_->settings.tls->begin(!is_inbound_, shared_->loop.now(), shared_->settings.is_http);
-    if (!tls) return close(tls.error());
-    tls_ = std::move(*tls);
-  }
+  may_begin_tls_ = has_tls() && encryption == Encryption::by_client;
+  if (has_tls() && encryption == Encryption::always && !begin_tls()) return;
   watch_socket();
+}
+
+// Returns false if the connection is closed.
+bool TcpConnection::begin_tls() {
+  auto tls = shared_->settings.tls->begin(!is_inbound_, shared_->loop.now(), shared_->settings.is_http);
+  if (tls) {
+    tls_ = std::move(*tls);
+  } else {
+    close(tls.error());
+  }
+  return is_open();
 }
 
 void TcpConnection::use_short_timeout() {
@@ -264,6 +274,7 @@ TcpConnection::Next TcpConnection::on_received(std::ptrdiff_t size, std::span<ch
     return Next::nothing;
   }
   const BytesView input(buffer.data(), static_cast<std::size_t>(size));
+  if (std::exchange(may_begin_tls_, false) && input.front() == handshake_record && !begin_tls()) return Next::nothing;
   if (!(tls_ == nullptr ? give(input) : decrypt(input))) return Next::nothing;
   count_memory();
   return input.size() < buffer.size() ? Next::wait : Next::read_more;

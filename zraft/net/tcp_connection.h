@@ -35,6 +35,7 @@ struct TcpConnections {
     std::string advice = {};            // what somebody can do who has reached this limit
     std::shared_ptr<TlsContext> tls = {};
     bool is_http = false;  // see TlsContext::begin()
+    bool is_unix = false;  // see NetworkSettings
   };
   TcpConnections(EventLoop& its_loop, Settings its_settings) : loop(its_loop), settings(std::move(its_settings)) {}
 
@@ -61,8 +62,11 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   TcpConnection(const TcpConnection&) = delete;
   TcpConnection& operator=(const TcpConnection&) = delete;
 
-  void dial(Duration timeout);  // connects to remote()
-  void open(int socket);        // takes a connected socket
+  // Whether a connection uses the TLS of the settings. by_client: if its first byte is that of a handshake.
+  enum class Encryption : std::uint8_t { always, never, by_client };
+
+  void dial(Duration timeout);                                        // connects to remote()
+  void open(int socket, Encryption encryption = Encryption::always);  // takes a connected socket
   void close(const Error& why);
   void close_soon(const Error& why);  // in a task of its own
 
@@ -129,6 +133,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   static void read_together(TcpConnections& shared);
   static std::vector<std::shared_ptr<TcpConnection>> take_some(std::span<const std::weak_ptr<TcpConnection>>& waiting);
 
+  [[nodiscard]] bool begin_tls();
   void watch_socket();
   void read_soon();
   [[nodiscard]] bool prepare_send();
@@ -152,6 +157,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   std::unique_ptr<TlsStream> tls_;     // null: no TLS
   SendQueue queue_;
   std::size_t counted_bytes_ = 0;  // in TcpConnections::inbound_bytes
+  bool may_begin_tls_ = false;     // until the first byte has arrived
   bool is_flush_wanted_ = false;
   bool is_read_wanted_ = false;
   bool is_waiting_to_write_ = false;  // the kernel's buffer is full

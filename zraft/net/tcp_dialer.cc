@@ -30,6 +30,7 @@ class TcpDialer::Attempt : public std::enable_shared_from_this<Attempt> {
 
   void start(Done done);
   void give_up();
+  void use_unix_socket() { is_unix_ = true; }
 
  private:
   void begin();
@@ -47,6 +48,7 @@ class TcpDialer::Attempt : public std::enable_shared_from_this<Attempt> {
   TcpResolver& resolver_;
   const std::string address_;
   const Duration timeout_;
+  bool is_unix_ = false;
   Done done_;
   std::vector<int> sockets_;         // that are being connected
   std::vector<Endpoint> endpoints_;  // still to try, in reverse order
@@ -65,6 +67,12 @@ void TcpDialer::Attempt::start(Done done) {
 
 void TcpDialer::Attempt::begin() {
   if (done_ == nullptr) return;
+  if (is_unix_) {
+    const auto endpoint = unix_endpoint(address_);
+    if (!endpoint) return finish(fail(endpoint));
+    endpoints_ = {*endpoint};
+    return try_next();
+  }
   auto address = parse_address(address_);
   if (!address) return finish(fail(address));
   if (address->port == 0) return finish(fail(Code::bad_request, address_ + ": invalid port; use the port of the node"));
@@ -155,6 +163,8 @@ TcpDialer::TcpDialer(EventLoop& loop, TcpResolver& resolver, std::string address
     : attempt_(std::make_shared<Attempt>(loop, resolver, std::move(address), timeout)) {}
 
 TcpDialer::~TcpDialer() { attempt_->give_up(); }
+
+void TcpDialer::use_unix_socket() { attempt_->use_unix_socket(); }
 
 void TcpDialer::start(Done done) { attempt_->start(std::move(done)); }
 

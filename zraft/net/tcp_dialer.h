@@ -27,6 +27,8 @@ class TcpDialer {
 
   // Call only once. `done` is called after this returns, and may destroy the dialer. Errors: io, bad_request.
   void start(Done done);
+  // Makes the address the path of a Unix socket. Call it before start().
+  void use_unix_socket();
 
  private:
   class Attempt;

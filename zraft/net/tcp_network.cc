@@ -174,7 +174,8 @@ TcpNetwork::TcpNetwork(EventLoop& loop, NetworkSettings settings)
           loop, TcpConnections::Settings{.dead_after = settings_.dead_after,
                                          .inbound_bytes_max = settings_.inbound_bytes_max,
                                          .advice = " (inbound_bytes_max)",
-                                         .tls = settings_.tls})) {}
+                                         .tls = settings_.tls,
+                                         .is_unix = settings_.is_unix})) {}
 
 TcpNetwork::~TcpNetwork() = default;
 
@@ -194,7 +195,8 @@ Result<std::unique_ptr<node::Listener>> TcpNetwork::listen(const std::string& ad
       ::close(socket);
     }
   };
-  auto acceptor = TcpAcceptor::listen(connections_->loop, address, settings_.accept_pause, std::move(take));
+  const auto open = settings_.is_unix ? TcpAcceptor::listen_at_path : TcpAcceptor::listen;
+  auto acceptor = open(connections_->loop, address, settings_.accept_pause, std::move(take), {});
   if (!acceptor) return fail(acceptor);
   return std::make_unique<TcpListener>(std::move(*acceptor));
 }

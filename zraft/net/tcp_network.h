@@ -33,6 +33,7 @@ struct NetworkSettings {
   std::size_t inbound_bytes_max = std::size_t{256} << 20;
   std::shared_ptr<TlsContext> tls;                      // null: no TLS
   Duration accept_pause = Duration::milliseconds(100);  // before accepting again without free descriptors
+  bool is_unix = false;  // each address is the name of a Unix socket in the working directory
 };
 
 struct TcpConnections;

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
+#include <sys/un.h>
 
 #include <algorithm>
 #include <array>
@@ -49,11 +50,16 @@ int look_up(const Address& address, int flags, std::vector<Endpoint>& found) {
 }  // namespace
 
 Address Endpoint::to_address() const {
+  if (family() == AF_UNIX) return {.host = "localhost"};
   std::array<char, NI_MAXHOST> host{};
   std::array<char, NI_MAXSERV> port{};
   constexpr int flags = NI_NUMERICHOST | NI_NUMERICSERV;
   if (::getnameinfo(address(), size, host.data(), host.size(), port.data(), port.size(), flags) != 0) return {};
-  return {.host = host.data(), .port = static_cast<std::uint16_t>(std::atoi(port.data()))};
+  // A socket on [::] shows a client of IPv4 as ::ffff:192.0.2.1.
+  const std::string_view name = host.data();
+  const bool is_mapped = name.starts_with("::ffff:") && name.contains('.');
+  return {.host = std::string(is_mapped ? name.substr(name.rfind(':') + 1) : name),
+          .port = static_cast<std::uint16_t>(std::atoi(port.data()))};
 }
 
 bool operator==(const Endpoint& a, const Endpoint& b) {
@@ -71,6 +77,19 @@ Result<std::vector<Endpoint>> resolve(const Address& address) {
   const int error = look_up(address, 0, found);
   if (error == 0 && !found.empty()) return found;
   return fail(Code::io, error == EAI_SYSTEM ? std::system_category().message(errno) : ::gai_strerror(error));
+}
+
+Result<Endpoint> unix_endpoint(const std::string& path) {
+  sockaddr_un address{};
+  if (path.size() >= sizeof address.sun_path) {
+    return fail(Code::bad_request, "the path " + path + " is too long for a Unix socket; use at most " +
+                                       std::to_string(sizeof address.sun_path - 1) + " bytes");
+  }
+  address.sun_family = AF_UNIX;
+  path.copy(address.sun_path, path.size());
+  Endpoint endpoint{.size = sizeof address};
+  std::memcpy(&endpoint.storage, &address, sizeof address);
+  return endpoint;
 }
 
 Endpoint local_endpoint(int socket) {

@@ -15,14 +15,14 @@
 
 namespace zraft::net {
 
-// An IPv4 or IPv6 address with a port.
+// An IPv4 or IPv6 address with a port, or the path of a Unix socket.
 struct Endpoint {
   sockaddr_storage storage{};
   socklen_t size = 0;
 
   [[nodiscard]] const sockaddr* address() const { return reinterpret_cast<const sockaddr*>(&storage); }
   [[nodiscard]] int family() const { return storage.ss_family; }
-  [[nodiscard]] Address to_address() const;
+  [[nodiscard]] Address to_address() const;  // that of a Unix socket is localhost:0
   friend bool operator==(const Endpoint& a, const Endpoint& b);
 };
 
@@ -30,6 +30,8 @@ struct Endpoint {
 [[nodiscard]] std::optional<Endpoint> numeric_endpoint(const Address& address);
 // Blocks while the name is resolved. Returns at least one. Errors: io.
 [[nodiscard]] Result<std::vector<Endpoint>> resolve(const Address& address);
+// Errors: bad_request (the path is too long).
+[[nodiscard]] Result<Endpoint> unix_endpoint(const std::string& path);
 
 [[nodiscard]] Endpoint local_endpoint(int socket);
 [[nodiscard]] Endpoint remote_endpoint(int socket);

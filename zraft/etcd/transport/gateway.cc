@@ -50,7 +50,7 @@ void GatewayCall::start(http::HttpRequest raw) {
                    .text = "refused: the request comes from a web page of another site"});
   }
   const auto name = method_of_path(request.path);
-  if (!name) return show_page(request);
+  if (!name || !service_.options().has_json) return show_page(request);
   // etcd's gateway answers this with the status 501.
   if (request.method != "POST") return finish({.code = Status::Code::unimplemented, .text = "Method Not Allowed"});
   Method* const method = service_.find(*name);
@@ -66,7 +66,17 @@ void GatewayCall::start(http::HttpRequest raw) {
   }
   requires_leader_ = request.requires_leader;
   if (requires_leader_ && service_.has_lost_leader()) return finish(json_no_leader);
-  begin(*method, request);
+  begin_in_turn(*method, std::move(request));
+}
+
+void GatewayCall::begin_in_turn(Method& method, http::HttpRequest request) {
+  if (is_finished()) return;
+  stream_ = service_.take_json_stream();
+  if (stream_ != nullptr) return begin(method, request);
+  service_.loop().wake_at(service_.now() + json_room_pause,
+                          [weak = weak_from_this(), &method, request = std::move(request)]() mutable {
+                            if (const auto self = weak.lock()) self->begin_in_turn(method, std::move(request));
+                          });
 }
 
 void GatewayCall::show_page(const http::Request& request) {
@@ -115,6 +125,7 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
 void GatewayCall::detach() {
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   answer_ = nullptr;
+  stream_.reset();
   waiting_.clear();
   const std::unique_ptr<Call> destroyed = std::exchange(call_, nullptr);
 }
@@ -208,6 +219,7 @@ void GatewayCall::finish(Status status) {
 void GatewayCall::end(Status status) {
   http::HttpAnswer* const answer = std::exchange(answer_, nullptr);
   if (answer == nullptr) return;
+  stream_.reset();
   waiting_.clear();
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   if (status.code == Status::Code::unavailable && deadline_ <= service_.now()) status = json_too_late;

@@ -52,6 +52,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
  private:
   void show_page(const http::Request& request);
   void respond(http::Response response);
+  void begin_in_turn(Method& method, http::HttpRequest request);
   void begin(Method& method, const http::HttpRequest& request);
   [[nodiscard]] bool is_finished() const { return answer_ == nullptr || last_status_.has_value(); }
   void write_waiting();
@@ -63,6 +64,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   const Method* method_ = nullptr;
   std::unique_ptr<Call> call_;
   Service::Presence presence_;
+  Service::Presence stream_;
   Instant deadline_ = Instant::never();
   node::TimerId timer_;  // for the deadline
   bool requires_leader_ = false;

@@ -180,8 +180,9 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
         "nghttp2 has no memory");
   const Limits& limits = service_.limits();
   // A client waits when it has reached the announced number. So it is larger than the limit, which has a clear answer.
+  const std::size_t streams = limits.streams != 0 ? limits.streams : 2 * limits.calls_per_connection;
   const std::array<nghttp2_settings_entry, 3> settings = {{
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(2 * limits.calls_per_connection)},
+      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(streams)},
       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_window},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(limits.header_bytes)},
   }};

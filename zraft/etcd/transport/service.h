@@ -23,6 +23,7 @@ struct Limits : http::Limits {
   Limits() { stall_time = Duration::seconds(10); }
 
   std::size_t calls_per_connection = 10'000;
+  std::size_t streams = 0;                              // see PortLimits
   std::size_t request_bytes = std::size_t{1536} << 10;  // of a call with one request, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // of any message
   // A change of the leader is shorter. Afterwards, calls that need a leader end (the header `hasleader`).
@@ -37,6 +38,7 @@ struct ServiceOptions {
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: it does
   std::function<Health()> health = {};        // for probes. Null: only `problem` counts
+  bool has_json = true;                       // false: of HTTP, only the pages are served
 };
 
 class Service final : public http::Application {
@@ -66,6 +68,12 @@ class Service final : public http::Application {
   [[nodiscard]] const Presence& presence() const { return presence_; }
   [[nodiscard]] bool is_busy() const override { return presence_.use_count() > 1; }
 
+  // A call in JSON holds this while it runs. Null: Limits::streams are running.
+  [[nodiscard]] Presence take_json_stream() const {
+    const auto running = static_cast<std::size_t>(json_streams_.use_count() - 1);
+    return limits().streams == 0 || running < limits().streams ? json_streams_ : nullptr;
+  }
+
   void destroy_later(std::unique_ptr<Call> call);
   // Destroys the ended calls now: a later task would run after the objects that they use have gone.
   void on_stopped() override;
@@ -81,6 +89,7 @@ class Service final : public http::Application {
   const std::shared_ptr<Calls> ended_ = std::make_shared<Calls>();
   Duration without_leader_;
   const Presence presence_ = std::make_shared<const char>();
+  const Presence json_streams_ = std::make_shared<const char>();
   node::Lifetime lifetime_;
 };
 

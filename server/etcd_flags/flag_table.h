@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Every flag of etcd 3.4 to 3.7, and what becomes of it. The parser, the translation, --help and docs/etcd_flags.md all
+// use this table.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace zraft::server::etcd_flags {
+
+enum class Type : std::uint8_t { text, boolean, count, integer, duration };  // count: not negative
+
+enum class Fate : std::uint8_t {
+  honoured,  // becomes a setting of zraftd
+  needless,  // has no meaning here, and is named in the log
+  refused,   // unless it has its default value
+};
+
+struct Flag {
+  std::string_view name = {};
+  Type type = Type::text;
+  std::string_view by_default = {};  // empty: nothing, false or 0
+  bool was_experimental = false;     // also has the name experimental-NAME
+};
+
+// Flags that share a fate.
+struct FlagGroup {
+  Fate fate = Fate::honoured;
+  std::string_view text = {};  // if they are honoured, the settings that they become; otherwise the reason
+  std::vector<Flag> flags = {};
+};
+
+[[nodiscard]] std::span<const FlagGroup> flag_groups();
+// Null: etcd has no such flag.
+[[nodiscard]] const Flag* find_flag(std::string_view name);
+// Whether --feature-gates may name this. No gate has a meaning here.
+[[nodiscard]] bool is_feature_gate(std::string_view name);
+
+[[nodiscard]] std::string help_text();
+[[nodiscard]] std::string markdown_tables();
+
+}  // namespace zraft::server::etcd_flags

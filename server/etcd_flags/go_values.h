@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Values as programs in Go read them from flags. Each function returns nothing for a text that Go refuses.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "zraft/base/time.h"
+
+namespace zraft::server::etcd_flags {
+
+[[nodiscard]] std::optional<bool> parse_boolean(std::string_view text);  // true, T, 1, false, ...
+// With a sign, and with 0x, 0o, 0 or 0b for another base.
+[[nodiscard]] std::optional<std::int64_t> parse_integer(std::string_view text);
+[[nodiscard]] std::optional<Duration> parse_duration(std::string_view text);  // 0, 1.5s, 2h30m, ...
+
+}  // namespace zraft::server::etcd_flags

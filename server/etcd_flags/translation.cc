@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See translation.h.
+#include "server/etcd_flags/translation.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "server/etcd_flags/go_values.h"
+#include "server/etcd_flags/machine.h"
+#include "server/etcd_flags/translator.h"
+#include "zraft/base/checksum.h"
+#include "zraft/net/address.h"
+
+namespace zraft::server::etcd_flags {
+namespace {
+
+// The name of a member of etcd may be any text.
+std::string node_name_of(const std::string& member) {
+  constexpr std::size_t name_max = 64;
+  std::string name = member;
+  for (char& c : name) {
+    if (!net::is_name({&c, 1})) c = '_';
+  }
+  if (name.size() <= name_max) return name;
+  const std::string hash = "-" + std::to_string(crc32c(member));
+  return name.substr(0, name_max - hash.size()) + hash;
+}
+
+void translate_directories(Translator& to) {
+  const GivenFlags& given = to.given();
+  const std::string name = given.text("name");
+  if (name.empty()) return to.refuse("--name is empty; give the member a name");
+  const std::string root = given.text("data-dir").empty() ? name + ".etcd" : given.text("data-dir");
+  const std::string data = root + "/member/zraft";
+  const std::string owner = owner_of(data);  // etcd lets an operator change the name
+  to.set("name", owner.empty() ? node_name_of(name) : owner);
+  to.set("member_name", name);
+  to.set("data", data);
+  to.set("etcd_data", root + "/member");
+  to.copy("wal-dir", "etcd_wal");
+  if (!given.text("wal-dir").empty()) to.set("log_dir", given.text("wal-dir") + "/zraft");
+}
+
+// A number is one of hours or revisions. As in etcd, a time in the mode `revision` counts its nanoseconds.
+void translate_retention(Translator& to) {
+  constexpr std::int64_t amount_max = 1'000'000'000'000;
+  constexpr std::int64_t hours_max = 1'000'000;
+  const std::string mode = to.given().text("auto-compaction-mode");
+  const std::string text = to.given().text("auto-compaction-retention");
+  if (mode != "periodic" && mode != "revision" && !mode.empty()) {
+    return to.refuse("unknown auto-compaction-mode \"" + mode + "\"; use periodic or revision");
+  }
+  if (text.empty()) return;
+  const bool is_number = text.find_first_not_of("0123456789") == std::string::npos;
+  const auto amount = parse_duration(is_number ? text + "ns" : text);
+  if (!amount || amount->ns < 0) {
+    return to.refuse("--auto-compaction-retention: invalid value \"" + text +
+                     "\": use a number, or a time such as 30m");
+  }
+  if (amount->ns == 0) return;
+  if (mode == "revision") return to.set("retention", std::to_string(std::min(amount->ns, amount_max)));
+  if (is_number) return to.set("retention", std::to_string(std::min(amount->ns, hours_max)) + "h");
+  to.set("retention", std::to_string((amount->ns - 1) / Duration::seconds(1).ns + 1) + "s");
+}
+
+void translate_cluster(Translator& to) {
+  to.copy("initial-cluster-state", "initial_cluster_state");
+  to.copy("initial-cluster-token", "initial_cluster_token");
+  to.copy("force-new-cluster", "force_new_cluster");
+  to.copy("strict-reconfig-check", "strict_reconfig_check");
+  to.copy("max-learners", "learners_max");
+  to.set("quota", std::to_string(std::max<std::int64_t>(to.given().number("quota-backend-bytes"), 0)));
+  translate_retention(to);
+}
+
+void translate_raft(Translator& to) {
+  constexpr std::int64_t election_ms_max = 50'000;
+  constexpr std::int64_t heartbeats_min = 5;  // in an election timeout
+  const std::int64_t heartbeat = to.given().number("heartbeat-interval");
+  const std::int64_t election = to.given().number("election-timeout");
+  if (heartbeat == 0) return to.refuse("--heartbeat-interval is 0; use at least 1 ms");
+  if (election > election_ms_max) return to.refuse("--election-timeout is too long; use at most 50000 ms");
+  if (election / heartbeats_min < heartbeat) {
+    return to.refuse("--election-timeout is less than 5 times --heartbeat-interval; raise it, or lower the other");
+  }
+  to.copy("election-timeout", "election_timeout");
+  to.copy("heartbeat-interval", "heartbeat_interval");
+  if (to.given().is_on("unsafe-no-fsync")) to.set("log_sync_mode", "dirty");
+}
+
+struct Range {
+  std::int64_t least;
+  std::int64_t most;
+};
+
+// 0 keeps the default of zraftd. A value outside of its range does not stop a node that etcd would have started.
+void set_within(Translator& to, std::string_view flag, std::string_view setting, Range range) {
+  const bool is_time = find_flag(flag)->type == Type::duration;
+  const std::int64_t wanted = is_time ? to.given().duration(flag).to_milliseconds() : to.given().number(flag);
+  if (wanted == 0) return;
+  const std::string value = std::to_string(std::clamp(wanted, range.least, range.most));
+  to.set(setting, value);
+  if (wanted >= range.least && wanted <= range.most) return;
+  to.note("--" + std::string(flag) + " is outside of the range of zraft, which uses " + value + (is_time ? " ms" : ""));
+}
+
+void translate_limits(Translator& to) {
+  constexpr std::int64_t hour_ms = 3'600'000;
+  constexpr std::int64_t calls_max = 1'000'000'000;
+  set_within(to, "snapshot-count", "max_log_count", {1, 1'000'000'000'000});
+  set_within(to, "max-request-bytes", "etcd_request_bytes_max", {1 << 10, 32 << 20});
+  set_within(to, "max-txn-ops", "etcd_operations_max", {1, 100'000});
+  set_within(to, "watch-progress-notify-interval", "etcd_progress_interval", {100, hour_ms});
+  set_within(to, "warning-unary-request-duration", "slow_request", {1, hour_ms});
+  to.copy("enable-grpc-gateway", "etcd_json");
+  const std::int64_t streams = to.given().number("max-concurrent-streams");
+  if (streams == 0 || streams > calls_max) return;  // the default of etcd is the largest number
+  const auto usual = static_cast<std::int64_t>(etcd::PortLimits().calls_per_connection);
+  to.set("etcd_streams_max", std::to_string(streams));
+  to.set("etcd_calls_max", std::to_string(std::max(streams, usual)));
+}
+
+void translate_log(Translator& to) {
+  const GivenFlags& given = to.given();
+  const std::string level = given.text("log-level");
+  if (given.is_on("debug")) {
+    to.set("log_level", "debug");
+  } else if (level == "panic" || level == "dpanic" || level == "fatal") {
+    to.set("log_level", "error");
+  } else if (!level.empty()) {
+    to.copy("log-level", "log_level");
+  }
+  const std::string format = given.text("log-format");
+  const std::string logger = given.text("logger");
+  if (format != "json" && format != "console" && !format.empty()) to.refuse("--log-format: use json or console");
+  if (logger != "zap" && logger != "capnslog") to.refuse("--logger: use zap");
+  to.set("log_format", format == "console" || logger == "capnslog" ? "text" : "etcd");
+  auto outputs = net::split_list(given.text(given.has("log-outputs") ? "log-outputs" : "log-output"));
+  for (std::string& output : outputs) {
+    if (output == "default" || output == "systemd/journal") output = "stderr";  // systemd takes it to the journal
+  }
+  std::ranges::sort(outputs);
+  outputs.erase(std::unique(outputs.begin(), outputs.end()), outputs.end());
+  if (!outputs.empty()) to.set("log_output", net::join_list(outputs));
+}
+
+void check_feature_gates(Translator& to) {
+  for (const std::string& gate : net::split_list(to.given().text("feature-gates"))) {
+    std::string pair = gate;
+    std::ranges::replace(pair, '=', ',');
+    const std::vector<std::string> parts = net::split_list(pair);
+    if (parts.size() == 2 && is_feature_gate(parts[0]) && parse_boolean(parts[1])) continue;
+    to.refuse("--feature-gates: invalid gate \"" + gate + "\": use GATE=true or GATE=false, with a gate of etcd 3.7");
+  }
+}
+
+bool has_default(const GivenFlags& given, const Flag& flag) {
+  if (flag.type == Type::boolean) return !given.is_on(flag.name);
+  return given.text(flag.name).empty() || given.text(flag.name) == flag.by_default;
+}
+
+// The notes have no values, because some of these are secrets.
+void name_other_flags(Translator& to) {
+  for (const FlagGroup& group : flag_groups()) {
+    std::string names;
+    for (const Flag& flag : group.flags) {
+      if (group.fate == Fate::honoured || !to.given().has(flag.name)) continue;
+      if (group.fate == Fate::refused && has_default(to.given(), flag)) continue;
+      names.append(names.empty() ? "--" : ", --").append(flag.name);
+    }
+    if (names.empty()) continue;
+    if (group.fate == Fate::refused) {
+      to.refuse(names.append(": ").append(group.text));
+    } else {
+      to.note(names.append(": without effect, because ").append(group.text));
+    }
+  }
+}
+
+}  // namespace
+
+CommandLine translate(const std::vector<std::string>& arguments, const std::vector<std::string>& environment) {
+  CommandLine asked;
+  const GivenFlags given = gather_flags(arguments, environment, asked);
+  if (asked.action == CommandLine::Action::show_help) asked.help = help_text();
+  Translator to(given, asked);
+  if (asked.problems.empty()) check_url_flags(to);
+  if (!asked.problems.empty()) return asked;
+  name_other_flags(to);
+  check_feature_gates(to);
+  translate_directories(to);
+  translate_addresses(to);
+  translate_tls(to);
+  translate_cluster(to);
+  translate_raft(to);
+  translate_limits(to);
+  translate_log(to);
+  if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
+  return asked;
+}
+
+}  // namespace zraft::server::etcd_flags

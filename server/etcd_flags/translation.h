@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Translates the settings of etcd into those of zraftd. It sets them by their names, as a settings file does, so plain
+// zraftd can do all that it can do under the name etcd. Documented in docs/etcd_flags.md.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "server/command_line.h"
+
+namespace zraft::server::etcd_flags {
+
+// `arguments`: after the name of the program. `environment`: each as NAME=VALUE. Changes no file.
+[[nodiscard]] CommandLine translate(const std::vector<std::string>& arguments,
+                                    const std::vector<std::string>& environment);
+
+}  // namespace zraft::server::etcd_flags

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the parts of the translation share: the flags that they read, and the settings that they write.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/command_line.h"
+#include "server/etcd_flags/given_flags.h"
+#include "zraft/net/url.h"
+
+namespace zraft::server::etcd_flags {
+
+class Translator {
+ public:
+  Translator(const GivenFlags& given, CommandLine& asked) : given_(given), asked_(asked) {}
+
+  [[nodiscard]] const GivenFlags& given() const { return given_; }
+  // Sorted, as in etcd. Empty if one is invalid, which check_url_flags() reports.
+  [[nodiscard]] std::vector<net::Url> urls(std::string_view flag) const;
+
+  // Requires: zraftd has this setting. A value that it refuses becomes a problem.
+  void set(std::string_view setting, const std::string& value);
+  // Gives the setting the value of the flag.
+  void copy(std::string_view flag, std::string_view setting);
+  void refuse(std::string problem) { asked_.problems.push_back(std::move(problem)); }
+  void note(std::string text) { asked_.notes.push_back(std::move(text)); }
+
+ private:
+  const GivenFlags& given_;
+  CommandLine& asked_;
+};
+
+// In addresses.cc. translate_addresses() requires that check_url_flags() has found no problem.
+void check_url_flags(Translator& to);
+void translate_addresses(Translator& to);
+// In certificates.cc.
+void translate_tls(Translator& to);
+
+}  // namespace zraft::server::etcd_flags

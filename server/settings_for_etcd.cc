@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The settings with which a node takes the place of an etcd: how it finds its cluster, and the data that it begins
+// with. See settings_table.cc for their form.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "server/setting_kinds.h"
+
+namespace zraft::server {
+namespace {
+
+using ClusterState = etcd::ClusterSettings::State;
+using By = kv::Retention::By;
+
+constexpr Choice<ClusterState> cluster_states[] = {{"new", ClusterState::fresh}, {"existing", ClusterState::existing}};
+
+Result<std::optional<kv::Retention>> parse_retention(std::string_view value) {
+  constexpr std::int64_t second_ms = 1'000;
+  constexpr std::int64_t amount_max = 1'000'000'000'000;
+  if (value.empty()) return std::nullopt;
+  const auto amount = parse_time(value, second_ms, 1, amount_max);
+  if (!amount) {
+    return fail(Code::bad_request, "invalid value \"" + std::string(value) +
+                                       "\": use a number of revisions, or an age such as 90s, 30m or 8h");
+  }
+  const bool has_unit = value.find_first_not_of("0123456789") != std::string_view::npos;
+  return kv::Retention{.by = has_unit ? By::age : By::revisions, .amount = static_cast<std::uint64_t>(*amount)};
+}
+
+Setting retention(const Words& words) {
+  Setting made = setting(words, Setting::Kind::text);
+  made.set = [](Settings& settings, std::string_view value) -> Result<> {
+    const auto parsed = parse_retention(value);
+    if (!parsed) return fail(parsed);
+    settings.cluster.retention = *parsed;
+    return {};
+  };
+  made.show = [](const Settings& settings) {
+    const std::optional<kv::Retention>& chosen = settings.cluster.retention;
+    return toml_string(chosen ? std::to_string(chosen->amount) + (chosen->by == By::age ? "s" : "") : "");
+  };
+  return made;
+}
+
+}  // namespace
+
+std::vector<Setting> settings_for_etcd() {
+  return {
+      text({"initial_cluster", "NAME=URL,...", "First members of the group kv, which then forms by itself.",
+            "Each URL leads to the listen of its node. Empty: an operator creates the groups.\n"
+            "A node that has data ignores it."},
+           [](Settings& s) -> auto& { return s.cluster.initial_cluster; }),
+      choice({"initial_cluster_state", "STATE", "State of the cluster at the first start: new or existing.",
+              "existing: the node joins a group to which it was added, and never founds one."},
+             cluster_states, [](Settings& s) -> auto& { return s.cluster.initial_state; }),
+      text(
+          {"initial_cluster_token", "TEXT", "Text from which the ids of the cluster and its first members follow.", ""},
+          [](Settings& s) -> auto& { return s.cluster.initial_token; }),
+      text({"member_name", "NAME", "Name of this node in initial_cluster and for clients of etcd. Empty: name.", ""},
+           [](Settings& s) -> auto& { return s.cluster.member_name; }),
+      list({"advertise_peer_urls", "URL,...", "URLs at which other nodes reach this one.",
+            "Empty: those that initial_cluster has for its name."},
+           [](Settings& s) -> auto& { return s.cluster.peer_urls; }),
+      list({"advertise_client_urls", "URL,...", "URLs of this node in the list of members that clients of etcd read.",
+            "Empty: the address of etcd_listen."},
+           [](Settings& s) -> auto& { return s.cluster.client_urls; }),
+      text({"etcd_data", "DIR", "Folder `member` of a stopped etcd, with whose data the group kv begins.",
+            "Its files are never changed. Empty: none."},
+           [](Settings& s) -> auto& { return s.cluster.etcd_data; }),
+      text({"etcd_wal", "DIR", "Folder with the WAL of this etcd. Empty: `wal` in etcd_data.", ""},
+           [](Settings& s) -> auto& { return s.cluster.etcd_wal; }),
+      boolean({"force_new_cluster", "", "Remove all other members of the group kv at the start.",
+               "UNSAFE: writes that this node lacks are lost. Use it only if the majority is lost for good."},
+              [](Settings& s) -> auto& { return s.cluster.is_forced_alone; }),
+      boolean({"strict_reconfig_check", "",
+               "Refuse clients of etcd a change of members that leaves no running majority.", ""},
+              [](Settings& s) -> auto& { return s.cluster.has_strict_changes; }),
+      whole({"learners_max", "N", "Maximum number of learners that clients of etcd can add.", ""}, 1'000,
+            [](Settings& s) -> auto& { return s.cluster.learners_max; }),
+      bytes({"quota", "BYTES", "Quota of the group kv. Above it, the alarm NOSPACE of etcd is raised.",
+             "It needs initial_cluster. 0: the quota stays as it is."},
+            [](Settings& s) -> auto& { return s.cluster.quota_bytes; }),
+      retention({"retention", "AMOUNT", "History that the group kv keeps: a number of revisions, or an age such as 8h.",
+                 "It needs initial_cluster. Empty: the retention stays as it is."}),
+  };
+}
+
+}  // namespace zraft::server
