@@ -10,6 +10,10 @@
 #   sudo install -D -o 999 -m 400 -t n1 certs/ca.crt certs/n1.crt certs/n1.key
 #   docker run -d --name n1 -p 7101:7101 -p 2379:2379 -v n1:/var/lib/zraft -v ./n1:/etc/zraft/certs:ro zraft
 # Arguments after `zraft` replace the last line of this file.
+#
+# The image also has etcd (which is zraftd) and Debian's etcdctl in /usr/local/bin. With `--target etcd` it starts as the
+# image of etcd does: as root, who owns etcd's files, and with any command in place of the default one.
+#   docker build -f deploy/Dockerfile -t zraft-etcd --target etcd .
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends make
 COPY . /source
@@ -18,12 +22,20 @@ RUN make -C /source packages
 FROM scratch AS packages
 COPY --from=build /source/build/packages/ /
 
-FROM debian:12-slim
+FROM debian:12-slim AS programs
 RUN --mount=type=bind,from=packages,target=/packages \
   apt-get update && \
   apt-get install -y --no-install-recommends systemd-standalone-sysusers systemd-standalone-tmpfiles \
-    /packages/zraft-server_*.deb /packages/zraft_*.deb && \
+    /packages/zraft-server_*.deb /packages/zraft_*.deb etcd-client && \
+  ln -s /usr/bin/zraftd /usr/local/bin/etcd && \
+  ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl && \
   rm -rf /var/lib/apt/lists/*
+
+FROM programs AS etcd
+EXPOSE 2379 2380
+CMD ["/usr/local/bin/etcd"]
+
+FROM programs
 USER zraft
 VOLUME /var/lib/zraft
 EXPOSE 7101 8101 2379
