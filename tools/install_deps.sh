@@ -17,7 +17,7 @@ lint=(clang-format-19 python3-venv)
 chaos=(iproute2 python3)
 packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
-etcd_test=(iproute2)
+etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
 bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3)
 micro=(libbenchmark-dev)

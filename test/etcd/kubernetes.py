@@ -9,31 +9,70 @@ import http.client
 import json
 import os
 import pathlib
+import shutil
 import ssl
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from nodes import ROOT, Cluster, processes, wait
+from nodes import BUILT, ROOT, Cluster, need, processes, wait
 
+KUBEADM = "1.34.3"
 PATIENCE = 120
 OBJECTS = 30
 COMPACTION = 3  # seconds between two compactions
 TOKEN = "suites"
-HEADERS = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
 MAPS = "/api/v1/namespaces/suites/configmaps"
 SECRETS = "/api/v1/namespaces/suites/secrets"
 SECRET_COUNT, SECRET_BYTES = 285, 1_000_000
 
 
-class ApiServer:
-    def __init__(self, cluster: Cluster, program: pathlib.Path):
-        self.place = cluster.place / "kubernetes"
-        self.place.mkdir()
-        self.port = processes.free_ports(1)[0]
+class Client:
+    """Calls an API server, with the token or with a certificate in `context`."""
+
+    def __init__(self, host: str, port: int, token: str | None):
+        self.host, self.port = host, port
+        self.headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
         self.context = ssl.create_default_context()
         self.context.check_hostname = False
         self.context.verify_mode = ssl.CERT_NONE
+
+    def connect(self) -> http.client.HTTPSConnection:
+        return http.client.HTTPSConnection(self.host, self.port, timeout=PATIENCE, context=self.context)
+
+    def create_all(self, path: str, objects: Iterable[Any]) -> list[dict[str, Any]]:
+        """Returns the objects as they are stored. Uses one connection, because a handshake costs more than a write."""
+        connection, created = self.connect(), []
+        for one in objects:
+            connection.request("POST", path, json.dumps(one), self.headers)
+            answer = connection.getresponse()
+            assert answer.status == http.client.CREATED, f"POST {path}: {answer.status} {answer.read()!r}"
+            created.append(json.load(answer))
+        return created
+
+    def begin(self, method: str, path: str, body: Any = None) -> http.client.HTTPResponse:
+        connection = self.connect()
+        connection.request(method, path, None if body is None else json.dumps(body), self.headers)
+        return connection.getresponse()
+
+    def ask(self, method: str, path: str, body: Any = None, expected: int = 200) -> dict[str, Any]:
+        answer = self.begin(method, path, body)
+        text = answer.read().decode()
+        assert answer.status == expected, f"{method} {path}: {answer.status} {text}"
+        return dict(json.loads(text))
+
+    def events(self, path: str) -> Iterator[tuple[str, dict[str, Any]]]:
+        answer = self.begin("GET", path)
+        while line := answer.readline():
+            event = json.loads(line)
+            yield event["type"], event["object"]
+
+
+class ApiServer(Client):
+    def __init__(self, cluster: Cluster, program: pathlib.Path):
+        self.place = cluster.place / "kubernetes"
+        self.place.mkdir()
+        super().__init__("127.0.0.1", processes.free_ports(1)[0], TOKEN)
         key = self.place / "accounts.key"
         subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
         (self.place / "tokens").write_text(f"{TOKEN},admin,1,system:masters\n")
@@ -69,17 +108,6 @@ class ApiServer:
         self.process.kill()
         self.process.wait()
 
-    def begin(self, method: str, path: str, body: Any = None) -> http.client.HTTPResponse:
-        connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=PATIENCE, context=self.context)
-        connection.request(method, path, None if body is None else json.dumps(body), HEADERS)
-        return connection.getresponse()
-
-    def ask(self, method: str, path: str, body: Any = None, expected: int = 200) -> dict[str, Any]:
-        answer = self.begin(method, path, body)
-        text = answer.read().decode()
-        assert answer.status == expected, f"{method} {path}: {answer.status} {text}"
-        return dict(json.loads(text))
-
     def is_ready(self) -> bool:
         assert self.process.poll() is None, "the API server has ended; see kubernetes.log"
         try:
@@ -87,11 +115,16 @@ class ApiServer:
         except OSError:
             return False
 
-    def events(self, path: str) -> Iterator[tuple[str, dict[str, Any]]]:
-        answer = self.begin("GET", path)
-        while line := answer.readline():
-            event = json.loads(line)
-            yield event["type"], event["object"]
+
+def install_with_kubeadm() -> pathlib.Path:
+    """A directory with kubeadm and the API server of its version. That one is too old to read lists by RangeStream."""
+    place = BUILT / f"kubeadm-{KUBEADM}"
+    if not (place / "bin/kubeadm").exists():
+        if not shutil.which("micromamba"):
+            raise SystemExit("suites: kubeadm comes from conda-forge: install micromamba")
+        packages = [f"kubernetes-{part}={KUBEADM}" for part in ("node", "server")]
+        need(["micromamba", "create", "--yes", "--prefix", place, "--channel", "conda-forge", *packages])
+    return place / "bin"
 
 
 def install(place: pathlib.Path) -> pathlib.Path:
@@ -127,9 +160,10 @@ def check(cluster: Cluster, place: pathlib.Path) -> None:
         server.kill()
 
 
-def lists(server: ApiServer) -> str:
+def lists(server: Client) -> str:
     """Reads all objects in pages, and returns their revision."""
-    names, following, revision = [], "", ""
+    names: list[str] = []
+    following, revision = "", ""
     while following or not names:
         page = server.ask("GET", f"{MAPS}?limit=7&continue={following}")
         names += [one["metadata"]["name"] for one in page["items"]]
@@ -140,7 +174,7 @@ def lists(server: ApiServer) -> str:
     return str(revision)
 
 
-def changes(server: ApiServer, revision: str) -> None:
+def changes(server: Client, revision: str) -> None:
     first = server.ask("GET", f"{MAPS}/m00")
     changed = first | {"data": {"text": "b"}}
     server.ask("PUT", f"{MAPS}/m00", changed)

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import socketserver
 import subprocess
@@ -82,18 +83,20 @@ class ZraftNode(processes.Node):
 
 class EtcdNode(ZraftNode):
     members = ""
+    is_durable = False
+    program: pathlib.Path | None = None  # another one than etcd
 
     def command(self) -> list[str]:
         client, peer = f"http://{self.etcd}", f"http://{self.address}"
         return [
-            str(clusters.etcd_program()),
+            str(self.program or etcd_tools() / "etcd"),
             "--name",
             self.name,
             "--data-dir",
             str(self.data),
             "--log-level",
             "error",
-            "--unsafe-no-fsync",
+            *([] if self.is_durable else ["--unsafe-no-fsync"]),
             "--listen-client-urls",
             client,
             "--advertise-client-urls",
@@ -110,9 +113,11 @@ class EtcdNode(ZraftNode):
 
 class Cluster:
     """Runs while a `with` block does. Its data is in a temporary directory, and its logs stay in `logs`. The flags are
-    for each node, and `revisions` is for the group of zraft."""
+    for each node, `revisions` is for the group of zraft, and `is_durable` makes etcd wait for its disk."""
 
-    def __init__(self, system: str, logs: pathlib.Path, *flags: str, revisions: str = "counted"):
+    def __init__(
+        self, system: str, logs: pathlib.Path, *flags: str, revisions: str = "counted", is_durable: bool = False
+    ):
         self.system, self.logs, self.revisions = system, logs, revisions
         self.restarting = threading.Lock()  # held by a thread that kills and starts nodes
         shutil.rmtree(logs, ignore_errors=True)
@@ -124,12 +129,12 @@ class Cluster:
             kind(f"pifpaf{number}", self.place, port, flags)
             for number, port in enumerate((etcd_port(), *processes.free_ports(2)))
         ]
+        EtcdNode.is_durable = is_durable
         self.endpoints = [node.etcd for node in self.nodes]
         self.lasting_endpoints = self.endpoints  # of nodes that nobody kills
 
     def __enter__(self) -> Self:
         if self.system == "etcd":
-            clusters.fetch_etcd()
             EtcdNode.members = ",".join(f"{node.name}=http://{node.address}" for node in self.nodes)
         try:
             self.start()
@@ -158,6 +163,17 @@ class Cluster:
                 node.kill()
                 shutil.rmtree(node.data)
             self.start()
+
+    def swap(self, numbers: Sequence[int], system: str) -> None:
+        """Stops these nodes of etcd, and starts them with the same flags and the program of this system."""
+        nodes = [node for node in (self.nodes[number] for number in numbers) if isinstance(node, EtcdNode)]
+        for node in nodes:
+            node.signal(signal.SIGTERM)
+        for node in nodes:
+            node.ended()
+        for node in nodes:
+            node.program = link_etcd(self.place / f"{node.name}.bin", system)
+            node.start()
 
     def zraft(self, *arguments: str) -> str:
         hosts = ",".join(node.address for node in self.nodes)

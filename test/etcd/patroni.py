@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Patroni keeps the leader of two PostgreSQL servers in zraft. The database must fail over when its primary is killed,
-# and not when the leader of zraft is. PostgreSQL refuses to run as root, so root starts it as the user postgres.
+# and neither when the leader of zraft is, nor when zraft takes the place of etcd. PostgreSQL refuses to run as root, so
+# root starts it as the user postgres.
 from __future__ import annotations
 
+import contextlib
 import http.client
 import json
 import os
@@ -11,6 +13,7 @@ import pathlib
 import signal
 import subprocess
 import time
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from nodes import Cluster, processes, wait
@@ -18,7 +21,8 @@ from nodes import Cluster, processes, wait
 PATRONI = "4.1.5"
 PYTHON = "/usr/bin/python3"  # The user postgres may not see another one.
 PROGRAMS = pathlib.Path("/usr/lib/postgresql/15/bin")
-TTL = 20  # seconds; the shortest that Patroni takes
+SHORTEST = {"ttl": 20, "retry_timeout": 5}  # seconds; Patroni takes no shorter lease
+DEFAULTS = {"ttl": 30, "retry_timeout": 10}
 PATIENCE = 120
 USER = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
 
@@ -26,7 +30,7 @@ USER = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
 class Database:
     """A PostgreSQL server with its Patroni."""
 
-    def __init__(self, name: str, cluster: Cluster):
+    def __init__(self, name: str, cluster: Cluster, times: dict[str, int]):
         self.name, self.place, self.log = name, cluster.place / name, cluster.logs / f"{name}.log"
         self.port, self.api = processes.free_ports(2)
         self.data = self.place / "data"
@@ -38,7 +42,7 @@ class Database:
             "name": name,
             "restapi": {"listen": f"127.0.0.1:{self.api}", "connect_address": f"127.0.0.1:{self.api}"},
             "etcd3": {"hosts": cluster.endpoints},
-            "bootstrap": {"dcs": {"ttl": TTL, "loop_wait": 1, "retry_timeout": 5}, "initdb": ["data-checksums"]},
+            "bootstrap": {"dcs": {"loop_wait": 1, **times}, "initdb": ["data-checksums"]},
             "postgresql": {
                 "listen": f"127.0.0.1:{self.port}",
                 "connect_address": f"127.0.0.1:{self.port}",
@@ -103,10 +107,9 @@ def install(place: pathlib.Path) -> pathlib.Path:
     return place / "bin/patroni"
 
 
-def check(cluster: Cluster, place: pathlib.Path) -> None:
-    """Raises AssertionError if a failover is missing, or one too many."""
-    patroni = install(place)
-    databases = [Database(name, cluster) for name in ("d1", "d2")]
+@contextlib.contextmanager
+def primary_and_replica(cluster: Cluster, patroni: pathlib.Path, times: dict[str, int]) -> Iterator[list[Database]]:
+    databases = [Database(name, cluster, times) for name in ("d1", "d2")]
     first, second = databases
     if USER:
         subprocess.run(["chown", "-R", "postgres:postgres", *(one.place for one in databases)], check=True)
@@ -118,27 +121,58 @@ def check(cluster: Cluster, place: pathlib.Path) -> None:
         wait.until("the second database is its replica", second.is_replica, PATIENCE)
         first.sql("create table kept (number int)")
         first.sql("insert into kept values (1)")
-        leader_of_zraft_is_killed(cluster, first, second)
-        first.kill()
-        wait.until("the second database is the primary", second.is_primary, PATIENCE)
-        second.sql("insert into kept values (2)")
-        assert second.sql("select number from kept order by 1") == "1\n2", "the new primary has lost a row"
-        first.start(patroni)
-        wait.until("the first database is a replica", first.is_replica, PATIENCE)
+        yield databases
     finally:
         for one in databases:
             one.kill()
 
 
-def leader_of_zraft_is_killed(cluster: Cluster, primary: Database, replica: Database) -> None:
-    leader = wait.until("there is a leader", cluster.leader)
-    leader.kill()
-    killed, timeline = time.time(), primary.state()["timeline"]
+@contextlib.contextmanager
+def primary_stays(primary: Database, replica: Database, ttl: int) -> Iterator[None]:
+    """Raises AssertionError if the primary loses its role during the block, or for the time of its lease after it."""
+
+    def life() -> list[object]:
+        return [primary.state().get(key) for key in ("timeline", "postmaster_start_time")]
+
+    before = life()
+    yield
+    end = time.time() + ttl + 1
     wait.until(
         "the primary has confirmed its role for longer than its lease lasts",
-        lambda: primary.state().get("dcs_last_seen", 0) > killed + TTL + 1,
+        lambda: primary.state().get("dcs_last_seen", 0) > end,
         PATIENCE,
     )
-    assert primary.is_primary() and replica.is_replica(), "the database failed over with the leader of zraft"
-    assert primary.state()["timeline"] == timeline, "the primary was replaced for a while"
-    leader.start()
+    assert primary.is_primary() and replica.is_replica(), "the database has failed over"
+    assert life() == before, "the primary has lost its role for a while"
+
+
+def fail_over(primary: Database, replica: Database) -> None:
+    primary.kill()
+    wait.until("the second database is the primary", replica.is_primary, PATIENCE)
+    replica.sql("insert into kept values (2)")
+    assert replica.sql("select number from kept order by 1") == "1\n2", "the new primary has lost a row"
+
+
+def check(cluster: Cluster, place: pathlib.Path) -> None:
+    """Raises AssertionError if a failover is missing, or one too many."""
+    patroni = install(place)
+    with primary_and_replica(cluster, patroni, SHORTEST) as (first, second):
+        leader = wait.until("there is a leader", cluster.leader)
+        with primary_stays(first, second, SHORTEST["ttl"]):
+            leader.kill()
+        leader.start()
+        fail_over(first, second)
+        first.start(patroni)
+        wait.until("the first database is a replica", first.is_replica, PATIENCE)
+
+
+def check_swap(cluster: Cluster, place: pathlib.Path, system: str, steps: Sequence[Sequence[int]]) -> None:
+    """The same while a cluster of etcd is swapped for this system. Each step has the numbers of the nodes to swap."""
+    # Patroni refuses answers with a lower term than it has seen, so etcd's must not be that of a new cluster.
+    for node in cluster.nodes * 3:
+        cluster.make_leader(node)
+    with primary_and_replica(cluster, install(place), DEFAULTS) as (first, second):
+        with primary_stays(first, second, DEFAULTS["ttl"]):
+            for numbers in steps:
+                cluster.swap(numbers, system)
+        fail_over(first, second)

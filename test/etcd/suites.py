@@ -32,7 +32,7 @@ from dataclasses import dataclass, field
 import end_to_end
 import kubernetes
 import patroni
-from nodes import BUILT, Cluster, LeaderKiller, clusters, need, start_restarter
+from nodes import ALONE, BUILT, Cluster, LeaderKiller, clusters, etcd_tools, need, start_restarter
 
 HERE = pathlib.Path(__file__).resolve().parent
 LONGEST = 1800  # seconds for a suite
@@ -425,8 +425,43 @@ def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outc
     return run_them
 
 
+def deployments(*tests: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
+    """Tests of deployments.py, each in a network of its own."""
+
+    def run_them(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
+        etcd_tools()  # The tests cannot reach a registry.
+        kubernetes.install_with_kubeadm()
+        shutil.rmtree(logs, ignore_errors=True)
+        outcome = Outcome()
+        for test in tests:
+            log = logs / test / "test.log"
+            log.parent.mkdir(parents=True)
+            if run([*ALONE, HERE / "deployments.py", test, arguments.system, log.parent], log) == 0:
+                outcome.passed.append(test)
+            else:
+                outcome.failed[test] = f"see {log}: {log.read_text().strip().splitlines()[-1:]}"
+        return outcome
+
+    return run_them
+
+
+def swap_under_patroni(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
+    outcome = Outcome()
+    for test, steps in {"all_at_once": [[0, 1, 2]], "one_by_one": [[0], [1], [2]]}.items():
+        try:
+            with Cluster("etcd", logs / test, is_durable=True) as cluster:
+                patroni.check_swap(cluster, BUILT / "patroni", arguments.system, steps)
+            outcome.passed.append(test)
+        except AssertionError as problem:
+            outcome.failed[test] = str(problem)
+    return outcome
+
+
 # These start the program `etcd` themselves, so --kill does not apply.
 STARTING_SUITES: dict[str, Callable[[argparse.Namespace, pathlib.Path], Outcome]] = {
+    "deployments": deployments("kubeadm", "compose", "stateful_set"),
+    "swap-kubernetes": deployments("swap_all_at_once", "swap_one_by_one"),
+    "swap-patroni": swap_under_patroni,
     "etcd-common": own_tests("common"),
     "etcd-e2e": own_tests("e2e"),
 }
