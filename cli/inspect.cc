@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "cli/directories.h"
 #include "cli/inspection_report.h"
 #include "cli/output.h"
 #include "zraft/directories/log_check.h"
+#include "zraft/directories/stopped_hosts.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/wal.h"
 
@@ -82,7 +82,7 @@ Result<LogReport> look_at_log(const directories::StoppedHost& host) {
 Result<std::vector<LogReport>> look_at_logs(const Inspect& inspect) {
   std::vector<std::string> log_dirs;
   if (!inspect.apart.empty()) log_dirs.push_back(inspect.apart);
-  auto directories = open_directories({inspect.data}, log_dirs, {});
+  auto directories = directories::open_directories({inspect.data}, log_dirs, {});
   if (!directories) return fail(directories);
   std::vector<LogReport> all;
   for (const directories::StoppedHost& host : directories->hosts) {
@@ -173,7 +173,7 @@ class Looking {
 };
 
 Result<std::vector<SnapshotReport>> look_at_snapshots(const Inspect& inspect) {
-  auto directories = open_directories({inspect.data}, {}, {});
+  auto directories = directories::open_directories({inspect.data}, {}, {});
   if (!directories) return fail(directories);
   std::vector<SnapshotReport> all;
   for (std::size_t at = 0; at < directories->hosts.size(); ++at) {
@@ -181,7 +181,8 @@ Result<std::vector<SnapshotReport>> look_at_snapshots(const Inspect& inspect) {
     if (auto locked = lock(host); !locked) return std::unexpected(naming(host.name, locked.error()));
     auto catalogue = directories::read_catalogue(host.files);
     if (!catalogue) return std::unexpected(naming(host.name, catalogue.error()));
-    const std::string root = inspect.apart.empty() ? host.name : path_of_shard(inspect.apart, directories->shards[at]);
+    const std::string root =
+        inspect.apart.empty() ? host.name : directories::path_of_shard(inspect.apart, directories->shards[at]);
     auto files = directories->open(root);
     if (!files) return fail(files);
     Looking looking(root, **files, inspect.what == Inspect::What::snapshot_verify);

@@ -7,34 +7,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "cli/directories.h"
 #include "cli/output.h"
-#include "zraft/net/system_seed.h"
-#include "zraft/net/worker_pool.h"
+#include "zraft/directories/stopped_hosts.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::cli {
 namespace {
 
-std::vector<std::string> names_of(const Directories& directories) {
+std::vector<std::string> names_of(const directories::Directories& directories) {
   std::vector<std::string> names;
   for (const directories::StoppedHost& host : directories.hosts) names.push_back(host.name);
   return names;
-}
-
-Result<directories::NewGroup> apply(Directories& directories, const Recovery& recovery) {
-  // The tasks of the worker use the files, so the worker is destroyed first.
-  auto worker = net::WorkerPool::start(*directories.loop, 1);
-  if (!worker) return fail(worker);
-  Result<directories::NewGroup> made = fail(Code::stopped, "the event loop ended before the recovery");
-  const auto done = [&](Result<directories::NewGroup> ended) {
-    made = std::move(ended);
-    directories.loop->stop();
-  };
-  const auto work = directories::recover(*directories.loop, **worker, directories.hosts, recovery.survey,
-                                         recovery.chosen, net::seed_of_the_system(), done);
-  directories.loop->run();
-  return made;
 }
 
 // --- output ---
@@ -126,7 +109,7 @@ std::string problem_of(const Recover& recover) {
 }
 
 Outcome run_recover(const Command& command, const Recover& recover) {
-  auto directories = open_directories(recover.data, recover.log_dirs, recover.snapshot_dirs);
+  auto directories = directories::open_directories(recover.data, recover.log_dirs, recover.snapshot_dirs);
   if (!directories) return failed(command, directories.error());
   auto survey = directories::survey(directories->hosts, command.group);
   if (!survey) return failed(command, survey.error());
@@ -140,7 +123,7 @@ Outcome run_recover(const Command& command, const Recover& recover) {
   recovery.losses = directories::losses(recovery.survey, recovery.chosen);
   std::string problems;
   if (recover.applies) {
-    auto made = apply(*directories, recovery);
+    auto made = directories::recover_now(*directories, recovery.survey, recovery.chosen);
     if (!made) return failed(command, made.error());
     for (const std::string& problem : made->problems) problems += "zraft: " + problem + "\n";
     recovery.made = std::move(*made);

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/cluster_start.h"
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
 #include "server/log_lines.h"
@@ -67,6 +68,7 @@ void fit_into_limit_of_files(host::Options& options, const LogSink& log) {
 struct FrontEnds {
   std::unique_ptr<http::AdminServer> admin;
   std::unique_ptr<etcd::FrontEnd> etcd;
+  std::atomic<etcd::FrontEnd*> open_etcd = nullptr;  // the same, for other threads
   std::optional<server::PortKeeper> keeper;
 };
 
@@ -92,10 +94,12 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
                                             .limits = settings.etcd,
                                             .log = log,
                                             .metrics_listen = settings.etcd_metrics_listen,
-                                            .has_json = settings.has_etcd_json},
+                                            .has_json = settings.has_etcd_json,
+                                            .cluster = settings.cluster},
                                            host);
     if (!front_end) return fail(front_end);
     ends.etcd = std::move(*front_end);
+    ends.open_etcd = ends.etcd.get();
     for (const net::Url& url : ends.etcd->urls()) log(LogLevel::info, "API of etcd: " + net::to_text(url));
     for (const net::Url& url : ends.etcd->metrics_urls()) log(LogLevel::info, "probes of etcd: " + net::to_text(url));
     return {};
@@ -127,6 +131,68 @@ host::Backends built_in_backends(const machines::KvLimits& limits) {
           {"rocksdb", [limits](const host::MachinePlace& place) -> Machine {
              return machines::RocksKv::open(place.directory, limits);
            }}};
+}
+
+// Scripts of etcd's users wait for these two lines. Bitnami's takes the first one to mean that the node is a member.
+void say_ready(const net::PeerStatus& member, const LogSink& log) {
+  if (!member.contacts.empty()) log(LogLevel::info, "established TCP streaming connection with remote peer");
+  log(LogLevel::info, "ready to serve client requests (zraft " ZRAFT_VERSION ")");
+}
+
+int cannot_start(const Error& why, const LogSink& log) {
+  log(LogLevel::error, "zraftd cannot start: " + why.text);
+  return exit_failed;
+}
+
+// Stops a node whose disk works.
+void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) {
+  if (ends.etcd != nullptr) ends.etcd->send_away();
+  log(LogLevel::info, "zraftd hands its leadership to other nodes");
+  host.hand_over();
+  // The last requests still need this host.
+  ends.admin.reset();
+  ends.etcd.reset();
+  log(LogLevel::info, "zraftd stops");
+}
+
+int serve(const server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
+          const LogSink& log) {
+  const bool has_cluster = !settings.cluster.initial_cluster.empty();
+  auto candidacy = has_cluster ? server::prepare_cluster(settings, log) : etcd::Candidacy();
+  if (!candidacy) return cannot_start(candidacy.error(), log);
+  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
+  if (!started) return cannot_start(started.error(), log);
+  host::EmbeddedHost& host = **started;
+  std::atomic<bool> is_ready = !has_cluster;
+  FrontEnds ends;
+  if (const auto opened = start_front_ends(ends, given, host, recent_log, log); !opened) {
+    return cannot_start(opened.error(), log);
+  }
+  const auto on_ready = [&](const net::PeerStatus& member) {
+    auto tell = [&is_ready, &log, member] {
+      say_ready(member, log);
+      is_ready = true;
+    };
+    etcd::FrontEnd* const front_end = ends.open_etcd;
+    front_end == nullptr ? tell() : front_end->await_ready(tell);
+  };
+  auto cluster = has_cluster ? server::ClusterThread::start(settings, std::move(*candidacy), host, {on_ready, log})
+                             : std::unique_ptr<server::ClusterThread>();
+  if (!cluster) return cannot_start(cluster.error(), log);
+  const server::HeapTrimmer trimmer;
+  const std::jthread systemd = server::notify_systemd(host, is_ready);
+  const Result<> ended = host.wait();
+  const Result<> kept = has_cluster ? (*cluster)->stop() : Result<>();
+  ends.keeper.reset();
+  if (!kept) log(LogLevel::error, "zraftd cannot go on: " + kept.error().text);
+  if (ended) {
+    stop_gently(ends, host, log);
+  } else {
+    log(LogLevel::error, "zraftd stops, because its disk failed: " + ended.error().text);
+  }
+  host.stop();
+  // A supervisor should not restart a node whose member was removed.
+  return ended && (kept || kept.error().code == Code::not_found) ? 0 : exit_failed;
 }
 
 int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
@@ -162,33 +228,7 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   settings.host.host.check_laws = ZRAFT_CHECK_LAWS;
   settings.host.catch_signals = true;
   settings.host.host.etcd_address.clear();  // until the port is open
-  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
-  if (!started) {
-    log(LogLevel::error, "zraftd cannot start: " + started.error().text);
-    return exit_failed;
-  }
-  FrontEnds ends;
-  if (const Result<> opened = start_front_ends(ends, given, **started, recent_log, log); !opened) {
-    log(LogLevel::error, "zraftd cannot start: " + opened.error().text);
-    return exit_failed;
-  }
-  const server::HeapTrimmer trimmer;
-  const std::jthread systemd = server::notify_systemd(**started);
-  const Result<> ended = (*started)->wait();
-  ends.keeper.reset();
-  if (ended) {
-    if (ends.etcd != nullptr) ends.etcd->send_away();
-    log(LogLevel::info, "zraftd hands its leadership to other nodes");
-    (*started)->hand_over();
-    // The last requests still need this host.
-    ends.admin.reset();
-    ends.etcd.reset();
-    log(LogLevel::info, "zraftd stops");
-  } else {
-    log(LogLevel::error, "zraftd stops, because its disk failed: " + ended.error().text);
-  }
-  (*started)->stop();
-  return ended ? 0 : exit_failed;
+  return serve(settings, given, recent_log, log);
 }
 
 }  // namespace

@@ -63,6 +63,8 @@ std::uint64_t usable_memory() {
   return memory;
 }
 
+std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
+
 void fit_into_memory(host::Options& options, std::uint64_t memory) {
   const host::Options usual;
   options.quota_bytes = memory / quota_share;

@@ -21,6 +21,9 @@
 namespace zraft::server {
 namespace {
 
+constexpr std::chrono::milliseconds ready_patience{10'000};
+constexpr std::chrono::milliseconds ready_pause{10};
+
 // Errors are ignored: systemd restarts a service that it does not hear from.
 void notify(std::string_view state) {
   const char* path = std::getenv("NOTIFY_SOCKET");
@@ -45,15 +48,21 @@ std::chrono::microseconds watchdog_period() {
 
 }  // namespace
 
-std::jthread notify_systemd(host::EmbeddedHost& host) {
-  notify("READY=1");
-  const std::chrono::microseconds pause = watchdog_period() / 2;
-  if (pause.count() <= 0) return {};
-  return std::jthread([&host, pause](const std::stop_token& stop) {
+std::jthread notify_systemd(host::EmbeddedHost& host, const std::atomic<bool>& is_ready) {
+  if (std::getenv("NOTIFY_SOCKET") == nullptr) return {};
+  return std::jthread([&host, &is_ready](const std::stop_token& stop) {
     std::mutex mutex;
     std::condition_variable_any ends;
     std::unique_lock lock(mutex);
-    while (!ends.wait_for(lock, stop, pause, [&stop] { return stop.stop_requested(); })) {
+    const auto goes_on = [&](std::chrono::microseconds pause) {
+      return !ends.wait_for(lock, stop, pause, [&stop] { return stop.stop_requested(); });
+    };
+    for (auto left = ready_patience; !is_ready && left.count() > 0; left -= ready_pause) {
+      if (!goes_on(ready_pause)) return;
+    }
+    notify(is_ready ? "READY=1" : "READY=1\nSTATUS=started before its cluster was ready; see its log");
+    const std::chrono::microseconds pause = watchdog_period() / 2;
+    while (pause.count() > 0 && goes_on(pause)) {
       // Every loop contributes to the answer. If one hangs, the call does not return.
       if (host.call(net::GetStatus{}, Duration::seconds(1)).error.code != Code::stopped) notify("WATCHDOG=1");
     }

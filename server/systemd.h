@@ -4,15 +4,17 @@
 // sd_notify(3): datagrams to the socket in $NOTIFY_SOCKET. Without this variable, nothing happens.
 #pragma once
 
+#include <atomic>
 #include <thread>
 
 #include "zraft/host/embed.h"
 
 namespace zraft::server {
 
-// Reports that `host` serves (READY=1). If systemd has a watchdog for this process ($WATCHDOG_USEC), the returned
-// thread reports twice in each period that every event loop has answered (WATCHDOG=1). systemd kills a process whose
-// loops have stopped. Requires: `host` outlives the thread.
-[[nodiscard]] std::jthread notify_systemd(host::EmbeddedHost& host);
+// Reports that `host` serves (READY=1) when `is_ready` is true, or after ten seconds: the node may wait for others,
+// which the operator starts only when this start has ended. If systemd has a watchdog for this process
+// ($WATCHDOG_USEC), the returned thread then reports twice in each period that every event loop has answered
+// (WATCHDOG=1). systemd kills a process whose loops have stopped. Requires: both outlive the thread.
+[[nodiscard]] std::jthread notify_systemd(host::EmbeddedHost& host, const std::atomic<bool>& is_ready);
 
 }  // namespace zraft::server

@@ -15,7 +15,8 @@ namespace zraft::backup {
 // The state of a state machine, for a group of the newest version without sessions.
 struct ImportedState {
   std::string backend;
-  raft::Index index;  // of its last entry, which has the term 1 and the cluster time 0
+  raft::Index index;  // of its last entry, which has the cluster time 0
+  raft::Term term = {1};
   // Both write the same files, in the order of their names: first for the checksums, then while they are sent. So the
   // files need neither memory nor a disk.
   node::SnapshotTask write;

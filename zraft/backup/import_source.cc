@@ -136,11 +136,11 @@ Result<RestoreSource> source_of(ImportedState state) {
   if (!files) return fail(files);
   RestoreSource source;
   source.manifest.backend = state.backend;
-  source.manifest.meta.last = {raft::Term{1}, state.index};
+  source.manifest.meta.last = {state.term, state.index};
   source.manifest.files = std::move(*files);
   source.summary = {.group = "etcd",
                     .backend = state.backend,
-                    .term = raft::Term{1},
+                    .term = state.term,
                     .index = state.index,
                     .state_files = source.manifest.files.size(),
                     .state_bytes = source.manifest.bytes()};

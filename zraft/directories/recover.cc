@@ -209,7 +209,9 @@ class Recovering {
     // The priority is 1, whatever it was before. A member of priority 0 would wait ten election timeouts before it
     // campaigns.
     Bytes alone;
-    raft::encode(raft::membership_of({{chosen_.entry.self, chosen_.entry.peer}}), alone);
+    raft::Membership membership = raft::membership_of({{chosen_.entry.self, chosen_.entry.peer}});
+    raft::keep_notes(chosen_.membership, membership);
+    raft::encode(membership, alone);
     made_.last = {state.term, next(chosen_.last().index)};
     entries.push_back(raft::Record::make(made_.id, made_.last, raft::EntryType::membership, time, alone));
 

@@ -17,6 +17,7 @@
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
 #include "zraft/etcd/calls/lock_calls.h"
+#include "zraft/etcd/calls/member_calls.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
@@ -120,6 +121,10 @@ FrontEnd::FrontEnd(std::unique_ptr<World> world) : world_(std::move(world)) {}
 
 FrontEnd::~FrontEnd() { world_->thread.reset(); }
 
+void FrontEnd::await_ready(std::move_only_function<void()> then) {
+  world_->loop->post([this, then = std::move(then)]() mutable { world_->group->await_ready(std::move(then)); });
+}
+
 void FrontEnd::send_away() {
   std::promise<void> done;
   world_->loop->post([this, &done] {
@@ -155,10 +160,16 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                    then(may ? Result<Group::Audited>(std::move(may->audited)) : fail(may));
                  });
   };
-  world->group = std::make_unique<Group>(
-      *world->loop, *world->network,
-      Group::Options{.own_address = host.address(), .name = options.group, .tls = host.tls(), .authorise = authorise},
-      Random(net::seed_of_the_system()));
+  world->group = std::make_unique<Group>(*world->loop, *world->network,
+                                         Group::Options{.own_address = host.address(),
+                                                        .name = options.group,
+                                                        .tls = host.tls(),
+                                                        .raises_alarm = options.cluster.quota_bytes != 0,
+                                                        .authorise = authorise},
+                                         Random(net::seed_of_the_system()));
+  world->network->set_own([&group = *world->group](const std::string& address) {
+    return group.has_member() && group.member().peer.ends_with("@" + address);
+  });
   world->reads = std::make_unique<PagedReads>(*world->group);
   world->watches = std::make_unique<WatchHub>(*world->group, WatchHubOptions{.log = options.log});
   world->leases = std::make_unique<LeaseClock>(*world->group);
@@ -172,7 +183,8 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_watch_calls(methods, *world->group, *world->watches, {.progress_interval = options.limits.progress_interval});
   add_lease_calls(methods, *world->group, *world->leases);
   add_lock_calls(methods, *world->group, *world->watches);
-  add_cluster_calls(methods, *world->group, *world->reads, *world->urls);
+  add_cluster_calls(methods, *world->group, *world->reads);
+  add_member_calls(methods, *world->group, *world->urls, options.cluster);
   add_snapshot_calls(methods, *world->group);
   const auto problem = [&group = *world->group] { return group.leader_problem(); };
   const auto health = [&node = *world->health] { return node.now(); };

@@ -4,12 +4,14 @@
 // own, and reaches the group like a client, through whichever member leads.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
+#include "zraft/etcd/cluster_settings.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
 #include "zraft/net/url.h"
@@ -26,6 +28,7 @@ class FrontEnd {
     LogSink log = {};
     std::string metrics_listen = {};  // URLs that serve only the probes and the metrics
     bool has_json = true;             // false: calls need gRPC
+    ClusterSettings cluster = {};
   };
 
   // Serves until it is destroyed. Requires: the host outlives it. Errors: bad_request, io (it cannot listen there).
@@ -33,6 +36,9 @@ class FrontEnd {
   ~FrontEnd();
   FrontEnd(const FrontEnd&) = delete;
   FrontEnd& operator=(const FrontEnd&) = delete;
+
+  // Calls `then` on the thread of this object, as soon as this node serves clients, and its probes say so.
+  void await_ready(std::move_only_function<void()> then);
 
   // Before the node stops: sends the clients to other nodes. Blocks until their requests are answered, or for two
   // seconds. See http::Port.

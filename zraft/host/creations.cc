@@ -29,6 +29,7 @@ raft::Recovered first_state(const net::StartPeer& wanted) {
     // This member joins an existing group, whose leader sends it the log. Until then it only knows whom to answer.
     raft::Recovered first;
     first.base.membership = wanted.membership;
+    first.hard_state.is_incomplete = wanted.is_incomplete;
     return first;
   }
   Bytes payload;
@@ -170,6 +171,9 @@ void Shard::Creations::on(net::StartPeer&& body, Answer answer) {
   if (!*entry) return answer(reply_of(Error{}));
   const auto supported = session::check_version(body.version, shard_.options_.version);
   if (!supported) return answer(reply_of(supported));
+  if (body.is_incomplete && body.membership.find(body.self) != nullptr) {
+    return answer(reply_of({Code::bad_request, "invalid request: a first member cannot have lost entries"}));
+  }
   starting_.push_back(**entry);
   begin_start(**entry, first_state(body), std::move(answer));
 }

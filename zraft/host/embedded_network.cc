@@ -11,7 +11,7 @@
 namespace zraft::host {
 
 std::unique_ptr<node::Link> EmbeddedNetwork::connect(const std::string& address, node::LinkHandler* handler) {
-  if (address != host_.address()) return tcp_.connect(address, handler);
+  if (address != host_.address() && !(is_own_ && is_own_(address))) return tcp_.connect(address, handler);
   auto [near, far] = net::InnerLink::pair();
   near->set_handler(handler);
   near->read_on(loop_);

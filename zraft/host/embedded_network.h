@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "zraft/host/embed.h"
 #include "zraft/net/tcp_network.h"
@@ -24,11 +25,14 @@ class EmbeddedNetwork final : public node::Network {
     return tcp_.listen(address, std::move(accept));
   }
   std::unique_ptr<node::Link> connect(const std::string& address, node::LinkHandler* handler) override;
+  // Tells which other addresses are those of this host, such as the one in the membership.
+  void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
 
  private:
   EmbeddedHost& host_;
   net::EventLoop& loop_;
   net::TcpNetwork tcp_;
+  std::function<bool(const std::string& address)> is_own_;
 };
 
 }  // namespace zraft::host

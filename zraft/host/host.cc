@@ -364,8 +364,9 @@ void Host::settle(const std::string& group, std::set<raft::GroupId> there) {
 
 void Host::serve(net::Request request, Answer answer) {
   if (is_loading() && is_of_creation(request.body)) return answer(still_loading());
-  if (std::holds_alternative<net::GetStatus>(request.body)) {
-    answer = [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
+  if (const auto* asked = std::get_if<net::GetStatus>(&request.body)) {
+    answer = [this, life = lifetime_.watch(), of = asked->group, answer = std::move(answer)](net::Reply reply) mutable {
+      if (!life.is_over()) add_forming(of, reply);
       if (!life.is_over()) add_transfers(reply);
       if (!life.is_over()) add_ports(reply);
       answer(std::move(reply));

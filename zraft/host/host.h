@@ -68,6 +68,11 @@ class Host {
   };
   void set_ports(Ports ports) { ports_ = std::move(ports); }
 
+  // What this host tells of a group while it has no member of it, but is about to form or join it. Nothing: it is not.
+  void set_forming(std::optional<net::PeerStatus> forming) { forming_ = std::move(forming); }
+  // The addresses of the other hosts that are connected to this one.
+  [[nodiscard]] std::vector<std::string> callers() const;
+
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] node::Loop& loop() const { return seams_.front().loop; }
   [[nodiscard]] std::string address() const;  // the address it listens on, with the actual port
@@ -114,6 +119,7 @@ class Host {
   void fetch_over(std::uint64_t link, std::size_t shard, snapshots::SnapshotFetcher::Wanted wanted,
                   Shard::Fetched fetched);
   void add_transfers(net::Reply& reply) const;
+  void add_forming(const std::string& group, net::Reply& reply) const;
   void add_ports(net::Reply& reply) const;
   [[nodiscard]] std::string etcd_address_of(const net::PeerStatus& member) const;
   void set_roles(roles::KnownRoles roles);
@@ -165,6 +171,7 @@ class Host {
   std::set<std::uint64_t> greeting_;      // links without a hello yet
   std::set<std::uint64_t> client_links_;  // links of clients
   std::optional<Ports> ports_;
+  std::optional<net::PeerStatus> forming_;
   roles::KnownRoles roles_;
   bool is_roles_member_awaited_ = false;  // it has not reported since the start
   AuditLog audit_;

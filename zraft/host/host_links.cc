@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Incoming connections: which are admitted, and the snapshots that are sent and received over them.
+#include <algorithm>
 #include <utility>
 
 #include "zraft/host/host.h"
@@ -150,6 +151,27 @@ void Host::add_transfers(net::Reply& reply) const {
       }
     }
   }
+}
+
+// `group`: the one that was asked for; empty: all.
+void Host::add_forming(const std::string& group, net::Reply& reply) const {
+  if (!forming_ || (!group.empty() && group != forming_->group)) return;
+  if (reply.error.code == Code::not_found) {
+    reply = {.id = 0, .error = {}, .leader = {}, .body = net::Status{options_.name, ZRAFT_VERSION, {}}};
+  }
+  auto* status = std::get_if<net::Status>(&reply.body);
+  if (status == nullptr) return;
+  const bool has_member =
+      std::ranges::find(status->peers, forming_->group, &net::PeerStatus::group) != status->peers.end();
+  if (!has_member) status->peers.push_back(*forming_);
+}
+
+std::vector<std::string> Host::callers() const {
+  std::vector<std::string> addresses;
+  for (const auto& [id, inbound] : inbound_) {
+    if (!inbound->sender().address.empty()) addresses.push_back(inbound->sender().address);
+  }
+  return addresses;
 }
 
 monitoring::Load Host::load() const {

@@ -41,6 +41,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   void fetch(snapshots::SnapshotFetcher::Wanted wanted, snapshots::SnapshotFetcher::Done done);
   // The progress of the snapshot that is being sent over this connection.
   [[nodiscard]] std::optional<snapshots::SnapshotSender::Progress> sending() const;
+  [[nodiscard]] const Shard::Sender& sender() const { return sender_; }
   [[nodiscard]] std::size_t requests() const { return load_->requests; }
   [[nodiscard]] std::size_t queued_bytes() const override { return link_ == nullptr ? 0 : link_->queued_bytes(); }
 

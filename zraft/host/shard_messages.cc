@@ -89,10 +89,15 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   hand_over(peer, std::move(frame.message), sender);
 }
 
-// A snapshot is fetched from the host that offered it.
+// A snapshot is fetched from the host that offered it. Its address in the membership is preferred: the one on which it
+// listens may be hidden behind another, or missing in its certificate.
 void Shard::hand_over(Group& peer, raft::Message message, const Sender& sender) {
   if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
-    const std::string& address = sender.bulk_address.empty() ? sender.address : sender.bulk_address;
+    std::string address = sender.bulk_address;
+    if (address.empty()) {
+      const auto named = net::parse_peer(peer.peer_of(message.from));
+      address = named && peer.transport().reached_since(message.from) ? named->address : sender.address;
+    }
     if (!address.empty()) peer.snapshots().learn(message.from, address);
   }
   peer.node().receive(std::move(message));

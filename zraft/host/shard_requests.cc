@@ -165,9 +165,8 @@ void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
   if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
     body.consistency = net::Consistency::follower;
   }
-  group->node().query(std::move(body.data), mode_of(body.consistency), deadline,
-                      reply_later(*group, std::move(answer)), Duration::milliseconds(body.staleness_max_ms),
-                      body.after);
+  group->node().query(std::move(body.data), mode_of(body.consistency), deadline, reply_later(*group, std::move(answer)),
+                      Duration::milliseconds(body.staleness_max_ms), body.after);
 }
 
 void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
@@ -193,6 +192,15 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
+  // The version of a new leader's state machine may still be behind its log.
+  const bool takes_notes = group->shared_machine()->version() >= raft::version_of_notes ||
+                           raft::has_notes(group->node().core().membership()) || !group->node().core().is_leader();
+  if (raft::has_notes(body.wanted) && !takes_notes) {
+    return answer(reply_of({Code::unsupported,
+                            "this change of members needs version 8 of the group: upgrade zraft on "
+                            "all its nodes, then run zraft upgrade " +
+                                body.group}));
+  }
   for (const raft::Member& member : body.wanted.members) {
     if (const auto parsed = net::parse_peer(member.peer); !parsed) return answer(reply_of(parsed.error()));
     const raft::Version version = group->shared_machine()->version();
@@ -377,9 +385,8 @@ void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answ
                  const auto found = peers_.find(key);
                  net::Reply reply = reply_of(std::move(from.error));
                  if (reply.error.code == Code::ok) {
-                   reply.body = net::Watching{.data = std::move(from.data),
-                                              .index = from.index,
-                                              .watchable = std::move(from.watchable)};
+                   reply.body = net::Watching{
+                       .data = std::move(from.data), .index = from.index, .watchable = std::move(from.watchable)};
                  } else if (found != peers_.end()) {
                    reply.leader = found->second->peer_of(from.leader);
                  }

@@ -39,7 +39,8 @@ std::vector<KeyAccess> accesses_of(const RevisionCommand& command) {
   if (const auto* operations = std::get_if<Operations>(&command)) {
     add_accesses(*operations, accesses);
   } else if (std::holds_alternative<RevokeLease>(command) || std::holds_alternative<EndLeases>(command) ||
-             std::holds_alternative<Compact>(command) || std::holds_alternative<Configure>(command)) {
+             std::holds_alternative<Compact>(command) || std::holds_alternative<Configure>(command) ||
+             std::holds_alternative<SetAlarm>(command)) {
     accesses.push_back({{}, true});
   }
   return accesses;

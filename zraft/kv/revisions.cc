@@ -93,6 +93,12 @@ bool is_configure(BytesView bytes) {
   return is_revision_command(bytes) && bytes.substr(1).starts_with(configure_number);
 }
 
+bool is_set_alarm(BytesView bytes) {
+  constexpr char alarm_number = 9;
+  static_assert(is_alternative<alarm_number, RevisionCommand, SetAlarm>);
+  return is_revision_command(bytes) && bytes.substr(1).starts_with(alarm_number);
+}
+
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 

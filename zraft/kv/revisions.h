@@ -56,6 +56,7 @@ constexpr std::uint16_t version_of_revisions = 5;
 constexpr std::uint16_t version_of_own_leases = 6;  // a negative id owns other keys than its twin
 constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
 constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and a retention
+constexpr std::uint16_t version_of_alarms = 8;      // SetAlarm
 
 constexpr BytesView no_end{"\0", 1};
 
@@ -286,8 +287,16 @@ struct Configure {
   friend bool operator==(const Configure&, const Configure&) = default;
 };
 
-using RevisionCommand =
-    std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory, Configure>;
+// Raises or ends etcd's alarm NOSPACE. While there is one, the store takes no put and grants no lease.
+struct SetAlarm {
+  std::uint64_t member = 0;  // in whose name
+  bool is_raised = false;
+  static void list(auto& self, auto& fields) { fields(self.member, self.is_raised); }
+  friend bool operator==(const SetAlarm&, const SetAlarm&) = default;
+};
+
+using RevisionCommand = std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory,
+                                     Configure, SetAlarm>;
 
 // Why a command changed nothing, or a query has no answer.
 struct Refusal {
@@ -375,9 +384,13 @@ struct ReadStoreStatus {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadStoreStatus&, const ReadStoreStatus&) = default;
 };
+struct ReadAlarms {
+  static void list(auto&, auto&) {}
+  friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
+};
 // Operations must not write.
-using RevisionQuery =
-    std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart, ReadStoreStatus>;
+using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
+                                   ReadStoreStatus, ReadAlarms>;
 
 struct ChangeOfKey {
   Stored now = {};  // of a deleted key: only the key and `changed`
@@ -448,7 +461,14 @@ struct StoreStatus {
   }
   friend bool operator==(const StoreStatus&, const StoreStatus&) = default;
 };
-using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus>;
+struct Alarms {
+  Revision revision = 0;
+  std::vector<std::uint64_t> members = {};  // in whose names they were raised
+  static void list(auto& self, auto& fields) { fields(self.revision, self.members); }
+  friend bool operator==(const Alarms&, const Alarms&) = default;
+};
+using RevisionAnswer =
+    std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus, Alarms>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);
@@ -459,6 +479,7 @@ using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, 
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);
+[[nodiscard]] bool is_set_alarm(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

@@ -58,6 +58,7 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
 }
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
+  if (kv::is_set_alarm(command)) return kv::version_of_alarms;
   if (kv::is_configure(command)) return kv::version_of_settings;
   return kv::is_revision_command(command) ? kv::version_of_revisions : std::uint16_t{0};
 }

@@ -13,6 +13,7 @@ using By = kv::Retention::By;
 using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
+constexpr std::size_t alarms_max = 64;  // they fit into the file `settings`
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
 // Larger settings count as these, so that no sum overflows.
@@ -54,8 +55,17 @@ void Quota::configure(const kv::Configure& wanted) {
   settings_.retention.amount = std::min(settings_.retention.amount, amount_max);
 }
 
+bool Quota::set_alarm(const kv::SetAlarm& wanted) {
+  std::erase(alarms_, wanted.member);
+  if (!wanted.is_raised) return true;
+  if (alarms_.size() >= alarms_max) return false;
+  alarms_.insert(std::ranges::lower_bound(alarms_, wanted.member), wanted.member);
+  return true;
+}
+
 // Without a retention, a write that only replaces a value adds to the history for good.
 bool Quota::has_room(const VersionedMap& values, std::int64_t growth) const {
+  if (!alarms_.empty()) return false;
   if (settings_.quota() == 0) return true;
   const std::uint64_t counted = counted_bytes(values);
   const bool adds = growth > 0 || counted > values.data_bytes();

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "zraft/kv/store_settings.h"
 #include "zraft/machines/versioned_map.h"
@@ -30,6 +31,9 @@ class Quota {
   [[nodiscard]] bool has_begun() const { return has_begun_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   void configure(const kv::Configure& wanted);
+  // Returns false if there are too many alarms.
+  [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
+  [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
 
   [[nodiscard]] bool has_room(const VersionedMap& values, std::int64_t growth) const;
   // What the quota limits: the data, and if the retention is off, also the history beyond its share.
@@ -45,6 +49,7 @@ class Quota {
   static void list(auto& self, auto& fields) {
     fields(self.has_begun_, self.settings_, self.forgotten_bytes_, self.minute_began_, self.data_peak_,
            self.data_peak_before_);
+    fields.ending(self.alarms_, [](const auto& alarms) { return !alarms.empty(); });  // since version 8
   }
 
  private:
@@ -63,6 +68,7 @@ class Quota {
   ClusterTime minute_began_;
   std::uint64_t data_peak_ = 0;         // in this minute
   std::uint64_t data_peak_before_ = 0;  // in the minute before it
+  std::vector<std::uint64_t> alarms_;   // the members in whose names they were raised
 };
 
 }  // namespace zraft::machines

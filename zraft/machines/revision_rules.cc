@@ -127,6 +127,14 @@ RevisionOutcome carry_out(Entry& entry, const Configure& wanted) {
   return kv::Applied{entry.store.revision()};
 }
 
+RevisionOutcome carry_out(Entry& entry, const SetAlarm& wanted) {
+  if (entry.store.entry().version < version_of_alarms) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
+  if (!entry.store.quota().set_alarm(wanted)) return refusal_of(Refusal::Why::no_space, entry.store.values());
+  return kv::Applied{entry.store.revision()};
+}
+
 RevisionOutcome carry_out(Entry& entry) {
   if (const auto put = view_put(entry.command.data)) return carry_out(entry, *put);
   const auto decoded = decode_revision_command(entry.command.data);
@@ -237,6 +245,10 @@ RevisionAnswer answer(const MemoryStore& store, const ReadStoreStatus&) {
                      .data_bytes = store.quota().counted_bytes(store.values()),
                      .history_bytes = store.quota().history_bytes(store.values()),
                      .settings = store.quota().settings()};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
+  return Alarms{.revision = store.revision(), .members = store.quota().alarms()};
 }
 
 }  // namespace

@@ -62,6 +62,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   [[nodiscard]] LinkStatus status() const;
   [[nodiscard]] const std::string& address() const { return status_.address; }
   [[nodiscard]] bool is_up() const { return status_.is_up; }
+  [[nodiscard]] Instant began() const { return began_; }
   [[nodiscard]] std::uint16_t version() const { return version_; }
   [[nodiscard]] std::optional<node::Room> room() const { return room_; }
   void beat(Beat beat);
@@ -297,6 +298,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   // for `member`, answers are sent to `address`.
   void hear(raft::NodeId member, const std::string& address) override;
   [[nodiscard]] std::optional<Instant> heard(raft::NodeId member) const override;
+  [[nodiscard]] std::optional<Instant> reached_since(raft::NodeId member) const override;
   [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const override;
   [[nodiscard]] bool may_campaign() override { return mesh_.may_campaign(); }
   [[nodiscard]] bool uses(const std::vector<const HostLink*>& links) const;
@@ -352,6 +354,12 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
   if (is_here(member)) return mesh_.loop_.now();
   const HostLink* link = link_to(member);
   return link == nullptr ? std::nullopt : link->heard();
+}
+
+std::optional<Instant> PeerMesh::GroupTransport::reached_since(raft::NodeId member) const {
+  const Route* route = find(routes_, member);
+  if (route == nullptr || !route->link->reaches(*route->name)) return std::nullopt;
+  return route->link->began();
 }
 
 std::optional<node::Room> PeerMesh::GroupTransport::room_of(raft::NodeId member) const {

@@ -39,6 +39,12 @@ struct LeaderChange {
   std::string why;           // for people; empty: this member does not know
 };
 
+// A connection to the node of another member.
+struct Contact {
+  raft::NodeId id;             // of the member
+  std::uint64_t since_ms = 0;  // time since it was opened, in milliseconds
+};
+
 struct SessionStatus {
   std::uint64_t id = 0;          // of the session
   std::uint64_t timeout_ms = 0;  // the session ends after this time without contact, in milliseconds
@@ -83,6 +89,7 @@ struct PeerStatus {
   // Only reported if the request names the group.
   std::vector<LeaderChange> leader_changes;   // oldest first
   std::vector<SessionStatus> first_sessions;  // of a leader: up to 100 open sessions
+  std::vector<Contact> contacts = {};         // with the nodes that answer; empty before version 8
 };
 
 }  // namespace zraft::net

@@ -108,6 +108,9 @@ struct StartPeer {
   // Version of the group, which this host must support. A new group gets this version. Versions before 4 are not
   // encoded, so that older hosts understand the request.
   raft::Version version = 0;
+  // This member may have run before and lost its data, so it does not vote until it has caught up. Since version 8.
+  // Requires: `version` is given, and the membership lacks this member.
+  bool is_incomplete = false;
 };
 // Reverts the StartPeer of a failed creation. A StartPeer that is in progress or arrives later is refused.
 struct UndoPeer {

@@ -2,6 +2,7 @@
 //
 // Encodes and decodes the requests and replies of clients. The format is in docs/wire_format.md. The type of a body
 // is its position in RequestBody or ReplyBody, from 1. Events of watches are in wire_watch.cc.
+#include <algorithm>
 #include <type_traits>
 #include <utility>
 
@@ -63,6 +64,7 @@ struct ServiceFields {
     fields(self.group, self.group_id, self.backend, self.self, self.peer, self.membership);
     if constexpr (requires { self.version; }) {
       fields.ending(self.version, [](raft::Version version) { return version >= start_with_version; });
+      fields.ending(self.is_incomplete, [](bool is_incomplete) { return is_incomplete; });
     }
   }
   static void list(Is<ChangeMembers> auto& self, auto& fields) { fields(self.group, self.expected, self.wanted); }
@@ -119,6 +121,7 @@ struct ServiceFields {
   }
   static void list(Is<LeaderChange> auto& self, auto& fields) { fields(self.term, self.leader, self.ago_ms, self.why); }
   static void list(Is<SessionStatus> auto& self, auto& fields) { fields(self.id, self.timeout_ms); }
+  static void list(Is<Contact> auto& self, auto& fields) { fields(self.id, self.since_ms); }
   static void list(Is<PeerStatus> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.backend, self.peer, self.self, self.role, self.leader);
     fields(self.term, self.first, self.last, self.durable, self.commit, self.applied, self.log_bytes);
@@ -136,6 +139,7 @@ struct ServiceFields {
       fields(peer.version, peer.version_newest);
       if (version >= 5) fields(peer.etcd_address);
       if (version >= 7) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes);
+      if (version >= 8) fields(peer.contacts);
     }
   }
 };
@@ -153,6 +157,12 @@ Bytes encode(const Request& request, std::uint16_t version) {
   if (version < 5 && query != nullptr && query->consistency == Consistency::after) {
     // An earlier host does not know it. A read that sees every acknowledged write sees this entry too.
     const Query instead{.group = query->group, .consistency = Consistency::follower, .data = query->data};
+    return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
+  }
+  const auto* start = std::get_if<StartPeer>(&request.body);
+  if (version < raft::version_of_notes && start != nullptr && raft::has_notes(start->membership)) {
+    StartPeer instead = *start;  // which an earlier host can read, and refuses because of its version
+    raft::drop_notes(instead.membership);
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
   }
   return encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
@@ -173,6 +183,12 @@ Result<Request> decode_request(BytesView bytes) {
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {
+  const auto* status = version < raft::version_of_notes ? std::get_if<Status>(&reply.body) : nullptr;
+  if (status != nullptr && std::ranges::any_of(status->peers, raft::has_notes, &PeerStatus::membership)) {
+    Reply instead = reply;
+    for (PeerStatus& peer : std::get<Status>(instead.body).peers) raft::drop_notes(peer.membership);
+    return encode(instead, version);
+  }
   return encode_listed<ServiceFields>([&](auto fields) {
     fields(reply.id, reply.error, reply.leader, reply.body);
     std::visit([&](const auto& body) { add_to(body, fields, version); }, reply.body);

@@ -47,6 +47,12 @@ class Transport {
     return std::nullopt;
   }
 
+  // Since when this host is connected to the node of this member, at its address in the membership. Empty: it is not.
+  [[nodiscard]] virtual std::optional<Instant> reached_since(raft::NodeId member) const {
+    static_cast<void>(member);
+    return std::nullopt;
+  }
+
   // What the process of this member said last, also if it is lost. Empty: it was never heard.
   [[nodiscard]] virtual std::optional<Room> room_of(raft::NodeId member) const {
     static_cast<void>(member);

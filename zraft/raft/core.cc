@@ -48,6 +48,8 @@ Core::Core(Config config, Recovered recovered, Instant now)
   CHECK(recovered.applied <= log_.last().index, "the state machine holds more than the log");
   commit_ = handed_ = applied_ = std::max(commit_, recovered.applied);
   arm_election();
+  // The only voter has no leader to wait for.
+  if (membership().voters == std::vector{config_.self} && !membership().is_joint()) election_due_ = now_;
   out_.membership_changed = true;
 }
 

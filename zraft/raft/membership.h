@@ -20,10 +20,12 @@ struct Member {
   // A leader hands over to an up-to-date voter with a higher priority. A voter with priority 0 campaigns only after a
   // long time without a leader.
   std::uint32_t priority = 1;
+  std::string note = {};  // see Membership::note
   friend bool operator==(const Member&, const Member&) = default;
 };
 
 constexpr std::size_t removed_max = 64;  // size of Membership::removed
+constexpr std::size_t note_bytes_max = 8192;  // size of a note
 
 // The members of a group. A member that is neither in `voters` nor in `outgoing` is a learner: it receives the log, but
 // does not vote or count for a majority.
@@ -38,6 +40,9 @@ struct Membership {
   std::vector<NodeId> leaving;    // outgoing voters that are removed after joint consensus; others become learners
   // The last removed_max members that were removed, oldest first. An id in this list is never used again.
   std::vector<NodeId> removed;
+  // What a front end keeps with the members, since version 8 of the group. Raft does not read notes. A change of the
+  // members that leaves one empty keeps the present one.
+  std::string note = {};
 
   [[nodiscard]] bool is_joint() const { return !outgoing.empty(); }  // joint consensus, thesis 4.3
   [[nodiscard]] bool is_voter(NodeId id) const;                      // in `voters` or `outgoing`

@@ -73,6 +73,7 @@ void Core::on(const Reconfigure& input) {
   // The leader keeps the list of removed members. The caller cannot change it.
   Membership wanted = input.wanted;
   wanted.removed = membership().removed;
+  keep_notes(membership(), wanted);
   if (wanted == membership()) {
     out_.answers.emplace_back(Completed{input.id});
     return;

@@ -27,6 +27,8 @@ Result<> check_ids(const std::vector<NodeId>& ids, const Membership& membership,
 
 // A flag in the number of leaving voters: the list of removed members follows.
 constexpr std::uint32_t removed_follow = std::uint32_t{1} << 31;
+// Another one: then the note of the membership follows, and that of each member.
+constexpr std::uint32_t notes_follow = std::uint32_t{1} << 30;
 
 struct MembershipFields {
   static void list(Is<Member> auto& self, auto& fields) { fields(self.id, self.peer, self.priority); }
@@ -49,6 +51,10 @@ const Member* Membership::find(NodeId id) const {
 Result<> Membership::valid() const {
   if (members.size() > members_max) return fail(Code::too_large, "membership: more than 1024 members");
   if (voters.empty()) return fail(Code::bad_request, "membership: there are no voters; name at least one");
+  const auto is_long = [](const Member& member) { return member.note.size() > note_bytes_max; };
+  if (note.size() > note_bytes_max || std::ranges::any_of(members, is_long)) {
+    return fail(Code::too_large, "membership: a note has more than " + std::to_string(note_bytes_max) + " bytes");
+  }
   std::vector<std::string_view> peers;
   for (std::size_t i = 0; i < members.size(); ++i) {
     if (members[i].id.value == 0) return fail(Code::bad_request, "membership: a member has the id 0");
@@ -132,14 +138,36 @@ Membership last_step(const Membership& joint) {
   return to;
 }
 
+bool has_notes(const Membership& membership) {
+  return !membership.note.empty() ||
+         std::ranges::any_of(membership.members, [](const Member& member) { return !member.note.empty(); });
+}
+
+void drop_notes(Membership& membership) {
+  membership.note.clear();
+  for (Member& member : membership.members) member.note.clear();
+}
+
+void keep_notes(const Membership& present, Membership& wanted) {
+  if (wanted.note.empty()) wanted.note = present.note;
+  for (Member& member : wanted.members) {
+    const Member* before = present.find(member.id);
+    if (before != nullptr && member.note.empty()) member.note = before->note;
+  }
+}
+
 void encode(const Membership& membership, Bytes& out) {
   Encoder to(out);
   FieldWriter<MembershipFields> fields(to);
   fields(membership);
-  const std::uint32_t flag = membership.removed.empty() ? 0 : removed_follow;
-  to.u32(static_cast<std::uint32_t>(membership.leaving.size()) | flag);
+  const std::uint32_t flags =
+      (membership.removed.empty() ? 0 : removed_follow) | (has_notes(membership) ? notes_follow : 0);
+  to.u32(static_cast<std::uint32_t>(membership.leaving.size()) | flags);
   for (const NodeId id : membership.leaving) to.u64(id.value);
   if (!membership.removed.empty()) fields(membership.removed);
+  if ((flags & notes_follow) == 0) return;
+  fields(membership.note);
+  for (const Member& member : membership.members) fields(member.note);
 }
 
 Result<Membership> decode_membership(BytesView bytes) {
@@ -149,11 +177,16 @@ Result<Membership> decode_membership(BytesView bytes) {
   fields(membership);
   const std::uint32_t leaving = from.u32();
   const bool has_removed = (leaving & removed_follow) != 0;
-  for (std::uint32_t i = 0; i < (leaving & ~removed_follow) && !from.failed(); ++i) {
+  for (std::uint32_t i = 0; i < (leaving & ~(removed_follow | notes_follow)) && !from.failed(); ++i) {
     membership.leaving.push_back({from.u64()});
   }
   if (has_removed) fields(membership.removed);
-  if (!from.ok() || has_removed == membership.removed.empty()) {
+  const bool do_notes_follow = (leaving & notes_follow) != 0;
+  if (do_notes_follow) {
+    fields(membership.note);
+    for (Member& member : membership.members) fields(member.note);
+  }
+  if (!from.ok() || has_removed == membership.removed.empty() || do_notes_follow != has_notes(membership)) {
     return fail(Code::corrupt, "membership: invalid encoding");
   }
   if (auto ok = membership.valid(); !ok) return fail(Code::corrupt, ok.error().text);

@@ -49,6 +49,12 @@ struct HardState {
 // Requires: joint.is_joint().
 [[nodiscard]] Membership last_step(const Membership& joint);
 
+[[nodiscard]] bool has_notes(const Membership& membership);
+// For builds before version 8.
+void drop_notes(Membership& membership);
+// Gives each empty note of `wanted` the text that it has in `present`.
+void keep_notes(const Membership& present, Membership& wanted);
+
 void encode(const Membership& membership, Bytes& out);
 [[nodiscard]] Result<Membership> decode_membership(BytesView bytes);
 

@@ -8,14 +8,15 @@
 #include <memory>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "zraft/base/checksum.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/cluster/member.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
-#include "zraft/net/address.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
@@ -30,44 +31,19 @@ const Status no_role{Status::Code::failed_precondition, "etcdserver: role name n
 
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
-// --- members ---
-
-void list_members(Group& group, ClientUrls& urls, const Reply<pb::MemberListResponse>& reply) {
-  if (group.member().membership.members.empty()) {
-    return reply.refuse(
-        {Status::Code::unavailable,
-         "the group " + group.options().name + " has no member on this node yet; create it with zraft create"});
-  }
-  urls.refresh([&group, &urls, reply] {
-    const raft::Membership& membership = group.member().membership;
-    pb::MemberListResponse answer;
-    group.complete(*answer.mutable_header());
-    for (const raft::Member& member : membership.members) {
-      const auto peer = net::parse_peer(member.peer);
-      pb::Member& to = *answer.add_members();
-      to.set_id(member.id.value);
-      to.set_name(peer ? peer->name : member.peer);
-      to.add_peerurls((group.options().tls != nullptr ? "https://" : "http://") + (peer ? peer->address : member.peer));
-      to.set_islearner(!membership.is_voter(member.id));
-      if (const std::string url = urls.url_of(member); !url.empty()) to.add_clienturls(url);
-    }
-    reply(answer);
-  });
-}
-
-// A group whose store does not serve this API has members all the same.
-void member_list(Group& group, ClientUrls& urls, const pb::MemberListRequest& request,
-                 const Reply<pb::MemberListResponse>& reply) {
-  const auto list = [&group, &urls, reply] {
-    group.learn_member([&group, &urls, reply] { list_members(group, urls, reply); });
+// Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
+std::vector<pb::AlarmMember> alarms_of(const Group& group) {
+  std::vector<pb::AlarmMember> alarms;
+  const auto add_alarm = [&alarms](std::uint64_t member, pb::AlarmType type) {
+    alarms.emplace_back().set_memberid(member);
+    alarms.back().set_alarm(type);
   };
-  if (!request.linearizable()) return list();
-  group.read(nullptr, kv::ReadOverview{}, [list, reply](const auto& read) {
-    read || read.error().code != Status::Code::unavailable ? list() : reply.refuse(read.error());
-  });
+  for (const std::uint64_t member : group.alarms()) add_alarm(member, pb::NOSPACE);
+  const Health::Alarm own = alarm_of(group);
+  if (own == Health::Alarm::corrupt) add_alarm(group.member().self.value, pb::CORRUPT);
+  if (own == Health::Alarm::no_space && alarms.empty()) add_alarm(group.member().self.value, pb::NOSPACE);
+  return alarms;
 }
-
-// --- maintenance ---
 
 void tell_status(const Group& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
   const net::PeerStatus& member = group.member();
@@ -81,14 +57,14 @@ void tell_status(const Group& group, kv::Revision revision, const Reply<pb::Stat
   }
   if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
   if (group.leader_problem().empty() && !group.problem().empty()) answer.add_errors(group.problem());
-  if (const Health::Alarm alarm = alarm_of(group); alarm != Health::Alarm::none) {
-    const std::string name = alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
-    answer.add_errors("memberID:" + std::to_string(member.self.value) + " alarm:" + name);
+  for (const pb::AlarmMember& alarm : alarms_of(group)) {
+    answer.add_errors("memberID:" + std::to_string(alarm.memberid()) + " alarm:" + pb::AlarmType_Name(alarm.alarm()));
   }
   answer.set_raftindex(member.commit.value);
   answer.set_raftappliedindex(member.applied.value);
   answer.set_raftterm(group.term().value);
-  answer.set_islearner(!member.membership.is_voter(member.self));
+  const raft::Member* self = member.membership.find(member.self);
+  answer.set_islearner(self == nullptr || member_of(member.membership, *self).is_learner);
   // etcdctl divides by the size.
   answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
   answer.set_dbsizeinuse(answer.dbsize());
@@ -121,28 +97,50 @@ void add_empty_list(Methods& methods, const std::string& name, Group& group) {
   });
 }
 
-// `etcdctl endpoint health` looks here. Only this member's alarm is listed, because the others go on without it. An
-// alarm ends with its cause, so clients can neither raise nor disarm one.
-void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
-  const Health::Alarm alarm = alarm_of(group);
-  const pb::AlarmType type = alarm == Health::Alarm::no_space ? pb::NOSPACE : pb::CORRUPT;
-  const bool is_wanted =
-      request.action() == pb::AlarmRequest::GET && (request.alarm() == pb::NONE || request.alarm() == type);
-  const bool is_listed = alarm != Health::Alarm::none && is_wanted;
-  auto then = [&group, reply, is_listed, type](auto read) {
+// `etcdctl endpoint health` looks here.
+void list_alarms(Group& group, pb::AlarmType type, const Reply<pb::AlarmResponse>& reply) {
+  auto then = [&group, reply, type](auto&& read) {
     if (!read) return reply.refuse(read.error());
     pb::AlarmResponse answer;
-    answer.mutable_header()->set_revision(std::get<kv::Overview>(*read).revision.value);
+    answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision.value; }, *read));
     group.complete(*answer.mutable_header());
-    if (is_listed) {
-      pb::AlarmMember& listed = *answer.add_alarms();
-      listed.set_memberid(group.member().self.value);
-      listed.set_alarm(type);
+    for (const pb::AlarmMember& alarm : alarms_of(group)) {
+      if (type == pb::NONE || type == alarm.alarm()) *answer.add_alarms() = alarm;
     }
     reply(answer);
   };
   // A member with a full disk may be unable to serve a read through the leader.
-  is_listed ? group.read_here(nullptr, kv::ReadOverview{}, then) : group.read(nullptr, kv::ReadOverview{}, then);
+  const bool has_own = alarm_of(group) != Health::Alarm::none && group.alarms().empty();
+  const kv::RevisionQuery query = group.query_of_alarms();
+  has_own ? group.read_here(nullptr, query, then) : group.read(nullptr, query, then);
+}
+
+// The answer names the alarm if it was raised, or has ended.
+void set_alarm(Group& group, const kv::SetAlarm& wanted, const Reply<pb::AlarmResponse>& reply) {
+  group.read(nullptr, group.query_of_alarms(), [&group, wanted, reply](auto&& read) {
+    if (!read) return reply.refuse(read.error());
+    pb::AlarmResponse answer;
+    group.complete(*answer.mutable_header());
+    if (!wanted.is_raised && !std::ranges::binary_search(group.alarms(), wanted.member)) return reply(answer);
+    answer.add_alarms()->set_memberid(wanted.member);
+    answer.mutable_alarms(0)->set_alarm(pb::NOSPACE);
+    group.write(reply.caller(), wanted, [&group, answer, reply](auto&& written) mutable {
+      if (!written) return reply.refuse(written.error());
+      if (const auto* refusal = std::get_if<kv::Refusal>(&*written)) return reply.refuse(status_of(*refusal));
+      answer.mutable_header()->set_revision(std::get<kv::Applied>(*written).revision.value);
+      group.read(nullptr, group.query_of_alarms(), [answer, reply](auto&& /*read*/) { reply(answer); });
+    });
+  });
+}
+
+// The alarm of a member ends with its cause, so clients can neither raise nor disarm it.
+void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
+  if (request.action() == pb::AlarmRequest::GET) return list_alarms(group, request.alarm(), reply);
+  const bool is_raised = request.action() == pb::AlarmRequest::ACTIVATE;
+  if (request.alarm() == pb::NOSPACE) return set_alarm(group, {request.memberid(), is_raised}, reply);
+  pb::AlarmResponse answer;
+  group.complete(*answer.mutable_header());
+  reply(answer);
 }
 
 void move_leader(Group& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
@@ -212,10 +210,7 @@ void add_with_new_member(Methods& methods, const std::string& name, Group& group
 
 }  // namespace
 
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls) {
-  add<pb::MemberListRequest, pb::MemberListResponse>(
-      methods, "/etcdserverpb.Cluster/MemberList",
-      [&group, &urls](const auto& request, const auto& reply) { member_list(group, urls, request, reply); });
+void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
   add<pb::StatusRequest, pb::StatusResponse>(
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });
@@ -250,11 +245,7 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, Client
 }
 
 std::string instead_of(std::string_view method) {
-  static constexpr std::array<std::pair<std::string_view, std::string_view>, 6> commands{{
-      {"/etcdserverpb.Cluster/MemberAdd", "use zraft add GROUP NAME@HOST:PORT"},
-      {"/etcdserverpb.Cluster/MemberRemove", "use zraft remove GROUP NAME@HOST:PORT"},
-      {"/etcdserverpb.Cluster/MemberUpdate", "use zraft replace GROUP NAME@HOST:PORT NAME@HOST:PORT"},
-      {"/etcdserverpb.Cluster/MemberPromote", "a new member votes as soon as it has caught up"},
+  static constexpr std::array<std::pair<std::string_view, std::string_view>, 2> commands{{
       {"/etcdserverpb.Maintenance/Downgrade", "a group keeps its version until zraft upgrade"},
       {"/etcdserverpb.Auth/", "use zraft role, and certificates for the clients"},
   }};

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The methods of etcd's services Cluster and Maintenance that zraft answers, and for each other method the command that
+// The methods of etcd's services Maintenance and Auth that zraft answers, and for each other method the command that
 // does its job.
 #pragma once
 
 #include <string>
 #include <string_view>
 
-#include "zraft/etcd/calls/client_urls.h"
 #include "zraft/etcd/calls/paged_reads.h"
 #include "zraft/etcd/group/group.h"
 #include "zraft/etcd/transport/call.h"
@@ -15,10 +14,10 @@
 namespace zraft::etcd {
 
 // What clients see as the version of the server.
-constexpr const char* etcd_version = "3.6.0";
+constexpr const char* etcd_version = "3.7.0";
 
-// Requires: the group, the reads and the URLs outlive the methods and their calls.
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads, ClientUrls& urls);
+// Requires: the group and the reads outlive the methods and their calls.
+void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads);
 
 // What to use instead of a method that is not there.
 [[nodiscard]] std::string instead_of(std::string_view method);

@@ -26,8 +26,8 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 Health::Alarm alarm_of(const Group& group) {
   if (!group.has_member()) return Health::Alarm::none;
   const std::string& problem = group.member().problem;
-  if (problem.contains(" log is full")) return Health::Alarm::no_space;
-  return problem.contains(" have different data") ? Health::Alarm::corrupt : Health::Alarm::none;
+  if (problem.contains(" have different data")) return Health::Alarm::corrupt;
+  return problem.contains(" log is full") || !group.alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
 }
 
 NodeHealth::NodeHealth(Group& group) : group_(group) {

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A member as clients of etcd see it.
+// A member as clients of etcd see it, and its translation from and to a member of Raft.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
+
+#include "zraft/base/result.h"
+#include "zraft/raft/membership.h"
 
 namespace zraft::etcd {
 
@@ -17,5 +21,24 @@ struct Member {
   bool is_learner = false;
   friend bool operator==(const Member&, const Member&) = default;
 };
+
+// The "HOST:PORT" of "SCHEME://HOST:PORT". Errors: bad_request.
+[[nodiscard]] Result<std::string> address_of_url(std::string_view url);
+// That of the first URL, where other nodes reach a member. Errors: bad_request (there is none, or any is invalid).
+[[nodiscard]] Result<std::string> address_of_urls(const std::vector<std::string>& urls);
+[[nodiscard]] std::string address_of(const raft::Member& member);
+
+// A member that was added as a voter counts as one, although it gets its vote only when it has caught up.
+// `scheme`: "http://" or "https://", for a member whose URLs are not known.
+[[nodiscard]] Member member_of(const raft::Membership& membership, const raft::Member& member,
+                               std::string_view scheme = "http://");
+[[nodiscard]] std::vector<Member> members_of(const raft::Membership& membership, std::string_view scheme = "http://");
+
+// `node`: the name of its node; empty: not known yet. Errors: bad_request.
+[[nodiscard]] Result<raft::Member> raft_member_of(const Member& member, std::string_view node,
+                                                  bool awaits_vote = false);
+
+// As etcdctl prints it.
+[[nodiscard]] std::string text_of_id(std::uint64_t id);
 
 }  // namespace zraft::etcd

@@ -160,6 +160,9 @@ Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directo
   return text + " wal " + segments->back() + " " + std::to_string(checksum);
 }
 
+// The terms of the group go on from there, because clients take a lower term for that of a stale member.
+raft::Term last_term_of(const WalReader& wal) { return std::max(wal.last().term, raft::Term{1}); }
+
 Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSink& log) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, nullptr).open();
   if (!files) return fail(files);
@@ -178,14 +181,17 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
   return DirectorySurvey{.cluster_id = files->wal.owner().cluster(),
                          .member_id = files->wal.owner().member(),
                          .members = end->members.all(),
-                         .last = {files->wal.last().term, std::max(files->wal.last().index, files->applied)},
+                         .last = {last_term_of(files->wal), std::max(files->wal.last().index, files->applied)},
                          .committed = std::max(files->wal.committed(), files->applied),
                          .store_bytes = *bytes};
 }
 
-Result<machines::StoreImport> read_store(const DataDirectory& directory, const MemberFiles::OnRead& on_read) {
+// `term` becomes that of the last entry.
+Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::Term& term,
+                                         const MemberFiles::OnRead& on_read) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();
   if (!files) return fail(files);
+  term = last_term_of(files->wal);
   Result<machines::StoreImport> store = files->database.load();
   if (!store) return store;
   const Result<Replayed> end =
@@ -264,7 +270,8 @@ Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host,
   ImportProgress progress(is_stopped, log);
   progress.say("reading " + directory.member);
   std::uint64_t bytes_read = 0;
-  Result<machines::StoreImport> store = read_store(directory, [&](const Input& file, std::size_t bytes) {
+  raft::Term term;
+  Result<machines::StoreImport> store = read_store(directory, term, [&](const Input& file, std::size_t bytes) {
     bytes_read += bytes;
     return progress.step([&] { return std::to_string(bytes_read >> 20) + " MiB read, now in " + file.name; });
   });
@@ -275,6 +282,7 @@ Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host,
   progress.say(done.summary);
   return hand_to_host({.backend = peer.backend,
                        .index = done.index,
+                       .term = term,
                        .write = std::move(done.write),
                        .write_again = std::move(done.write_again)},
                       host, peer, progress);

@@ -42,7 +42,7 @@ struct DirectorySurvey {
 [[nodiscard]] Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log);
 
 // Starts the first member of a new group on `host`, with the state that survey() describes: keys, revisions, history
-// and leases. The group has the latest version, and the log begins after the term 1. Nothing remains of a call that
+// and leases. The group has the latest version, and its terms follow those of etcd. Nothing remains of a call that
 // fails or is killed. Logs its progress. `is_stopped` is asked regularly. Requires: `peer` has the backend
 // `memory-counted`. Errors: as survey(), cancelled, and those of the host.
 [[nodiscard]] Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host,

@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/etcd/group/notes.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/net/wire.h"
 
@@ -168,10 +169,27 @@ void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited
           if (outcome.error.code != Code::ok) return then(std::unexpected(status_of(outcome.error)));
           auto result = result_of(kv::decode_revision_outcome(outcome.data));
           const kv::Revision revision = result ? revision_of(*result) : 0;
-          await_applied(revision, deadline,
-                        [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); });
+          const auto* refusal = result ? std::get_if<kv::Refusal>(&*result) : nullptr;
+          const bool is_full = refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
+          auto answer = [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); };
+          if (is_full && options_.raises_alarm && alarms_.empty()) return raise_alarm(deadline, std::move(answer));
+          await_applied(revision, deadline, std::move(answer));
         });
   });
+}
+
+// The alarm of another member may be the reason for the refusal.
+void Group::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
+  ask_newest(encode(kv::RevisionQuery(kv::ReadAlarms{})), deadline,
+             [this, deadline, then = std::move(then)](const Answer& answer) mutable {
+               if (!answer || !alarms_.empty()) return then();
+               const kv::SetAlarm alarm{.member = member_.self.value, .is_raised = true};
+               writes_.write(encode(kv::RevisionCommand(alarm)), deadline,
+                             [this, alarm, then = std::move(then)](const client::Outcome& outcome) mutable {
+                               if (outcome.error.code == Code::ok) alarms_ = {alarm.member};
+                               then();
+                             });
+             });
 }
 
 // The answer is told only afterwards, so reads of this member need not wait for it.
@@ -293,6 +311,7 @@ Group::Answer Group::take_answer(const Error& error, BytesView data) {
   if (error.code != Code::ok) return std::unexpected(status_of(error));
   Answer answer = result_of(kv::decode_revision_answer(data));
   if (answer) told_ = std::max(told_, revision_of(*answer));
+  if (const auto* alarms = answer ? std::get_if<kv::Alarms>(&*answer) : nullptr) alarms_ = alarms->members;
   return answer;
 }
 
@@ -325,10 +344,12 @@ void Group::learn_member(std::move_only_function<void()> then) {
       committed_ = {};
       told_ = applied_here_ = 0;
       answered_ = {};
+      alarms_.clear();
       client_.forget_term();
       writes_.forget_session();
     }
     member_ = there;
+    cluster_id_ = cluster_note_of(there).id;
     client_.learn(*status);
     learnt_ = loop_.now();
     return true;
@@ -354,6 +375,25 @@ std::string Group::another_node() {
   return nodes.size() == 1 ? std::string() : nodes[1 + next_node_++ % (nodes.size() - 1)];
 }
 
+kv::RevisionQuery Group::query_of_alarms() const {
+  const bool has_alarms = member_.version >= kv::version_of_alarms && member_.backend.starts_with("memory");
+  return has_alarms ? kv::RevisionQuery(kv::ReadAlarms{}) : kv::ReadOverview{};
+}
+
+void Group::await_ready(std::move_only_function<void()> then) {
+  learn_member([this, then = std::move(then)]() mutable {
+    read(nullptr, query_of_alarms(), [this, then = std::move(then)](const auto& /*answer*/) mutable {
+      read_here(nullptr, kv::ReadOverview{}, [this, then = std::move(then)](const auto& /*answer*/) mutable {
+        if (has_member_ && problem().empty()) return learn_member(std::move(then));
+        loop_.wake_at(loop_.now() + time_of_lagging_member,
+                      [this, life = lifetime_.watch(), then = std::move(then)]() mutable {
+                        if (!life.is_over()) await_ready(std::move(then));
+                      });
+      });
+    });
+  });
+}
+
 void Group::refresh() {
   const auto again = [this] {
     const bool is_lagging = has_member_ && !is_current_ && !member_.leader.empty();
@@ -371,7 +411,7 @@ void Group::refresh() {
     }
     is_stalled_ = member_.applied < std::exchange(committed_, member_.commit);
     if (!has_member_) return again();
-    ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::bounded, loop_.now() + request_time,
+    ask_member(encode(query_of_alarms()), net::Consistency::bounded, loop_.now() + request_time,
                [this, again](const std::optional<Answer>& answer) {
                  is_current_ = answer.has_value();
                  again();

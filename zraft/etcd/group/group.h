@@ -41,6 +41,7 @@ class Group {
     std::string own_address = {};  // of this node, "host:port"
     std::string name = "kv";       // of the group
     std::shared_ptr<net::TlsContext> tls = {};
+    bool raises_alarm = false;  // when the store refuses a write because of its quota
     // Checks the roles of a client, and calls `then` on the loop of this object. Null: there are no roles.
     std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                        std::move_only_function<void(Result<Audited>)> then)>
@@ -82,7 +83,7 @@ class Group {
   // Fills in all but the revision of an etcdserverpb::ResponseHeader.
   template <class Header>
   void complete(Header& header) const {
-    header.set_cluster_id(member_.group_id.value);
+    header.set_cluster_id(cluster_id_);
     header.set_member_id(member_.self.value);
     header.set_raft_term(term().value);
   }
@@ -97,6 +98,11 @@ class Group {
   [[nodiscard]] const net::PeerStatus& member() const { return member_; }
   // Refreshes member() now.
   void learn_member(std::move_only_function<void()> then);
+  // Calls `then` as soon as this node runs a member, and problem() is empty.
+  void await_ready(std::move_only_function<void()> then);
+  // The members in whose names the alarm NOSPACE is raised. Refreshed with member(), and by each read of them.
+  [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
+  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;       // that the group understands
   [[nodiscard]] bool has_member() const { return has_member_; }  // that runs on this node
   [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
   // Why this node cannot serve clients now; empty: it can.
@@ -126,6 +132,7 @@ class Group {
   void begin(Instant deadline, Then<void> then);
   void begin_history(Instant deadline, Then<void> then);
   void send(const Answers* caller, Bytes command, Instant deadline, Audited audited, Then<kv::RevisionOutcome> then);
+  void raise_alarm(Instant deadline, std::move_only_function<void()> then);
   // Calls `then` with the encoded query if the caller may read.
   void check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
                   std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read);
@@ -165,6 +172,8 @@ class Group {
   raft::Index committed_;             // at the last refresh
   std::uint64_t generation_ = 0;
   net::PeerStatus member_;
+  std::uint64_t cluster_id_ = 0;
+  std::vector<std::uint64_t> alarms_;
   bool has_member_ = false;       // on this node
   bool does_leader_tell_ = true;  // false: the last answer about another member was none
   std::size_t next_node_ = 0;     // to ask about its member

@@ -29,6 +29,17 @@ inline const Status too_many_requests{Status::Code::resource_exhausted, "etcdser
 inline const Status no_space{Status::Code::resource_exhausted, "etcdserver: mvcc: database space exceeded"};
 inline const Status not_leader{Status::Code::failed_precondition, "etcdserver: not leader"};
 inline const Status bad_target{Status::Code::failed_precondition, "etcdserver: bad leader transferee"};
+inline const Status peer_url_exists{Status::Code::failed_precondition, "etcdserver: Peer URLs already exists"};
+inline const Status not_enough_started{Status::Code::failed_precondition,
+                                       "etcdserver: re-configuration failed due to not enough started members"};
+inline const Status bad_urls{Status::Code::invalid_argument, "etcdserver: given member URLs are invalid"};
+inline const Status member_not_found{Status::Code::not_found, "etcdserver: member not found"};
+inline const Status not_learner{Status::Code::failed_precondition, "etcdserver: can only promote a learner member"};
+inline const Status learner_not_ready{Status::Code::failed_precondition,
+                                      "etcdserver: can only promote a learner member which is in sync with leader"};
+inline const Status too_many_learners{Status::Code::failed_precondition,
+                                      "etcdserver: too many learner members in cluster"};
+inline const Status unhealthy{Status::Code::unavailable, "etcdserver: unhealthy cluster"};
 inline const Status no_authentication{Status::Code::failed_precondition, "etcdserver: authentication is not enabled"};
 inline const Status timed_out{Status::Code::unavailable, "etcdserver: request timed out"};
 

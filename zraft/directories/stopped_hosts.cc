@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See directories.h.
-#include "cli/directories.h"
+// See stopped_hosts.h.
+#include "zraft/directories/stopped_hosts.h"
 
 #include <filesystem>
 #include <utility>
 
-namespace zraft::cli {
+#include "zraft/net/system_seed.h"
+#include "zraft/net/worker_pool.h"
+
+namespace zraft::directories {
 namespace {
 
 bool has_catalogue(const std::string& directory) {
@@ -15,13 +18,13 @@ bool has_catalogue(const std::string& directory) {
 }
 
 // The directories of one node.
-struct Places {
+struct Paths {
   std::string data;
   std::string log;
   std::string snapshots;
 };
 
-Result<> open_shard(Directories& directories, const Places& places, std::size_t number) {
+Result<> open_shard(Directories& directories, const Paths& places, std::size_t number) {
   const std::string path = path_of_shard(places.data, number);
   auto files = directories.open(path);
   if (!files) return fail(files);
@@ -38,9 +41,9 @@ Result<> open_shard(Directories& directories, const Places& places, std::size_t 
   return {};
 }
 
-Result<> open_host(Directories& directories, const Places& places) {
+Result<> open_host(Directories& directories, const Paths& places) {
   std::vector<std::size_t> numbers;
-  for (std::size_t number = 1; number < directories::shards_max; ++number) {
+  for (std::size_t number = 1; number < shards_max; ++number) {
     if (has_catalogue(path_of_shard(places.data, number))) numbers.push_back(number);
   }
   // Shard 0 is skipped if it never had a group, but other shards have one.
@@ -71,7 +74,7 @@ Result<Directories> open_directories(const std::vector<std::string>& data, const
   if (!loop) return fail(loop);
   directories.loop = std::move(*loop);
   for (std::size_t at = 0; at < data.size(); ++at) {
-    const Places places{.data = data[at],
+    const Paths places{.data = data[at],
                         .log = log_dirs.empty() ? data[at] : log_dirs[at],
                         .snapshots = snapshot_dirs.empty() ? data[at] : snapshot_dirs[at]};
     if (auto opened = open_host(directories, places); !opened) return fail(opened);
@@ -79,8 +82,23 @@ Result<Directories> open_directories(const std::vector<std::string>& data, const
   return directories;
 }
 
-std::string path_of_shard(const std::string& directory, std::size_t number) {
-  return number == 0 ? directory : directory + "/" + directories::directory_of_shard(number);
+Result<NewGroup> recover_now(Directories& directories, Survey survey, std::size_t chosen) {
+  // The tasks of the worker use the files, so the worker is destroyed first.
+  auto worker = net::WorkerPool::start(*directories.loop, 1);
+  if (!worker) return fail(worker);
+  Result<NewGroup> made = fail(Code::stopped, "the event loop ended before the recovery");
+  const auto done = [&](Result<NewGroup> ended) {
+    made = std::move(ended);
+    directories.loop->stop();
+  };
+  const auto work = recover(*directories.loop, **worker, directories.hosts, std::move(survey), chosen,
+                            net::seed_of_the_system(), done);
+  directories.loop->run();
+  return made;
 }
 
-}  // namespace zraft::cli
+std::string path_of_shard(const std::string& directory, std::size_t number) {
+  return number == 0 ? directory : directory + "/" + directory_of_shard(number);
+}
+
+}  // namespace zraft::directories

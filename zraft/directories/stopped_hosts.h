@@ -12,13 +12,13 @@
 #include "zraft/net/event_loop.h"
 #include "zraft/storage/real_files.h"
 
-namespace zraft::cli {
+namespace zraft::directories {
 
 // The files use the loop, so they are destroyed first.
 struct Directories {
   std::unique_ptr<net::EventLoop> loop;
   std::vector<std::unique_ptr<storage::RealFiles>> files;
-  std::vector<directories::StoppedHost> hosts;  // one for each shard that has had a group, or one for an empty node
+  std::vector<StoppedHost> hosts;  // one for each shard that has had a group, or one for an empty node
   std::vector<std::size_t> shards;       // the shard numbers of `hosts`
 
   // Errors: not_found.
@@ -30,7 +30,10 @@ struct Directories {
                                                    const std::vector<std::string>& log_dirs,
                                                    const std::vector<std::string>& snapshot_dirs);
 
+// Runs recover() to its end. Blocks. Requires: the survey is of these directories.
+[[nodiscard]] Result<NewGroup> recover_now(Directories& directories, Survey survey, std::size_t chosen);
+
 // The directory of a shard below a directory of its node.
 [[nodiscard]] std::string path_of_shard(const std::string& directory, std::size_t number);
 
-}  // namespace zraft::cli
+}  // namespace zraft::directories

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See member_calls.h.
+#include "zraft/etcd/calls/member_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/cluster/membership_edit.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/rpc.pb.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace pb = ::etcdserverpb;
+
+// What the calls share.
+struct Roster {
+  Group& group;
+  ClientUrls& urls;
+  ChangeRules rules;
+};
+using Change = std::function<Changed(const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent)>;
+
+void describe(const Member& member, pb::Member& to) {
+  to.set_id(member.id);
+  to.set_name(member.name);
+  to.mutable_peerurls()->Add(member.peer_urls.begin(), member.peer_urls.end());
+  to.mutable_clienturls()->Add(member.client_urls.begin(), member.client_urls.end());
+  to.set_islearner(member.is_learner);
+}
+
+template <class Answer>
+Answer with_members(const Roster& roster, const raft::Membership& membership, Answer answer = {}) {
+  roster.group.complete(*answer.mutable_header());
+  for (Member& member : members_of(membership, roster.group.options().tls != nullptr ? "https://" : "http://")) {
+    const std::string url = member.client_urls.empty() ? roster.urls.url_of(*membership.find({member.id})) : "";
+    if (!url.empty()) member.client_urls = {url};
+    describe(member, *answer.add_members());
+  }
+  return answer;
+}
+
+// Members that have not told their client URLs are asked for them.
+void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& reply) {
+  const std::vector<Member> members = members_of(roster.group.member().membership);
+  if (members.empty()) {
+    return reply.refuse({Status::Code::unavailable,
+                         "the group " + roster.group.options().name +
+                             " has no member on this node yet; wait until it joins, or create it with zraft create"});
+  }
+  const auto list = [roster, reply] {
+    reply(with_members<pb::MemberListResponse>(roster, roster.group.member().membership));
+  };
+  const auto is_unknown = [](const Member& member) { return !member.name.empty() && member.client_urls.empty(); };
+  std::ranges::any_of(members, is_unknown) ? roster.urls.refresh(list) : list();
+}
+
+// A group whose store does not serve this API has members all the same.
+void member_list(const Roster& roster, const pb::MemberListRequest& request,
+                 const Reply<pb::MemberListResponse>& reply) {
+  const auto list = [roster, reply] { roster.group.learn_member([roster, reply] { list_members(roster, reply); }); };
+  if (!request.linearizable()) return list();
+  roster.group.read(nullptr, kv::ReadOverview{}, [list, reply](auto&& read) {
+    read || read.error().code != Status::Code::unavailable ? list() : reply.refuse(read.error());
+  });
+}
+
+template <class Answer>
+void change_allowed(Roster roster, const Change& change, Group::Audited audited, const Answer& answer,
+                    const Reply<Answer>& reply) {
+  Group& group = roster.group;
+  roster.rules.here = group.member();
+  MembershipEdit edit{.address = group.options().own_address,
+                      .deadline = std::min(group.loop().now() + Group::request_time, reply.caller()->deadline()),
+                      .change = [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
+                        const bool has_left = reply.caller()->has_call_ended();
+                        return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
+                      }};
+  edit_membership(group.loop(), group.client(), std::move(edit),
+                  [roster, answer, reply, audited = std::move(audited)](const Changed& changed) mutable {
+                    if (audited) audited(changed ? Error() : Error{Code::conflict, changed.error().text});
+                    changed ? reply(with_members(roster, *changed, answer)) : reply.refuse(changed.error());
+                  });
+}
+
+template <class Answer>
+void change_members(const Roster& roster, const Change& change, const Answer& answer, const Reply<Answer>& reply) {
+  roster.group.learn_member([roster, change, answer, reply] {
+    const net::PeerStatus& here = roster.group.member();
+    roster.group.check(reply.caller(),
+                       net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership},
+                       [roster, change, answer, reply](Result<Group::Audited> may) {
+                         if (!may) return reply.refuse(status_of(may.error()));
+                         change_allowed(roster, change, std::move(*may), answer, reply);
+                       });
+  });
+}
+
+void member_add(const Roster& roster, const pb::MemberAddRequest& request, const Reply<pb::MemberAddResponse>& reply) {
+  Member member{.id = static_cast<std::uint64_t>(roster.group.draw_lease()),
+                .peer_urls = {request.peerurls().begin(), request.peerurls().end()},
+                .is_learner = request.islearner()};
+  std::ranges::sort(member.peer_urls);
+  pb::MemberAddResponse answer;
+  describe(member, *answer.mutable_member());
+  const auto change = [member](const net::PeerStatus& leader, const ChangeRules& rules, bool /*was_sent*/) {
+    return with_added(leader, member, rules);
+  };
+  change_members(roster, change, answer, reply);
+}
+
+void member_remove(const Roster& roster, const pb::MemberRemoveRequest& request,
+                   const Reply<pb::MemberRemoveResponse>& reply) {
+  const auto change = [id = request.id()](const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent) {
+    return was_sent && leader.membership.find({id}) == nullptr ? leader.membership : with_removed(leader, id, rules);
+  };
+  change_members(roster, change, {}, reply);
+}
+
+void member_promote(const Roster& roster, const pb::MemberPromoteRequest& request,
+                    const Reply<pb::MemberPromoteResponse>& reply) {
+  const auto change = [id = request.id()](const net::PeerStatus& leader, const ChangeRules& rules, bool was_sent) {
+    return was_sent && leader.membership.is_voter({id}) ? leader.membership : with_promoted(leader, id, rules);
+  };
+  change_members(roster, change, {}, reply);
+}
+
+void member_update(const Roster& roster, const pb::MemberUpdateRequest& request,
+                   const Reply<pb::MemberUpdateResponse>& reply) {
+  const auto change = [request](const net::PeerStatus& leader, const ChangeRules& /*rules*/, bool /*was_sent*/) {
+    return with_peer_urls(leader, request.id(), {request.peerurls().begin(), request.peerurls().end()});
+  };
+  change_members(roster, change, {}, reply);
+}
+
+template <class Request, class Answer>
+void add_call(Methods& methods, const std::string& name, const Roster& roster,
+              void (*serve)(const Roster&, const Request&, const Reply<Answer>&)) {
+  add<Request, Answer>(methods, "/etcdserverpb.Cluster/" + name,
+                       [roster, serve](const auto& request, const auto& reply) { serve(roster, request, reply); });
+}
+
+}  // namespace
+
+void add_member_calls(Methods& methods, Group& group, ClientUrls& urls, const ClusterSettings& settings) {
+  const Roster roster{.group = group,
+                      .urls = urls,
+                      .rules = {.is_strict = settings.has_strict_changes, .learners_max = settings.learners_max}};
+  add_call(methods, "MemberList", roster, member_list);
+  add_call(methods, "MemberAdd", roster, member_add);
+  add_call(methods, "MemberRemove", roster, member_remove);
+  add_call(methods, "MemberPromote", roster, member_promote);
+  add_call(methods, "MemberUpdate", roster, member_update);
+}
+
+}  // namespace zraft::etcd

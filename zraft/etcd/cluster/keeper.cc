@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See keeper.h. Each round begins with look(), and ends with look_later().
+#include "zraft/etcd/cluster/keeper.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/cluster/membership_edit.h"
+#include "zraft/etcd/group/notes.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr const char* counted_backend = "memory-counted";
+constexpr Duration quick_pause = Duration::milliseconds(20);
+constexpr Duration forming_pause = Duration::milliseconds(100);
+constexpr Duration keeping_pause = Duration::milliseconds(500);
+constexpr Duration answer_time = Duration::seconds(1);
+constexpr Duration start_time = Duration::seconds(60);
+constexpr Duration reminder_pause = Duration::seconds(30);
+// Before a group is founded, nodes that are slow to answer get this time. So do the members of an earlier group that
+// the settings do not name: they connect to this node at least once a second.
+constexpr Duration founding_patience = Duration::milliseconds(1'100);
+
+}  // namespace
+
+ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random)
+    : loop_(loop),
+      options_(std::move(options)),
+      random_(random.fork()),
+      client_(loop, network, {.hosts = {options_.own_address}, .group = options_.group, .name = "etcd"},
+              random.fork()) {
+  look_later({});
+}
+
+void ClusterKeeper::look_later(Duration pause) {
+  loop_.wake_at(loop_.now() + pause, [this] { look(); });
+}
+
+void ClusterKeeper::look() {
+  ask_all({options_.own_address}, [this](const Rows& rows, const std::vector<std::string>& silent) {
+    if (!silent.empty()) return look_later(forming_pause);
+    // A member that was removed stays in the list of the node, beside a later one.
+    const auto member = std::ranges::find_if(rows, [](const auto& row) { return !row.backend.empty(); });
+    const auto running =
+        std::ranges::find_if(member, rows.end(), [](const auto& row) { return row.role != "removed"; });
+    if (member == rows.end()) {
+      net::PeerStatus forming = status_of(options_.own, options_.group, /*is_founding=*/false);
+      forming.problem = "it waits to join its cluster" + (told_.empty() ? "" : ": " + told_);
+      is_announced_ = true;
+      return options_.announce(std::move(forming), [this](const auto& callers) { form(callers); });
+    }
+    if (std::exchange(is_announced_, false)) options_.announce(std::nullopt, [](const auto&) {});
+    if (running != rows.end()) return keep(*running);
+    options_.on_end({Code::not_found,
+                     "the member has been permanently removed from the cluster. To join it again, delete the data "
+                     "directory of this node, and run etcdctl member add"});
+  });
+}
+
+void ClusterKeeper::ask_all(std::vector<std::string> addresses,
+                            std::function<void(Rows, std::vector<std::string>)> then) {
+  struct Round {
+    std::size_t missing = 0;
+    Rows rows;
+    std::vector<std::string> silent;
+  };
+  std::ranges::sort(addresses);
+  addresses.erase(std::ranges::unique(addresses).begin(), addresses.end());
+  if (addresses.empty()) return then({}, {});
+  const auto round = std::make_shared<Round>();
+  round->missing = addresses.size();
+  for (const std::string& address : addresses) {
+    client_.ask(address, net::GetStatus{options_.group}, loop_.now() + answer_time,
+                [round, address, then](const net::Reply& reply) {
+                  if (const auto* status = std::get_if<net::Status>(&reply.body)) {
+                    round->rows.insert(round->rows.end(), status->peers.begin(), status->peers.end());
+                  } else if (reply.error.code != Code::not_found) {
+                    round->silent.push_back(address);
+                  }
+                  if (--round->missing == 0) then(std::move(round->rows), std::move(round->silent));
+                });
+  }
+}
+
+// --- without a member ---
+
+void ClusterKeeper::form(const std::vector<std::string>& callers) {
+  std::vector<std::string> addresses = std::exchange(learnt_, {});
+  addresses.insert(addresses.end(), callers.begin(), callers.end());
+  for (const Member& member : options_.own.members) {
+    if (member.id != options_.own.self.id) addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
+  }
+  ask_all(std::move(addresses), [this, callers](const Rows& rows, const std::vector<std::string>& silent) {
+    for (const net::PeerStatus& row : rows) {
+      if (const auto leader = net::parse_peer(row.leader)) learnt_.push_back(leader->address);
+    }
+    Step step = next_step(options_.own, rows);
+    const auto caller = std::ranges::find_first_of(callers, silent);
+    if (std::holds_alternative<Found>(step) && caller != callers.end() && !options_.own.has_data) {
+      step = Wait{"the node at " + *caller +
+                  " takes this one for a member of its cluster, but does not answer. Add it to the initial cluster"};
+    }
+    if (!std::holds_alternative<Found>(step)) could_found_.reset();
+    std::visit([this](const auto& any) { take(any); }, step);
+  });
+}
+
+void ClusterKeeper::take(const Wait& step) {
+  if (step.why != told_ || loop_.now() - told_at_ >= reminder_pause) {
+    options_.log(step.why == told_ ? LogLevel::warning : LogLevel::info, "this node waits: " + step.why);
+    told_ = step.why;
+    told_at_ = loop_.now();
+  }
+  look_later(forming_pause);
+}
+
+void ClusterKeeper::take(const Found& step) {
+  const Candidacy& own = options_.own;
+  if (!could_found_) could_found_ = loop_.now();
+  const bool has_heard_all = step.is_complete && (own.has_data || own.members.size() > 1);
+  if (!has_heard_all && loop_.now() - *could_found_ < founding_patience) return look_later(forming_pause);
+  could_found_.reset();
+  net::StartPeer first{.group = options_.group,
+                       .group_id = {random_.next() | 1},
+                       .backend = counted_backend,
+                       .self = {own.self.id},
+                       .peer = step.membership.find({own.self.id})->peer,
+                       .membership = step.membership,
+                       .version = raft::version_newest};
+  options_.log(LogLevel::info, "this node founds the cluster " + text_of_id(own.cluster_id) +
+                                   (own.has_data ? ", with its data of etcd" : ""));
+  net::PeerStatus founding = status_of(own, options_.group, /*is_founding=*/true);
+  founding.problem = "it founds its cluster";
+  options_.announce(std::move(founding), [this, first](const auto& /*callers*/) {
+    if (!options_.own.has_data) return start(first);
+    const Result<> imported =
+        options_.import({first.group, first.group_id, first.backend, first.self, first.peer, first.membership});
+    imported ? look_later({}) : take(imported.error());
+  });
+}
+
+// The other members must know the name of this node before they take its messages. Without a leader, that has to wait.
+void ClusterKeeper::take(const Join& step) {
+  options_.log(LogLevel::info, "this node joins the cluster " + text_of_id(cluster_note_of(step.through).id) +
+                                   " as the member " + text_of_id(step.start.self.value));
+  const auto leader = net::parse_peer(step.through.leader);
+  if (!leader) return start(step.start);
+  introduce(leader->address, step.start.self, [this, peer = step.start](const Changed& changed) {
+    if (!changed && changed.error().code == Status::Code::not_found) return look_later(forming_pause);
+    start(peer);
+  });
+}
+
+void ClusterKeeper::start(net::StartPeer peer) {
+  client_.ask(options_.own_address, std::move(peer), loop_.now() + start_time, [this](const net::Reply& reply) {
+    const Code code = reply.error.code;
+    if (code == Code::ok) return look_later({});
+    const bool may_pass = code == Code::busy || code == Code::loading || code == Code::timeout;
+    may_pass ? take(Wait{reply.error.text}) : take(reply.error);
+  });
+}
+
+// --- with a member ---
+
+void ClusterKeeper::keep(const net::PeerStatus& member) {
+  if (member.membership.members.empty()) return look_later(forming_pause);  // it loads, or is damaged
+  if (member.leader.empty()) return look_for_rivals(member);
+  if (member.role == "leader" && configured_ != member.term) return configure_store(member);
+  if (is_ready_) return look_later(keeping_pause);
+  if (is_introduced_) return await_ready(member);
+  introduce(options_.own_address, member.self, [this](const Changed& changed) {
+    // The list of members in a group of an earlier version does without.
+    is_introduced_ = changed || changed.error().code == Status::Code::unimplemented;
+    if (!is_introduced_) return take(Wait{"the others do not know of this member yet: " + changed.error().text});
+    look_later({});
+  });
+}
+
+// Another group of the same cluster has a leader, so this one never gets its first.
+void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
+  std::vector<std::string> addresses;
+  for (const raft::Member& other : member.membership.members) {
+    if (other.id != member.self) addresses.push_back(address_of(other));
+  }
+  ask_all(std::move(addresses), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
+    const auto rival = std::ranges::find_if(rows, [&member](const net::PeerStatus& row) {
+      return !row.leader.empty() && row.group_id != member.group_id &&
+             cluster_note_of(row).id == cluster_note_of(member).id;
+    });
+    if (rival == rows.end()) return look_later(member.membership.members.size() == 1 ? quick_pause : forming_pause);
+    if (has_seen_election(member)) {
+      return take(Wait{rival->peer +
+                       " has begun the cluster again, without the data of this node. To go on with this data, stop "
+                       "the other nodes and restart this one with --force-new-cluster. To give it up, delete it"});
+    }
+    options_.own.joins_only = !options_.own.has_data;
+    learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};
+    client_.ask(options_.own_address, net::DestroyPeer{options_.group, member.group_id, member.self},
+                loop_.now() + start_time, [this](const net::Reply& /*reply*/) { look_later({}); });
+  });
+}
+
+void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then) {
+  Member self = options_.own.self;
+  self.id = id.value;
+  const auto change = [self, node = options_.own.node](const net::PeerStatus& leader, bool /*was_sent*/) {
+    return with_started(leader, self, node);
+  };
+  edit_membership(loop_, client_, {.address = address, .deadline = loop_.now() + answer_time * 3, .change = change},
+                  std::move(then));
+}
+
+void ClusterKeeper::configure_store(const net::PeerStatus& member) {
+  if (options_.store == kv::Configure{}) {
+    configured_ = member.term;
+    return look_later({});
+  }
+  client_.ask(options_.own_address, net::Propose{options_.group, encode(kv::RevisionCommand(options_.store))},
+              loop_.now() + answer_time * 3, [this, term = member.term](const net::Reply& reply) {
+                const Code code = reply.error.code;
+                const bool is_final = code == Code::unsupported || code == Code::bad_request;
+                if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
+                if (code == Code::ok || is_final) configured_ = term;
+                look_later(quick_pause);
+              });
+}
+
+// A read through the leader shows that the member has all that is committed, its own introduction too.
+void ClusterKeeper::await_ready(const net::PeerStatus& member) {
+  const raft::Member* self = member.membership.find(member.self);
+  const bool has_place = self != nullptr && !member.membership.is_joint() && member.role != "incomplete" &&
+                         member_of(member.membership, *self).is_learner != member.membership.is_voter(member.self);
+  net::Query read{.group = options_.group,
+                  .consistency = net::Consistency::follower,
+                  .data = encode(kv::RevisionQuery(kv::ReadOverview{}))};
+  client_.ask(options_.own_address, std::move(read), loop_.now() + answer_time,
+              [this, member, has_place](const net::Reply& reply) {
+                is_ready_ = has_place && std::holds_alternative<net::Data>(reply.body);
+                if (is_ready_) options_.on_ready(member);
+                look_later(quick_pause);
+              });
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Gives a node its member of the group (forming.h), and looks after it as long as the node runs. It tells the others
+// the name and the client URLs of the member, and while the member leads, it gives the store its settings. It knows the
+// world through its seams only.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/base/log_sink.h"
+#include "zraft/client/async_client.h"
+#include "zraft/etcd/cluster/forming.h"
+#include "zraft/etcd/cluster/member_changes.h"
+#include "zraft/kv/revisions.h"
+
+namespace zraft::etcd {
+
+class ClusterKeeper {
+ public:
+  struct Options {
+    std::string own_address = {};  // of this node, "host:port"
+    std::string group = "kv";
+    // With a member in the node's directory, only `node`, and the name and the client URLs of `self` are needed.
+    Candidacy own = {};
+    kv::Configure store = {};
+
+    // Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
+    std::function<void(std::optional<net::PeerStatus> forming, std::function<void(std::vector<std::string>)> then)>
+        announce = {};
+    // Starts the first member with the data of etcd. May block.
+    std::function<Result<>(const net::RestorePeer& first)> import = {};
+    // The member has caught up with a leader, and the others know of it. Called once.
+    std::function<void(const net::PeerStatus& member)> on_ready = {};
+    // The node must stop: it cannot have a member, or the member was removed. This is the last call.
+    std::function<void(const Error& why)> on_end = {};
+    LogSink log = {};
+  };
+
+  // Requires: the loop and the network outlive it, and the loop does not run after it.
+  ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random);
+
+ private:
+  using Rows = std::vector<net::PeerStatus>;
+
+  void look();
+  void look_later(Duration pause);
+  // `then` gets the answers, and the nodes that gave none.
+  void ask_all(std::vector<std::string> addresses, std::function<void(Rows, std::vector<std::string>)> then);
+
+  // Without a member.
+  void form(const std::vector<std::string>& callers);
+  void take(const Found& step);
+  void take(const Join& step);
+  void take(const Wait& step);
+  void take(const Error& why) const { options_.on_end(why); }
+  void start(net::StartPeer peer);
+
+  // With one.
+  void keep(const net::PeerStatus& member);
+  void look_for_rivals(const net::PeerStatus& member);
+  void introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then);
+  void configure_store(const net::PeerStatus& member);
+  void await_ready(const net::PeerStatus& member);
+
+  node::Loop& loop_;
+  Options options_;
+  Random random_;
+  client::AsyncClient client_;
+  std::vector<std::string> learnt_;     // addresses of members, from the answers of others
+  std::optional<Instant> could_found_;  // since when, without a break
+  std::string told_;                    // the last reason for waiting
+  Instant told_at_;
+  bool is_announced_ = false;
+  bool is_introduced_ = false;
+  bool is_ready_ = false;
+  raft::Term configured_;  // the term in which this member, as the leader, has done so
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The changes of members that etcd has, with its checks and errors. Each function returns the membership after the
+// change, from the status of the leader.
+//
+// A member that is added as a voter begins as a learner, and gets its vote when it has started and caught up. So adding
+// one never costs the majority, as it can in etcd.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <string>
+#include <vector>
+
+#include "zraft/etcd/cluster/member.h"
+#include "zraft/etcd/group/answers.h"
+#include "zraft/net/status.h"
+
+namespace zraft::etcd {
+
+using Changed = std::expected<raft::Membership, Status>;
+
+struct ChangeRules {
+  bool is_strict = true;  // enough voters must have started, and be in contact with `here`
+  std::size_t learners_max = 1;
+  net::PeerStatus here = {};  // the member that the client has asked
+};
+
+// Requires: the id of the member is not 0.
+[[nodiscard]] Changed with_added(const net::PeerStatus& leader, const Member& member, const ChangeRules& rules);
+[[nodiscard]] Changed with_removed(const net::PeerStatus& leader, std::uint64_t id, const ChangeRules& rules);
+[[nodiscard]] Changed with_promoted(const net::PeerStatus& leader, std::uint64_t id, const ChangeRules& rules);
+[[nodiscard]] Changed with_peer_urls(const net::PeerStatus& leader, std::uint64_t id, std::vector<std::string> urls);
+
+// The member has started on the node `node`, and tells its name and its client URLs.
+[[nodiscard]] Changed with_started(const net::PeerStatus& leader, const Member& member, const std::string& node);
+
+}  // namespace zraft::etcd

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See membership_edit.h.
+#include "zraft/etcd/cluster/membership_edit.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/group/statuses.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr Duration pause_of_edit = Duration::milliseconds(20);
+constexpr Duration status_time = Duration::seconds(1);
+
+class Editing : public std::enable_shared_from_this<Editing> {
+ public:
+  Editing(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
+          std::move_only_function<void(Changed)> done)
+      : loop_(loop), client_(client), edit_(std::move(edit)), done_(std::move(done)) {}
+
+  void look() { ask(edit_.address, /*is_first=*/true); }
+
+ private:
+  void ask(const std::string& address, bool is_first) {
+    client_.ask(address, net::GetStatus{client_.group()}, std::min(edit_.deadline, loop_.now() + status_time),
+                [self = shared_from_this(), address, is_first](const net::Reply& reply) {
+                  const auto* status = std::get_if<net::Status>(&reply.body);
+                  const bool has_member = status != nullptr && !status->peers.empty();
+                  if (has_member && status->peers.back().role == "leader") {
+                    return self->change(address, status->peers.back());
+                  }
+                  // A node whose member was removed names another one.
+                  const bool knows_leader = has_member && !status->peers.back().leader.empty();
+                  const auto next = net::parse_peer(knows_leader ? status->peers.back().leader : reply.leader);
+                  next&& is_first ? self->ask(next->address, /*is_first=*/false) : self->look_later();
+                });
+  }
+
+  void change(const std::string& address, const net::PeerStatus& leader) {
+    if (leader.membership.is_joint() || leader.commit < leader.membership_index) return look_later();
+    Changed wanted = edit_.change(leader, was_sent_);
+    if (!wanted || *wanted == leader.membership) return done_(std::move(wanted));
+    client_.ask(address, net::ChangeMembers{client_.group(), leader.membership_index, *wanted}, edit_.deadline,
+                [self = shared_from_this(), wanted](const net::Reply& reply) {
+                  const Code code = reply.error.code;
+                  if (code == Code::ok) return self->done_(wanted);
+                  const bool is_final = code == Code::bad_request || code == Code::too_large ||
+                                        code == Code::unsupported || code == Code::denied;
+                  if (is_final) return self->done_(std::unexpected(status_of(reply.error)));
+                  const bool is_refused = code == Code::not_leader || code == Code::not_stable ||
+                                          code == Code::process_prev_change || code == Code::newer_exists;
+                  self->was_sent_ = self->was_sent_ || !is_refused;
+                  self->look_later();
+                });
+  }
+
+  void look_later() {
+    if (edit_.deadline <= loop_.now() + pause_of_edit) return done_(std::unexpected(statuses::timed_out));
+    loop_.wake_at(loop_.now() + pause_of_edit, [self = shared_from_this()] { self->look(); });
+  }
+
+  node::Loop& loop_;
+  client::AsyncClient& client_;
+  const MembershipEdit edit_;
+  std::move_only_function<void(Changed)> done_;
+  bool was_sent_ = false;
+};
+
+}  // namespace
+
+void edit_membership(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
+                     std::move_only_function<void(Changed)> done) {
+  std::make_shared<Editing>(loop, client, std::move(edit), std::move(done))->look();
+}
+
+}  // namespace zraft::etcd

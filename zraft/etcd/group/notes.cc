@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See notes.h.
+#include "zraft/etcd/group/notes.h"
+
+#include "zraft/base/fields.h"
+
+namespace zraft::etcd {
+
+Bytes encode(const ClusterNote& note) { return encode_fields<OwnFields>(note); }
+
+Bytes encode(const MemberNote& note) { return encode_fields<OwnFields>(note); }
+
+ClusterNote cluster_note_of(const net::PeerStatus& member) {
+  ClusterNote note;
+  return decode_fields<OwnFields>(member.membership.note, note) ? note : ClusterNote{.id = member.group_id.value};
+}
+
+MemberNote note_of(const raft::Member& member) {
+  MemberNote note;
+  if (decode_fields<OwnFields>(member.note, note)) return note;
+  return {.name = member.peer.substr(0, member.peer.find('@'))};
+}
+
+}  // namespace zraft::etcd
