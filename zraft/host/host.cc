@@ -295,9 +295,9 @@ void Host::heard_beat(const net::Beat& beat) {
   }
 }
 
-void Host::heard_at(const std::string& address) {
+void Host::heard_at(const Shard::Sender& sender) {
   for (std::size_t number = 0; number < shards_.size(); ++number) {
-    at(number, [address](Shard& shard) { shard.heard_at(address); });
+    at(number, [sender](Shard& shard) { shard.heard_at(sender); });
   }
 }
 

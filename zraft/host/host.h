@@ -135,7 +135,7 @@ class Host {
   [[nodiscard]] const Piece& encoded(std::size_t shard,
                                      const std::shared_ptr<const std::vector<node::Change>>& changes);
   void heard_beat(const net::Beat& beat);
-  void heard_at(const std::string& address);
+  void heard_at(const Shard::Sender& sender);
   void say(LogLevel level, const std::string& text) const;
 
   using Task = std::move_only_function<void(Shard&)>;

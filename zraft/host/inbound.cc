@@ -137,7 +137,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
              .bulk_address = reachable_at(theirs->bulk_address, remote_)};
   theirs_ = std::move(*theirs);
   rights_ = present_rights();
-  if (!sender_.address.empty()) host_.heard_at(sender_.address);
+  if (!sender_.address.empty()) host_.heard_at(sender_);
   return {};
 }
 

@@ -122,7 +122,7 @@ class Shard {
   void open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found);
   void heard_beat(const net::Beat& beat);
   // Another host has connected to this host from `address`.
-  void heard_at(const std::string& address);
+  void heard_at(const Sender& sender);
   // Hands the leadership of all groups to other members; see handover.h. Call it only once.
   void hand_over(Instant deadline, Handover::Done done);
 

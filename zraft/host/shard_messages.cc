@@ -56,8 +56,8 @@ void Shard::wake_some() {
   });
 }
 
-void Shard::heard_at(const std::string& address) {
-  if (mesh_ != nullptr) mesh_->heard_at(address);
+void Shard::heard_at(const Sender& sender) {
+  if (mesh_ != nullptr) mesh_->heard_at(sender.address, sender.name);
 }
 
 void Shard::heard_beat(const net::Beat& beat) {

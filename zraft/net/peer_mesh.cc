@@ -58,6 +58,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   // Returns a copy of the name that is valid until drop_user().
   [[nodiscard]] const std::string* add_user(const std::string& name);
   [[nodiscard]] bool drop_user(const std::string& name);  // true: it was the last one
+  [[nodiscard]] bool is_used_for(const std::string& name) const { return users_.contains(name); }
   [[nodiscard]] bool reaches(const std::string& name) const { return is_up() && name == their_name_; }
   [[nodiscard]] LinkStatus status() const;
   [[nodiscard]] const std::string& address() const { return status_.address; }
@@ -434,8 +435,11 @@ std::optional<std::uint16_t> PeerMesh::version_at(const std::string& address) co
   return found == links_.end() || !found->second->is_up() ? std::nullopt : std::optional(found->second->version());
 }
 
-void PeerMesh::heard_at(const std::string& address) {
-  if (const auto found = links_.find(address); found != links_.end()) found->second->retry_now();
+void PeerMesh::heard_at(const std::string& address, const std::string& name) {
+  if (const auto found = links_.find(address); found != links_.end()) return found->second->retry_now();
+  for (const auto& [dialled, link] : links_) {
+    if (!name.empty() && link->is_used_for(name)) link->retry_now();
+  }
 }
 
 std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) {

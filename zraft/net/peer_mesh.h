@@ -93,7 +93,8 @@ class PeerMesh {
 
   // Call when the host with this address has connected to this one. If the link to it waits for its next attempt,
   // the attempt starts now.
-  void heard_at(const std::string& address);
+  // If no link has this address, the same holds for those that should lead to the node `name`.
+  void heard_at(const std::string& address, const std::string& name = {});
 
   // Call at regular intervals, several times in `lost_after`. Sends a beat to all other hosts and checks theirs.
   // Returns the members in this process (group and id) that have a link to a host that was lost, came back or was

@@ -3,6 +3,7 @@
 // What clients of etcd learn about the cluster.
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "test/etcd/calls/one_node.h"
+#include "zraft/etcd/calls/member_calls.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 
@@ -20,7 +21,8 @@ class ClusterCallsTest : public test::OneNode {
       saved_ = text;
       return true;
     });
-    add_cluster_calls(methods_, *group_, *reads_, *urls_);
+    add_cluster_calls(methods_, *group_, *reads_);
+    add_member_calls(methods_, *group_, *urls_);
   }
 
   std::shared_ptr<test::Told> call(const std::string& method) {

@@ -6,6 +6,7 @@
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
+#include "zraft/etcd/calls/member_calls.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/watch_calls.h"
 #include "zraft/etcd/group/statuses.h"
@@ -25,7 +26,8 @@ class AtAFollower : public client::test::LongBench {
     add_key_value_calls(methods_, group_, reads_);
     add_watch_calls(methods_, group_, watches_);
     add_lease_calls(methods_, group_, leases_);
-    add_cluster_calls(methods_, group_, reads_, urls_);
+    add_cluster_calls(methods_, group_, reads_);
+    add_member_calls(methods_, group_, urls_);
   }
 
   void answer_look(const Ask& ask) override {

@@ -148,7 +148,7 @@ void ClusterKeeper::take(const Join& step) {
   options_.log(LogLevel::info, "this node joins the cluster " + text_of_id(cluster_note_of(step.through).id) +
                                    " as the member " + text_of_id(step.start.self.value));
   const auto leader = net::parse_peer(step.through.leader);
-  if (!leader) return start(step.start);
+  if (!leader || step.through.membership.find(step.start.self)->peer == step.start.peer) return start(step.start);
   introduce(leader->address, step.start.self, [this, peer = step.start](const Changed& changed) {
     if (!changed && changed.error().code == Status::Code::not_found) return look_later(forming_pause);
     start(peer);
