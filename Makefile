@@ -18,7 +18,7 @@ help:
 	@echo "make test          build a release and run its tests"
 	@echo "make build         build a release: build/release/bin/{zraftd,zraft,zraft-sim}"
 	@echo "make docs          build the API reference and all pages as HTML: build/docs/html/index.html"
-	@echo "make packages      build Debian packages: build/packages/"
+	@echo "make packages      build Debian packages, and an archive for other systems: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
@@ -57,6 +57,8 @@ packages:
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@rm -rf build/packages && cd build/release && cpack
+	@tools/etcd_package.sh build/packages
+	@tools/archive.sh build/release build/packages
 
 test-packages: packages
 	@tools/install_deps.sh package_test

@@ -2,7 +2,7 @@
 #
 # The Debian packages, which `make packages` builds with CPack from the release build: zraft-server, zraft, libzraft and
 # libzraft-dev. Each is one install component. Files that make sense only in a package are not part of
-# `cmake --install`.
+# `cmake --install`. tools/etcd_package.sh adds etcd-server.
 set(debian ${PROJECT_SOURCE_DIR}/deploy/debian)
 set(systemd ${PROJECT_SOURCE_DIR}/deploy/systemd)
 
