@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 import unittest
+import urllib.request
 
 import etcd_clients
 import wait
@@ -173,6 +174,40 @@ class Json(Etcd):
         self.assertEqual(txn["responses"][0]["response_delete_range"]["deleted"], "1")
         self.assertEqual(json.loads(watch.stdout.readline())["result"]["events"][0]["type"], "DELETE")
         self.curl(node, "lease/revoke", ID=lease)
+
+
+class Metrics(Etcd):
+    def metrics(self, node):
+        with urllib.request.urlopen(f"http://{node.etcd}/metrics", timeout=wait.PATIENCE) as page:
+            lines = [line.rsplit(" ", 1) for line in page.read().decode().splitlines() if not line.startswith("#")]
+        return {name: float(value) for name, value in lines}
+
+    def test_the_metrics_of_etcd_follow_what_happens(self):
+        node, other, _ = self.nodes
+        self.etcdctl(node, "put", "a", "v" * 5000)
+        self.curl(node, "kv/put", key=encoded("b"))
+        self.etcdctl(node, "del", "b")
+        self.assertNotEqual(self.run_etcdctl(node, "get", "a", "--rev", "999").returncode, 0)
+        member = f"{int(self.curl(other, 'maintenance/status')['header']['member_id']):x}"
+        round_trips = f'etcd_network_peer_round_trip_time_seconds_count{{To="{member}"}}'
+        wait.until("a round trip is measured", lambda: self.metrics(node)[round_trips] > 0)
+        found = self.metrics(node)
+        call = 'grpc_method="{}",grpc_service="etcdserverpb.KV",grpc_type="unary"}}'.format
+        exact = {"etcd_mvcc_put_total": 2, "etcd_mvcc_delete_total": 1, "etcd_debugging_mvcc_keys_total": 1,
+                 "etcd_server_has_leader": 1, "etcd_server_is_learner": 0, "etcd_server_proposals_failed_total": 0,
+                 "grpc_server_started_total{" + call("Put"): 2, "grpc_server_handling_seconds_count{" + call("Put"): 2,
+                 'grpc_server_handled_total{grpc_code="OutOfRange",' + call("Range"): 1}
+        self.assertEqual({name: found[name] for name in exact}, exact)
+        least = {"etcd_mvcc_db_total_size_in_bytes": 5000, "etcd_network_client_grpc_received_bytes_total": 5000,
+                 "etcd_server_leader_changes_seen_total": 1, "etcd_disk_wal_fsync_duration_seconds_count": 1}
+        self.assertEqual([name for name in least if found[name] < least[name]], [])
+        self.assertGreater(sum(value for name, value in found.items() if "peer_sent_bytes" in name or
+                               "peer_received_bytes" in name), 5000)
+        for gone in self.nodes[1:]:
+            gone.kill()
+        wait.until("the loss of the majority shows", lambda: self.metrics(node)["etcd_server_has_leader"] == 0)
+        failures = f'etcd_network_peer_sent_failures_total{{To="{member}"}}'
+        wait.until("messages are dropped", lambda: self.metrics(node)[failures] > found[failures])
 
 
 class Grpc(Etcd):

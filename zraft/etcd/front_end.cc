@@ -19,6 +19,7 @@
 #include "zraft/etcd/calls/lock_calls.h"
 #include "zraft/etcd/calls/member_calls.h"
 #include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/calls/node_metrics.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
@@ -89,6 +90,7 @@ struct FrontEnd::World {
   std::unique_ptr<LeaseClock> leases;
   std::unique_ptr<ClientUrls> urls;
   std::unique_ptr<NodeHealth> health;
+  std::unique_ptr<NodeMetrics> metrics;
   std::unique_ptr<http::Port> port;
   std::unique_ptr<http::Port> metrics_port;  // null: there is none
   std::optional<net::LoopThread> thread;
@@ -196,6 +198,8 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                          .problem = problem,
                          .health = health,
                          .has_json = options.has_json};
+  world->metrics = std::make_unique<NodeMetrics>(*world->access, *world->group, *world->health, methods);
+  world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);
   }

@@ -14,7 +14,10 @@ namespace zraft::host {
 EmbeddedAccess::~EmbeddedAccess() {
   std::promise<void> last;
   const std::future<void> is_last = last.get_future();
-  host_.post([last = std::move(last)](Host&) mutable { last.set_value(); });
+  host_.post([is_in_use = is_in_use_, last = std::move(last)](Host&) mutable {
+    *is_in_use = false;
+    last.set_value();
+  });
   is_last.wait();
 }
 
@@ -27,6 +30,17 @@ void EmbeddedAccess::check(const node::Principal& client, std::string from, net:
             audited ? Result<Allowed>({std::move(request), host_.from_any_thread(std::move(*audited))}) : fail(audited);
         loop_.post([answer = std::move(answer), then = std::move(then)]() mutable { then(std::move(answer)); });
       });
+}
+
+// Another shard may answer after this object has gone.
+void EmbeddedAccess::read_load(std::string group,
+                               std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then) {
+  auto pass_on = [&loop = loop_, is_in_use = is_in_use_, then = std::move(then)](auto load) mutable {
+    if (*is_in_use) loop.post([load = std::move(load), then = std::move(then)]() mutable { then(std::move(load)); });
+  };
+  host_.post([group = std::move(group), pass_on = std::move(pass_on)](Host& host) mutable {
+    host.read_load(group, std::move(pass_on));
+  });
 }
 
 }  // namespace zraft::host

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Checks what the clients of a front end may do. The loop of the host knows the roles, so the answer comes later, on
-// the loop of the front end.
+// the loop of the front end. The same holds for the numbers of a member.
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "zraft/host/embed.h"
+#include "zraft/monitoring/member_load.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/wire.h"
 
@@ -31,10 +34,13 @@ class EmbeddedAccess {
   // Errors: those of Host::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
              std::move_only_function<void(Result<Allowed>)> then);
+  // Nothing: no member of the group runs here.
+  void read_load(std::string group, std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then);
 
  private:
   EmbeddedHost& host_;
   net::EventLoop& loop_;
+  const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // for the loop of the host only
 };
 
 }  // namespace zraft::host

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/net/address.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
 
@@ -225,6 +226,33 @@ bool Group::is_known_sender(Sender sender) const { return std::ranges::find(send
 void Group::add_known_sender(Sender sender) {
   std::shift_right(senders_.begin(), senders_.end(), 1);
   senders_.front() = sender;
+}
+
+void Group::count_received(raft::NodeId from, std::size_t bytes) {
+  for (auto& [member, sum] : received_) {
+    if (member != from) continue;
+    sum += bytes;
+    return;
+  }
+  const raft::Membership& membership = node_.core().membership();
+  std::erase_if(received_, [&membership](const auto& one) { return membership.find(one.first) == nullptr; });
+  received_.emplace_back(from, bytes);
+}
+
+monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) const {
+  monitoring::MemberLoad load{.leaders_seen = history_.leaders_seen(),
+                              .store = node_.runner().usage(),
+                              .log_syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read()};
+  for (const raft::Member& member : node_.core().membership().members) {
+    const auto peer = net::parse_peer(member.peer);
+    const auto link = peer ? std::ranges::find(links, peer->address, &net::LinkStatus::address) : links.end();
+    if (member.id == entry_.self || link == links.end()) continue;
+    load.others[member.id] = {.sent_bytes = link->sent_bytes, .dropped = link->dropped};
+  }
+  for (const auto& [member, bytes] : received_) {
+    if (load.others.contains(member)) load.others[member].received_bytes = bytes;
+  }
+  return load;
 }
 
 void Group::on_event(const raft::Event& event) {

@@ -16,7 +16,9 @@
 #include "zraft/host/store_keeper.h"
 #include "zraft/monitoring/leader_history.h"
 #include "zraft/monitoring/measurements.h"
+#include "zraft/monitoring/member_load.h"
 #include "zraft/monitoring/slow_requests.h"
+#include "zraft/net/peer_mesh.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/node.h"
 #include "zraft/roles/role_reader.h"
@@ -123,6 +125,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
   using Sender = std::pair<std::uint64_t, raft::NodeId>;
   [[nodiscard]] bool is_known_sender(Sender sender) const;
   void add_known_sender(Sender sender);
+  void count_received(raft::NodeId from, std::size_t bytes);
+  // `links`: of the shard.
+  [[nodiscard]] monitoring::MemberLoad load(const std::vector<net::LinkStatus>& links) const;
 
  private:
   void on_event(const raft::Event& event) override;
@@ -159,6 +164,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   node::Loop& loop_;
   monitoring::LeaderHistory history_;
   std::array<Sender, 4> senders_{};  // newest first
+  std::vector<std::pair<raft::NodeId, std::uint64_t>> received_;  // bytes, by member
   Parts parts_;
   session::Watches watches_;
   node::Node node_;

@@ -295,6 +295,13 @@ void Host::heard_beat(const net::Beat& beat) {
   }
 }
 
+void Host::read_load(const std::string& group, TakeLoad then) {
+  const std::size_t number = shard_of(group);
+  at(number, [this, number, group, life = lifetime_.watch(), then = std::move(then)](Shard& shard) mutable {
+    at_home(number, life, [load = shard.load_of(group), then = std::move(then)]() mutable { then(std::move(load)); });
+  });
+}
+
 void Host::heard_at(const Shard::Sender& sender) {
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     at(number, [sender](Shard& shard) { shard.heard_at(sender); });

@@ -82,6 +82,9 @@ class Host {
   [[nodiscard]] bool is_loading() const { return loading_ > 0; }
 
   [[nodiscard]] monitoring::Load load() const;
+  // Calls `then` on the loop of the host, with nothing if no member of the group runs here.
+  using TakeLoad = std::move_only_function<void(std::optional<monitoring::MemberLoad>)>;
+  void read_load(const std::string& group, TakeLoad then);
 
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
   // Any thread may call it. Use the result only on the loop of this shard.

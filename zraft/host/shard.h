@@ -135,6 +135,7 @@ class Shard {
   [[nodiscard]] bool runs(directories::PeerKey key) const { return find(key) != nullptr; }
   // Of the state machine of this group. Empty: no member of it runs here.
   [[nodiscard]] std::optional<KeyFinder> keys_of(const std::string& group);
+  [[nodiscard]] std::optional<monitoring::MemberLoad> load_of(const std::string& group);  // the same
   // The members that cannot run.
   [[nodiscard]] const Quarantine& quarantine() const { return quarantine_; }
   // May be read on any thread.

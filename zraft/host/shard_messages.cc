@@ -56,6 +56,12 @@ void Shard::wake_some() {
   });
 }
 
+std::optional<monitoring::MemberLoad> Shard::load_of(const std::string& group) {
+  const Group* const found = find(group);
+  if (found == nullptr) return std::nullopt;
+  return found->load(mesh_->links());
+}
+
 void Shard::heard_at(const Sender& sender) {
   if (mesh_ != nullptr) mesh_->heard_at(sender.address, sender.name);
 }
@@ -85,6 +91,7 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
                          ", which is another node's member");
   }
   if (from != nullptr) peer.add_known_sender({link, frame.message.from});
+  peer.count_received(frame.message.from, frame.received_bytes);
   peer.transport().hear(frame.message.from, sender.address);
   hand_over(peer, std::move(frame.message), sender);
 }

@@ -3,18 +3,15 @@
 // See admin_server.h.
 #include "zraft/http/admin_server.h"
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "zraft/client/json.h"
@@ -26,6 +23,7 @@
 #include "zraft/http/http_server.h"
 #include "zraft/http/key_value_api.h"
 #include "zraft/http/member_api.h"
+#include "zraft/http/metrics_text.h"
 #include "zraft/http/pages.h"
 #include "zraft/http/same_site.h"
 #include "zraft/http/session_api.h"
@@ -38,55 +36,10 @@ namespace {
 constexpr Duration status_timeout = Duration::seconds(2);
 constexpr std::size_t member_bytes = 1'000;              // of the status of a member, roughly
 constexpr std::size_t much_work = std::size_t{1} << 30;  // for a thread of its own
-constexpr const char* metrics_type = "text/plain; version=0.0.4";
 
 std::int64_t now_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-}
-
-std::uint64_t count_open_files() {
-  std::error_code error;
-  std::uint64_t count = 0;
-  for (std::filesystem::directory_iterator at("/proc/self/fd", error), end; !error && at != end; at.increment(error)) {
-    ++count;
-  }
-  return count;
-}
-
-// Field 22 of /proc/self/stat is the start in clock ticks after boot, and btime of /proc/stat is the boot.
-double process_start() {
-  std::ifstream self("/proc/self/stat");
-  std::string text((std::istreambuf_iterator<char>(self)), {});
-  std::istringstream fields(text.substr(std::min(text.size(), text.rfind(')') + 1)));
-  std::string field;
-  for (int number = 3; number <= 22; ++number) fields >> field;
-  std::ifstream system("/proc/stat");
-  double boot = 0;
-  for (std::string name; system >> name;) {
-    if (name == "btime" && system >> boot) break;
-  }
-  return boot + std::strtod(field.c_str(), nullptr) / static_cast<double>(::sysconf(_SC_CLK_TCK));
-}
-
-ProcessUsage usage() {
-  ProcessUsage found;
-  rusage used{};
-  ::getrusage(RUSAGE_SELF, &used);
-  const auto seconds = [](const timeval& time) {
-    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
-  };
-  found.cpu_seconds = seconds(used.ru_utime) + seconds(used.ru_stime);
-  std::ifstream memory("/proc/self/statm");
-  std::uint64_t pages = 0;
-  memory >> pages >> pages;
-  found.resident_bytes = pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  found.open_files = count_open_files();
-  rlimit limit{};
-  ::getrlimit(RLIMIT_NOFILE, &limit);
-  found.files_max = limit.rlim_cur;
-  found.started_at = process_start();
-  return found;
 }
 
 std::vector<DiskSpace> space_of(const std::vector<std::string>& directories) {
@@ -207,7 +160,8 @@ void AdminServer::State::add_pages() {
   add(
       "/metrics",
       [this](const net::Status& status) {
-        std::string text = metrics_text(status, load_of(host), usage(), space_of(options.directories), log.counts());
+        std::string text =
+            metrics_text(status, load_of(host), process_usage(), space_of(options.directories), log.counts());
         if (host.tls() != nullptr) text += metrics_text(host.tls()->expiries());
         return content_of(std::move(text), metrics_type);
       },

@@ -4,83 +4,21 @@
 #include "zraft/http/pages.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <functional>
 #include <iterator>
 #include <map>
-#include <set>
 #include <tuple>
 #include <utility>
 
 #include "zraft/client/json.h"
 #include "zraft/client/leader_lines.h"
 #include "zraft/client/member_problem.h"
+#include "zraft/http/metrics_text.h"
 
 namespace zraft::http {
 namespace {
 
 constexpr std::size_t changes_max = 1'000;  // of leaders, on the page /cluster
-
-using Labels = std::vector<std::pair<std::string_view, std::string>>;
-
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '\\' || c == '"') out += '\\';
-    out += c == '\n' ? ' ' : c;
-  }
-  return out;
-}
-
-class Metrics {
- public:
-  // Begins a metric; its samples follow.
-  void begin(std::string name, std::string_view type, std::string_view help) {
-    name_ = std::move(name);
-    written_.clear();
-    out_ += "# HELP " + name_ + " " + std::string(help) + "\n# TYPE " + name_ + " " + std::string(type) + "\n";
-  }
-  // Prometheus refuses or mixes up two samples with the same labels, so only the first one counts.
-  void sample(const Labels& labels, std::uint64_t value) {
-    if (written_.insert(labels).second) add("", labels, std::to_string(value));
-  }
-  void sample(const Labels& labels, double value) {
-    if (written_.insert(labels).second) add("", labels, decimal(value));
-  }
-  void sample(const Labels& labels, const node::Histogram::Reading& reading) {
-    std::uint64_t count = 0;
-    Labels of_bucket = labels;
-    of_bucket.emplace_back("le", "");
-    for (std::size_t at = 0; at < reading.buckets.size(); ++at) {
-      count += reading.buckets[at];
-      of_bucket.back().second =
-          at == node::Histogram::limits.size() ? "+Inf" : decimal(seconds(node::Histogram::limits[at]));
-      add("_bucket", of_bucket, std::to_string(count));
-    }
-    add("_sum", labels, decimal(seconds(reading.sum)));
-    add("_count", labels, std::to_string(count));
-  }
-  [[nodiscard]] std::string take() { return std::move(out_); }
-
- private:
-  static double seconds(Duration duration) { return static_cast<double>(duration.ns) / 1e9; }
-  static std::string decimal(double value) {
-    char text[64];
-    std::snprintf(text, sizeof text, "%.6f", value);
-    return text;
-  }
-  void add(std::string_view suffix, const Labels& labels, const std::string& value) {
-    out_ += name_ + std::string(suffix);
-    for (const auto& [name, label] : labels) {
-      out_ += (&name == &labels.front().first ? "{" : ",") + std::string(name) + "=\"" + escaped(label) + "\"";
-    }
-    out_ += (labels.empty() ? " " : "} ") + value + "\n";
-  }
-
-  std::string name_;
-  std::set<Labels> written_;  // of the present metric
-  std::string out_;
-};
 
 struct MemberMetric {
   const char* name;
@@ -272,16 +210,7 @@ std::string metrics_text(const net::Status& status, const monitoring::Load& load
   for (std::size_t level = 0; level < log_lines.size(); ++level) {
     metrics.sample({{"level", std::string(name_of(static_cast<LogLevel>(level)))}}, log_lines[level]);
   }
-  metrics.begin("process_cpu_seconds_total", "counter", "CPU time of this process.");
-  metrics.sample({}, process.cpu_seconds);
-  metrics.begin("process_resident_memory_bytes", "gauge", "Resident memory of this process.");
-  metrics.sample({}, process.resident_bytes);
-  metrics.begin("process_open_fds", "gauge", "Open file descriptors.");
-  metrics.sample({}, process.open_files);
-  metrics.begin("process_max_fds", "gauge", "Maximum number of open file descriptors.");
-  metrics.sample({}, process.files_max);
-  metrics.begin("process_start_time_seconds", "gauge", "Start of this process, in seconds since 1970.");
-  metrics.sample({}, process.started_at);
+  add_process(metrics, process);
   return metrics.take();
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "zraft/client/members.h"
+#include "zraft/http/process_usage.h"
 #include "zraft/http/recent_log.h"
 #include "zraft/monitoring/measurements.h"
 #include "zraft/net/tls.h"
@@ -24,15 +25,6 @@ struct DiskSpace {
   std::string directory;
   std::uint64_t free = 0;
   std::uint64_t total = 0;
-};
-
-// What the operating system says of this process.
-struct ProcessUsage {
-  double cpu_seconds = 0;
-  std::uint64_t resident_bytes = 0;
-  std::uint64_t open_files = 0;
-  std::uint64_t files_max = 0;
-  double started_at = 0;  // seconds since 1970
 };
 
 // Empty: this node has members, and each serves and knows a leader. Otherwise one line for each problem.

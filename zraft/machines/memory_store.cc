@@ -88,6 +88,9 @@ node::StateUsage MemoryStore::usage() const {
                          .history_bytes = quota_.history_bytes(values_),
                          .quota_bytes = quota_.settings().quota(),
                          .is_slow_to_copy = values_.has_history() && values_.leases().size() > leases_copied_quickly};
+  usage.keys = values_.now().size();
+  usage.puts = puts_;
+  usage.deletions = deletions_;
   usage.counted_bytes = quota_.counted_bytes(values_);
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
   if (is_counted_) usage.revision = kv::version_of(revision());
@@ -108,6 +111,7 @@ Result<std::int64_t> MemoryStore::count(Keys keys, kv::Revision revision) const 
 }
 
 Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> buffer) {
+  ++puts_;
   const auto owner_before = values_.put(item.key, item.value, item.owner, std::move(buffer));
   if (owner_before.value_or(0) != item.owner) {
     lose(owner_before.value_or(0), item.key);
@@ -118,6 +122,7 @@ Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> bu
 
 Result<bool> MemoryStore::erase(BytesView key) {
   const auto owner_before = values_.erase(key);
+  if (owner_before) ++deletions_;
   lose(owner_before.value_or(0), key);
   return owner_before.has_value();
 }

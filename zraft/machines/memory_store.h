@@ -81,6 +81,8 @@ class MemoryStore final : public KvStore {
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;
+  std::uint64_t puts_ = 0;  // for metrics; not part of the state
+  std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
 };

@@ -53,6 +53,7 @@ std::optional<Measurements::Cause> LeaderHistory::on_event(const raft::Event& ev
 }
 
 void LeaderHistory::add(Change change) {
+  if (!change.leader.empty() && (changes_.empty() || changes_.back().term != change.term)) ++leaders_seen_;
   if (changes_.size() == changes_max) changes_.pop_front();
   changes_.push_back(std::move(change));
 }

@@ -25,6 +25,8 @@ class LeaderHistory {
                                               const std::string& peer, Instant heard, Instant now);
   // Oldest first.
   [[nodiscard]] std::vector<net::LeaderChange> changes(Instant now) const;
+  // The number of terms in which this member has known a leader, since its start.
+  [[nodiscard]] std::uint64_t leaders_seen() const { return leaders_seen_; }
 
  private:
   struct Change {
@@ -36,6 +38,7 @@ class LeaderHistory {
   void add(Change change);
 
   Queue<Change> changes_;
+  std::uint64_t leaders_seen_ = 0;
   std::string
       leader_;  // the last leader that this member followed, since its start and since it led itself; empty: none
   std::string why_;     // the reason to campaign

@@ -237,6 +237,7 @@ void PeerMesh::HostLink::send(const PeerFrame& frame) {
     const std::size_t size = size_of(pieces);
     if (size <= mesh_.settings_.frame_bytes_max && has_room(size)) {
       ++status_.sent;
+      status_.sent_bytes += size;
       return link_->send(node::FrameKind::peer, std::move(pieces));
     }
   }

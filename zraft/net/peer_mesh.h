@@ -73,6 +73,7 @@ struct LinkStatus {
   std::uint64_t dropped = 0;   // messages dropped, because the link was down or its queue was full
   std::uint64_t attempts = 0;  // attempts to connect
   std::size_t queued_bytes = 0;
+  std::uint64_t sent_bytes = 0;  // of the messages
 };
 
 class PeerMesh {

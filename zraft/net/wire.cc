@@ -198,6 +198,7 @@ Result<PeerFrame> decode_peer_frame(const SharedBytes& bytes) {
   Decoder from(*bytes);
   FieldReader<PeerFields> fields(from);
   PeerFrame frame;
+  frame.received_bytes = bytes->size();
   raft::Message& message = frame.message;
   fields(frame.group, message.from, message.to, message.term);
   const std::uint8_t number = from.u8();

@@ -64,6 +64,7 @@ struct TurnedAway {
 struct PeerFrame {
   raft::GroupId group;
   raft::Message message;
+  std::size_t received_bytes = 0;  // size of the frame that it was decoded from, for metrics
 };
 
 // --- client and admin service ---

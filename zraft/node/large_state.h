@@ -24,6 +24,9 @@ struct StateUsage {
   bool is_slow_to_copy = false;                // snapshot() takes long
   std::optional<std::uint64_t> revision;       // set if the versions of the keys are counted, and no indexes
   std::optional<ClusterTime> upkeep_at;        // from then on, a command would free memory
+  std::uint64_t keys = 0;
+  std::uint64_t puts = 0;  // of single keys, since this process has started the state or restored it
+  std::uint64_t deletions = 0;
 };
 
 // Answers a query from a copy of the state, on any thread, while the state machine goes on.

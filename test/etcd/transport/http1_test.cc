@@ -63,7 +63,7 @@ TEST(Http1, AnswersRequestsInOrder) {
   world.fake.waiting.at(0)->finish({});
   const Bytes answers = world.take_output();
   EXPECT_EQ(world.fake.puts, 1);
-  EXPECT_TRUE(answers.ends_with(R"({"etcdserver":"3.6.0","etcdcluster":"3.6.0"})")) << answers;
+  EXPECT_TRUE(answers.ends_with(R"({"etcdserver":"3.6.0","etcdcluster":"3.6.0","storage":"3.6.0"})")) << answers;
 }
 
 TEST(Http1, WritesStreamsLineByLine) {
@@ -150,7 +150,7 @@ TEST(Http1, ReportsTheHealth) {
   EXPECT_TRUE(world.receive("GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"));
   EXPECT_TRUE(world.take_output().starts_with("HTTP/1.1 200 "));
   EXPECT_TRUE(world.receive("GET /version HTTP/1.1\r\nHost: a\r\n\r\n"));
-  EXPECT_EQ(body_of(world.take_output()), R"({"etcdserver":"3.6.7","etcdcluster":"3.6.0"})");
+  EXPECT_EQ(body_of(world.take_output()), R"({"etcdserver":"3.6.7","etcdcluster":"3.6.0","storage":"3.6.0"})");
   EXPECT_TRUE(world.receive("HEAD /version HTTP/1.1\r\nHost: a\r\n\r\n"));
   EXPECT_EQ(body_of(world.take_output()), "");
 }

@@ -62,4 +62,24 @@ Health NodeHealth::now() {
   return health;
 }
 
+// Group::read() would begin the history, and ask the leader if the member fails.
+void NodeHealth::confirm(std::move_only_function<void(const Health&)> then) {
+  if (const Health health = now(); !health.problem().empty()) return then(health);
+  net::Query read{.group = group_.options().name,
+                  .consistency = net::Consistency::follower,
+                  .data = encode(kv::RevisionQuery(kv::ReadOverview{}))};
+  group_.client().ask(group_.options().own_address, std::move(read), group_.loop().now() + Group::request_time,
+                      [this, life = lifetime_.watch(), then = std::move(then)](const net::Reply& reply) mutable {
+                        if (life.is_over()) return;
+                        Health health = now();
+                        const Code code = reply.error.code;
+                        if (code == Code::not_leader || code == Code::leader_changed) {
+                          health.leader = "etcdserver: leader changed";
+                        } else if (code != Code::ok) {
+                          health.leader = reply.error.text;
+                        }
+                        then(health);
+                      });
+}
+
 }  // namespace zraft::etcd

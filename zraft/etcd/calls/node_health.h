@@ -18,6 +18,9 @@ class NodeHealth {
   explicit NodeHealth(Group& group);
 
   [[nodiscard]] Health now();
+  // The same after the member has served a linearizable read, or has failed to. A node that is cut off still knows a
+  // leader until its election timeout, and one whose state machine hangs for ever.
+  void confirm(std::move_only_function<void(const Health&)> then);
 
  private:
   void look();

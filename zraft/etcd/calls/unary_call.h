@@ -86,6 +86,7 @@ void add_answer_stream(Methods& methods, const std::string& name, Begin begin) {
   add_stream<Request, Answer>(methods, name, [begin = std::move(begin)](const std::shared_ptr<Answers>& answers) {
     return std::make_unique<OneRequest>(answers, begin(answers));
   });
+  methods.at(name).has_one_request = true;
 }
 
 }  // namespace zraft::etcd

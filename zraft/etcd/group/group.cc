@@ -160,11 +160,15 @@ void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited
   begin(deadline, [this, deadline, progress, command = std::move(command), audited = std::move(audited),
                    then = std::move(then)](std::expected<void, Status> begun) mutable {
     if (progress->has_left) begun = std::unexpected(status_of(caller_has_left()));
+    if (!begun) ++failed_writes_;
     if (!begun && audited) audited({Code::all_failed, begun.error().text});
     if (!begun) return then(std::unexpected(std::move(begun.error())));
+    ++pending_writes_;
     progress->number = writes_.write(
         std::move(command), deadline,
         [this, deadline, audited = std::move(audited), then = std::move(then)](const client::Outcome& outcome) mutable {
+          --pending_writes_;
+          if (outcome.error.code != Code::ok) ++failed_writes_;
           if (audited) audited(outcome.error);
           if (outcome.error.code != Code::ok) return then(std::unexpected(status_of(outcome.error)));
           auto result = result_of(kv::decode_revision_outcome(outcome.data));

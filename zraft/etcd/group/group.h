@@ -109,6 +109,9 @@ class Group {
   [[nodiscard]] std::string problem() const;
   // The part of it that concerns the leader.
   [[nodiscard]] std::string leader_problem() const;
+  // Writes of this object that have no outcome yet, and those that the group has not confirmed.
+  [[nodiscard]] std::uint64_t pending_writes() const { return pending_writes_; }
+  [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
   // Rises when another group has got the name of this one.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
 
@@ -171,6 +174,8 @@ class Group {
   bool is_stalled_ = false;           // the member has not applied what was committed at the refresh before
   raft::Index committed_;             // at the last refresh
   std::uint64_t generation_ = 0;
+  std::uint64_t pending_writes_ = 0;
+  std::uint64_t failed_writes_ = 0;
   net::PeerStatus member_;
   std::uint64_t cluster_id_ = 0;
   std::vector<std::uint64_t> alarms_;

@@ -14,6 +14,7 @@
 #include <string>
 
 #include "zraft/etcd/group/answers.h"
+#include "zraft/etcd/transport/call_counts.h"
 
 namespace zraft::etcd {
 
@@ -41,6 +42,8 @@ struct Method {
   std::unique_ptr<google::protobuf::Message> answer;
   bool is_stream = false;  // false: one request, one answer
   std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
+  bool has_one_request = false;  // of a stream
+  std::shared_ptr<CallCounts> counts = std::make_shared<CallCounts>();
 };
 // By name. A method that is not here is answered by `unimplemented`, with a text that says what to use instead.
 using Methods = std::map<std::string, Method, std::less<>>;

@@ -10,6 +10,8 @@
 #include "zraft/etcd/messages/json_request.h"
 #include "zraft/etcd/transport/gateway_routes.h"
 #include "zraft/etcd/transport/grpc_format.h"
+#include "zraft/http/metrics_text.h"
+#include "zraft/http/process_usage.h"
 #include "zraft/http/same_site.h"
 
 namespace zraft::etcd {
@@ -31,10 +33,16 @@ http::Response options_page(const http::Request& request, bool is_allowed) {
   return page;
 }
 
-http::Response version_page(const std::string& version) {
-  const std::string cluster = version.substr(0, version.rfind('.')) + ".0";
-  return {.content = {.body = R"({"etcdserver":)" + quote_json(version) + R"(,"etcdcluster":)" + quote_json(cluster) +
-                              "}"}};
+// /debug/vars has only that variable of etcd which is not about Go or its Raft library.
+std::optional<http::Response> fixed_page(const std::string& path, const std::string& version) {
+  if (path == "/debug/vars") {
+    const std::string limit = std::to_string(http::process_usage().files_max);
+    return http::Response{.content = {.body = R"({"file_descriptor_limit":)" + limit + "}"}};
+  }
+  if (path != "/version") return std::nullopt;
+  const std::string cluster = quote_json(version.substr(0, version.rfind('.')) + ".0");
+  return http::Response{.content = {.body = R"({"etcdserver":)" + quote_json(version) + R"(,"etcdcluster":)" + cluster +
+                                            R"(,"storage":)" + cluster + "}"}};
 }
 
 }  // namespace
@@ -55,6 +63,7 @@ void GatewayCall::start(http::HttpRequest raw) {
   if (request.method != "POST") return finish({.code = Status::Code::unimplemented, .text = "Method Not Allowed"});
   Method* const method = service_.find(*name);
   if (method == nullptr) return finish(service_.unimplemented(*name));
+  counted_call_.begin(*method->counts, service_.now());
   if (!request.timeout.empty()) {
     const auto timeout = parse_timeout(request.timeout);
     if (!timeout) return finish({.code = Status::Code::invalid_argument, .text = "invalid grpc-timeout"});
@@ -80,12 +89,36 @@ void GatewayCall::begin_in_turn(Method& method, http::HttpRequest request) {
 }
 
 void GatewayCall::show_page(const http::Request& request) {
-  auto page =
-      request.path == "/version" ? version_page(service_.options().version) : answer_probe(request, service_.health());
-  if (!page) return finish({.code = Status::Code::not_found, .text = "Not Found"});
-  if (request.method == "GET" || request.method == "HEAD") return respond(std::move(*page));
-  respond(
-      {.status = 405, .content = {.body = "Method Not Allowed\n", .type = "text/plain", .fields = {{"Allow", "GET"}}}});
+  const ServiceOptions& options = service_.options();
+  const Health health = service_.health();
+  const bool is_metrics = request.path == "/metrics" && options.metrics;
+  std::optional<http::Response> page = fixed_page(request.path, options.version);
+  if (!page && !is_metrics && !answer_probe(request, health)) {
+    return finish({.code = Status::Code::not_found, .text = "Not Found"});
+  }
+  if (request.method != "GET" && request.method != "HEAD") {
+    return respond({.status = 405,
+                    .content = {.body = "Method Not Allowed\n", .type = "text/plain", .fields = {{"Allow", "GET"}}}});
+  }
+  if (page) return respond(std::move(*page));
+  if (is_metrics) {
+    return options.metrics([weak = weak_from_this()](std::string text) {
+      const auto self = weak.lock();
+      if (self != nullptr && !self->is_finished()) self->respond(http::content_of(std::move(text), http::metrics_type));
+    });
+  }
+  if (!options.confirm_health || !relies_on_leader(request, health)) return show_probe(request, health);
+  options.confirm_health([weak = weak_from_this(), request](const Health& confirmed) {
+    const auto self = weak.lock();
+    if (self != nullptr && !self->is_finished()) self->show_probe(request, confirmed);
+  });
+}
+
+void GatewayCall::show_probe(const http::Request& request, const Health& health) {
+  http::Response page = answer_probe(request, health).value_or(http::Response{});
+  HealthCounts& counts = *service_.options().health_counts;
+  if (request.path == "/health") ++(page.status == 200 ? counts.good : counts.bad);
+  respond(std::move(page));
 }
 
 void GatewayCall::respond(http::Response response) {
@@ -123,6 +156,7 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
 }
 
 void GatewayCall::detach() {
+  if (counted_call_.is_running()) counted_call_.end(Status::Code::cancelled, service_.now());
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   answer_ = nullptr;
   stream_.reset();
@@ -223,6 +257,7 @@ void GatewayCall::end(Status status) {
   waiting_.clear();
   if (timer_ != node::TimerId{}) service_.loop().cancel(std::exchange(timer_, {}));
   if (status.code == Status::Code::unavailable && deadline_ <= service_.now()) status = json_too_late;
+  counted_call_.end(status.code, service_.now());
   service_.destroy_later(std::exchange(call_, nullptr));
   const bool is_good = status.code == Status::Code::ok;
   if (has_parts_ || (is_stream_ && is_good)) {

@@ -51,6 +51,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
 
  private:
   void show_page(const http::Request& request);
+  void show_probe(const http::Request& request, const Health& health);
   void respond(http::Response response);
   void begin_in_turn(Method& method, http::HttpRequest request);
   void begin(Method& method, const http::HttpRequest& request);
@@ -63,6 +64,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   http::HttpAnswer* answer_;  // null: the call has ended, or the client has gone
   const Method* method_ = nullptr;
   std::unique_ptr<Call> call_;
+  CountedCall counted_call_;
   Service::Presence presence_;
   Service::Presence stream_;
   Instant deadline_ = Instant::never();

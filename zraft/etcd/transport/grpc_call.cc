@@ -36,6 +36,7 @@ void GrpcCall::begin(const Http2Head& head) {
   }
   method_ = service.find(head.path);
   if (method_ == nullptr) return finish(service.unimplemented(head.path));
+  counted_call_.begin(*method_->counts, service.now());
   if (!head.timeout.empty()) {
     const auto timeout = parse_timeout(head.timeout);
     if (!timeout) return finish({.code = Status::Code::internal, .text = "malformed grpc-timeout"});
@@ -66,6 +67,7 @@ void GrpcCall::on_data(BytesView data) {
 
 void GrpcCall::take(BytesView message) {
   waited_ = {};
+  method_->counts->received_bytes += message.size();
   Service& service = session()->service();
   if (!method_->is_stream) {
     if (call_ != nullptr) {
@@ -95,6 +97,7 @@ void GrpcCall::on_end() {
 }
 
 void GrpcCall::on_gone() {
+  if (counted_call_.is_running()) counted_call_.end(Status::Code::cancelled, session()->service().now());
   count(0);
   detach();
   const std::unique_ptr<Call> destroyed = std::exchange(call_, nullptr);
@@ -136,6 +139,7 @@ bool GrpcCall::begin_message(std::size_t size, std::size_t copied) {
     constexpr std::array<HttpField, 2> fields = {{status_ok, grpc_content_type}};
     begin_answer(fields);
   }
+  if (!is_finished()) method_->counts->sent_bytes += size;
   return !is_finished();
 }
 
@@ -170,6 +174,7 @@ bool GrpcCall::has_room() const { return session() == nullptr || session()->outl
 
 void GrpcCall::finish(Status status) {
   if (is_finished()) return;
+  counted_call_.end(status.code, session()->service().now());
   session()->service().destroy_later(std::exchange(call_, nullptr));
   text_ = percent_encode(status.text);
   const HttpField number{"grpc-status", number_of(status.code)};

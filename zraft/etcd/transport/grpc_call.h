@@ -48,6 +48,7 @@ class GrpcCall final : public Http2Stream, public Answers {
   void count(std::size_t memory);
 
   Method* method_ = nullptr;
+  CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
   MessageReader reader_;

@@ -29,7 +29,8 @@ http::Response text_page(int status, std::string text) {
 std::string reason_for_health(const http::Request& request, const Health& health) {
   const bool has_alarm = health.alarm != Health::Alarm::none;
   const std::string alarm = health.alarm == Health::Alarm::no_space ? "NOSPACE" : "CORRUPT";
-  if (has_alarm && !is_excluded(request, alarm)) return "ALARM " + alarm + ": " + health.member;
+  if (has_alarm && !is_excluded(request, alarm))
+    return "ALARM " + alarm + (health.member.empty() ? "" : ": " + health.member);
   if (request.get_param_value("serializable") == "true") return {};
   return has_alarm ? health.leader : health.problem();
 }
@@ -76,6 +77,13 @@ std::optional<http::Response> answer_probe(const http::Request& request, const H
   if (request.path == "/health") return health_page(request, health);
   if (auto page = checks_page(request, "/livez", {{"serializable_read", ""}})) return page;
   return checks_page(request, "/readyz", checks_of_readiness(health));
+}
+
+bool relies_on_leader(const http::Request& request, Health health) {
+  const auto is_good = [&] { return answer_probe(request, health).value_or(http::Response{}).status == 200; };
+  if (!is_good()) return false;
+  health.leader = "lost";
+  return !is_good();
 }
 
 }  // namespace zraft::etcd

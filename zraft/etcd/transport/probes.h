@@ -27,5 +27,7 @@ struct Health {
 
 // Returns nothing if the path is not that of a probe.
 [[nodiscard]] std::optional<http::Response> answer_probe(const http::Request& request, const Health& health);
+// Whether the answer is good only as long as the leader can be reached.
+[[nodiscard]] bool relies_on_leader(const http::Request& request, Health health);
 
 }  // namespace zraft::etcd

@@ -38,7 +38,11 @@ struct ServiceOptions {
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: it does
   std::function<Health()> health = {};        // for probes. Null: only `problem` counts
-  bool has_json = true;                       // false: of HTTP, only the pages are served
+  // The health after a read that needs the leader. Null: `health` is trusted.
+  std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
+  std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: there is no such page
+  std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
+  bool has_json = true;  // false: of HTTP, only the pages are served
 };
 
 class Service final : public http::Application {

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The text of /metrics, with the names, types and labels of etcd (docs/http.md). A metric whose value is not known, or
+// that has no meaning here, is left out.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/etcd/transport/call.h"
+#include "zraft/http/process_usage.h"
+#include "zraft/monitoring/member_load.h"
+#include "zraft/net/status.h"
+
+namespace zraft::etcd {
+
+struct CountedMethod {
+  std::string name;  // "/SERVICE/METHOD"
+  std::string type;  // in the words of gRPC: unary, server_stream, bidi_stream
+  std::shared_ptr<const CallCounts> counts;
+};
+
+[[nodiscard]] std::vector<CountedMethod> counted_methods(const Methods& methods);
+
+struct MetricValues {
+  std::string version = {};
+  std::optional<net::PeerStatus> member = {};  // that runs on this node
+  std::optional<monitoring::MemberLoad> load = {};
+  std::uint64_t pending_writes = 0;  // from this node
+  std::uint64_t failed_writes = 0;
+  HealthCounts health = {};
+  std::map<raft::NodeId, node::Histogram::Reading> round_trips = {};
+  std::vector<CountedMethod> methods = {};
+  http::ProcessUsage process = {};
+};
+
+[[nodiscard]] std::string metrics_page(const MetricValues& values);
+
+}  // namespace zraft::etcd

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Collects the values of /metrics (metrics_page.h) when the page is requested. Each request also measures the round
+// trip to the other members, for the next page. So a node that nobody watches does nothing.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/etcd/calls/metrics_page.h"
+#include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/transport/service.h"
+#include "zraft/host/embedded_access.h"
+
+namespace zraft::etcd {
+
+class NodeMetrics {
+ public:
+  using Then = std::move_only_function<void(std::string page)>;
+
+  // Requires: the first three outlive it.
+  NodeMetrics(host::EmbeddedAccess& access, Group& group, NodeHealth& health, const Methods& methods)
+      : access_(access), group_(group), health_(health), methods_(counted_methods(methods)) {}
+
+  // Calls `then` within seconds, also if the loop of the member is stalled.
+  void collect(Then then);
+  // Gives a port the page, and probes that are confirmed and counted.
+  void serve_in(ServiceOptions& service);
+
+ private:
+  void finish(const std::optional<monitoring::MemberLoad>& load);
+  void measure_round_trips();
+  void ping(const std::string& address, std::function<void(Duration)> then);
+
+  host::EmbeddedAccess& access_;
+  Group& group_;
+  NodeHealth& health_;
+  const std::vector<CountedMethod> methods_;
+  const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
+  std::vector<Then> waiting_;  // they share one collection
+  std::uint64_t round_ = 0;
+  std::map<raft::NodeId, node::Histogram> round_trips_;
+  Instant next_measurement_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd
