@@ -105,29 +105,44 @@ def stateful_set(network: Network, system: str) -> None:
     survives_new_containers(member)
 
 
+def set_up_kubeadm(machine: Machine, *settings: dict[str, Any]) -> None:
+    documents = [{"apiVersion": "kubeadm.k8s.io/v1beta4"} | one for one in settings]
+    (machine.root / "etc/kubeadm.yml").write_text(yaml.safe_dump_all(documents))
+    for program in ("kubeadm", "kube-apiserver"):
+        (machine.root / "usr/local/bin" / program).symlink_to(kubernetes.install_with_kubeadm() / program)
+
+
+def kubeadm_phase(machine: Machine, words: str) -> None:
+    machine.need("kubeadm", *words.split(), "--config", "/etc/kubeadm.yml")
+
+
+def registration(machine: Machine) -> dict[str, Any]:
+    return {"nodeRegistration": {"name": machine.name, "criSocket": "unix:///var/lib/none.sock"}}
+
+
+def copy_keys(source: Machine, target: Machine, *files: str) -> None:
+    (target.root / f".{PKI}/etcd").mkdir(parents=True)
+    for file in files:
+        (target.root / f".{PKI}/{file}").hardlink_to(source.root / f".{PKI}/{file}")
+
+
 def run_kubeadm(machine: Machine, etcd_flags: dict[str, str], api_flags: dict[str, str]) -> None:
     """Lets kubeadm write the certificates and manifests of a control plane, with these flags besides its own."""
 
     def extra(flags: dict[str, str]) -> dict[str, Any]:
         return {"extraArgs": [{"name": name, "value": value} for name, value in flags.items()]}
 
-    node = {
-        "kind": "InitConfiguration",
-        "localAPIEndpoint": {"advertiseAddress": machine.address},
-        "nodeRegistration": {"name": machine.name, "criSocket": "unix:///var/lib/none.sock"},
-    }
+    node = {"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": machine.address}}
     cluster = {
         "kind": "ClusterConfiguration",
         "kubernetesVersion": f"v{kubernetes.KUBEADM}",
+        "controlPlaneEndpoint": f"{machine.address}:6443",
         "etcd": {"local": extra(etcd_flags)},
         "apiServer": extra(api_flags),
     }
-    settings = [{"apiVersion": "kubeadm.k8s.io/v1beta4"} | one for one in (node, cluster)]
-    (machine.root / "etc/kubeadm.yml").write_text(yaml.safe_dump_all(settings))
-    for program in ("kubeadm", "kube-apiserver"):
-        (machine.root / "usr/local/bin" / program).symlink_to(kubernetes.install_with_kubeadm() / program)
-    for phase in ("certs all", "etcd local", "control-plane apiserver", "kubeconfig super-admin"):
-        machine.need("kubeadm", "init", "phase", *phase.split(), "--config", "/etc/kubeadm.yml")
+    set_up_kubeadm(machine, node | registration(machine), cluster)
+    for phase in ("certs all", "etcd local", "control-plane apiserver", "kubeconfig all"):
+        kubeadm_phase(machine, f"init phase {phase}")
 
 
 def static_pod(machine: Machine, name: str) -> Container:
@@ -177,6 +192,61 @@ def kubeadm(network: Network, system: str) -> None:
         client.ask("POST", f"{path}?fieldValidation=Strict", manifest, expected=201)
 
 
+def join(first: Machine, machine: Machine) -> Container:
+    """kubeadm adds a learner, writes its manifest, and promotes it when it has caught up."""
+    authorities = [f"{name}.{ending}" for name in ("ca", "front-proxy-ca", "etcd/ca") for ending in ("crt", "key")]
+    copy_keys(first, machine, *authorities, "sa.key", "sa.pub")
+    (machine.root / "etc/join.conf").hardlink_to(first.root / "etc/kubernetes/super-admin.conf")
+    settings = {
+        "kind": "JoinConfiguration",
+        "discovery": {"file": {"kubeConfigPath": "/etc/join.conf"}},
+        "timeouts": {"discovery": "30s"},
+        "controlPlane": {"localAPIEndpoint": {"advertiseAddress": machine.address}},
+    }
+    set_up_kubeadm(machine, settings | registration(machine))
+    for phase in ("certs", "kubeconfig"):
+        kubeadm_phase(machine, f"join phase control-plane-prepare {phase}")
+    manifest = machine.root / "etc/kubernetes/manifests/etcd.yaml"
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        joining = pool.submit(kubeadm_phase, machine, "join phase etcd-join")
+
+        def has_manifest() -> bool:
+            assert not joining.done(), joining.exception()
+            return manifest.exists() and "status:" in manifest.read_text()  # its last line
+
+        wait.until("kubeadm writes the manifest", has_manifest, PATIENCE)
+        member = static_pod(machine, "etcd")
+        member.start()
+        joining.result()
+    wait_for_probes(member)
+    return member
+
+
+def kubeadm_join(network: Network, system: str) -> None:
+    first, *others = (Machine(network, f"n{number}", system) for number in (1, 2, 3))
+    run_kubeadm(first, {}, {})
+    etcd = static_pod(first, "etcd")
+    start(etcd)
+    _, client = start_api_server(first)
+    for phase in ("upload-config all", "bootstrap-token"):
+        kubeadm_phase(first, f"init phase {phase}")
+    # kubeadm finds the members by the pods that their kubelets report.
+    pod = yaml.safe_load((first.root / "etc/kubernetes/manifests/etcd.yaml").read_text())
+    pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = pod["spec"]["nodeName"] = first.name
+    client.ask("POST", "/api/v1/namespaces/kube-system/pods", pod, expected=201)
+    client.ask("POST", MAPS, config_map("before"), expected=201)
+    keys = stored(first, "configmaps/suites/")
+    members = [join(first, machine) for machine in others]
+    voters = [one["name"] for one in identity(first)[1] if not one.get("isLearner")]
+    assert sorted(voters) == ["n1", "n2", "n3"], voters
+
+    stop(etcd)
+    wait_for_probes(*members)
+    assert keys and all(stored(machine, "configmaps/suites/") == keys for machine in others)
+    start(etcd)  # Its manifest still names only itself.
+    assert identity(first) == identity(others[0])
+
+
 class Writer(threading.Thread):
     """Creates objects, one after the other, and notes those that were acknowledged."""
 
@@ -209,9 +279,7 @@ def three_members(network: Network) -> list[Container]:
     servers = ",".join(f"https://{one.address}:2379" for one in machines)
     for machine in machines:
         if machine is not machines[0]:
-            (machine.root / f".{PKI}/etcd").mkdir(parents=True)
-            for file in (f".{PKI}/etcd/ca.crt", f".{PKI}/etcd/ca.key"):
-                (machine.root / file).hardlink_to(machines[0].root / file)
+            copy_keys(machines[0], machine, "etcd/ca.crt", "etcd/ca.key")
         run_kubeadm(machine, {"initial-cluster": peers}, {"etcd-servers": servers, "event-ttl": f"{EVENT_TTL}s"})
     members = [static_pod(machine, "etcd") for machine in machines]
     start(*members)
@@ -293,6 +361,7 @@ def swap(network: Network, system: str, steps: Sequence[Sequence[int]], keeps_wa
 
 TESTS: dict[str, Callable[[Network, str], None]] = {
     "kubeadm": kubeadm,
+    "kubeadm_join": kubeadm_join,
     "compose": compose,
     "stateful_set": stateful_set,
     "swap_all_at_once": lambda network, system: swap(network, system, [[0, 1, 2]], True),
