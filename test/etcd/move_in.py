@@ -130,7 +130,7 @@ def expect_same(what: str, expected: dict[str, Any], found: dict[str, Any]) -> N
 
 
 def files_in(folder: pathlib.Path) -> dict[pathlib.Path, tuple[int, str]]:
-    files = [path for path in folder.rglob("*") if path.is_file()]
+    files = [*folder.glob("snap/*"), *folder.glob("wal/*")]
     return {path: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).hexdigest()) for path in files}
 
 

@@ -29,6 +29,7 @@ constexpr Duration transfer_time = Duration::seconds(10);
 const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
 const Status no_role{Status::Code::failed_precondition, "etcdserver: role name not found"};
 
+constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON would leave out 0
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
@@ -183,7 +184,7 @@ void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<An
                  Answer answer;
                  answer.mutable_header()->set_revision(overview.revision.value);
                  group.complete(*answer.mutable_header());
-                 answer.set_hash(*checksum);
+                 answer.set_hash(*checksum != 0 ? *checksum : hash_of_no_keys);
                  if constexpr (requires { answer.set_hash_revision(told.value); }) {
                    answer.set_compact_revision(overview.compacted.value);
                    answer.set_hash_revision(told.value);
