@@ -8,6 +8,7 @@
 #include "zraft/etcd/files/database.h"
 #include "zraft/etcd/files/wal_reader.h"
 #include "zraft/machines/revision_rules.h"
+#include "zraft/raft/record.h"
 
 namespace zraft::etcd {
 namespace {

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,9 +27,9 @@ struct CountedMethod {
 
 struct MetricValues {
   std::string version = {};
-  std::optional<net::PeerStatus> member = {};  // that runs on this node
-  std::optional<monitoring::MemberLoad> load = {};
-  std::uint64_t pending_writes = 0;  // from this node
+  const net::PeerStatus* member = nullptr;       // null: none runs on this node
+  const monitoring::MemberLoad* load = nullptr;  // null: not known
+  std::uint64_t pending_writes = 0;              // from this node
   std::uint64_t failed_writes = 0;
   HealthCounts health = {};
   std::map<raft::NodeId, node::Histogram::Reading> round_trips = {};

@@ -29,19 +29,19 @@ void NodeMetrics::collect(Then then) {
   if (waiting_.size() > 1) return;
   group_.learn_member([this, life = lifetime_.watch()] {
     if (life.is_over()) return;
-    const auto end = [this, life, round = round_](const std::optional<monitoring::MemberLoad>& load) {
+    const auto end = [this, life, round = round_](const monitoring::MemberLoad* load) {
       if (!life.is_over() && round == round_) finish(load);
     };
-    group_.loop().wake_at(group_.loop().now() + time_for_load, [end] { end(std::nullopt); });
-    access_.read_load(group_.options().name, end);
+    group_.loop().wake_at(group_.loop().now() + time_for_load, [end] { end(nullptr); });
+    access_.read_load(group_.options().name, [end](auto&& load) { end(load ? &*load : nullptr); });
   });
 }
 
-void NodeMetrics::finish(const std::optional<monitoring::MemberLoad>& load) {
+void NodeMetrics::finish(const monitoring::MemberLoad* load) {
   ++round_;
   measure_round_trips();
   MetricValues values{.version = etcd_version,
-                      .member = group_.has_member() ? std::optional(group_.member()) : std::nullopt,
+                      .member = group_.has_member() ? &group_.member() : nullptr,
                       .load = load,
                       .pending_writes = group_.pending_writes(),
                       .failed_writes = group_.failed_writes(),

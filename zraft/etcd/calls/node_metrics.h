@@ -7,7 +7,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,7 +31,7 @@ class NodeMetrics {
   void serve_in(ServiceOptions& service);
 
  private:
-  void finish(const std::optional<monitoring::MemberLoad>& load);
+  void finish(const monitoring::MemberLoad* load);
   void measure_round_trips();
   void ping(const std::string& address, std::function<void(Duration)> then);
 
