@@ -15,8 +15,8 @@
 #include <memory>
 #include <utility>
 
+#include "server/certificates.h"
 #include "server/etcd_flags/translation.h"
-#include "zraft/net/tls.h"
 
 namespace zraft::server {
 namespace {
@@ -134,7 +134,7 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
   CommandLine asked = is_etcd ? etcd_flags::translate({arguments.begin() + 1, arguments.end()}, environment())
                               : parse_own_flags(std::move(arguments));
   if (asked.action == CommandLine::Action::check_config) {
-    const Result<> good = net::TlsContext::check(asked.settings.host.tls, asked.settings.host.host.name);
+    const Result<> good = check_files_of_tls(asked.settings);
     if (!good) asked.problems.push_back(good.error().text);
   }
   return asked;

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/certificates.h"
 #include "server/cluster_start.h"
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
@@ -66,6 +67,7 @@ void fit_into_limit_of_files(host::Options& options, const LogSink& log) {
 
 // What serves the other ports. The keeper is the last member, because its thread sets the others.
 struct FrontEnds {
+  std::shared_ptr<net::TlsContext> etcd_tls;  // null: the etcd port uses the certificates of the host
   std::unique_ptr<http::AdminServer> admin;
   std::unique_ptr<etcd::FrontEnd> etcd;
   std::atomic<etcd::FrontEnd*> open_etcd = nullptr;  // the same, for other threads
@@ -76,7 +78,7 @@ struct FrontEnds {
 Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::EmbeddedHost& host,
                           const http::RecentLog& recent_log, const LogSink& log) {
   const server::Settings settings = server::in_force(given);
-  const std::string scheme = settings.host.tls.is_on() ? "https://" : "http://";
+  const std::string scheme = host.tls() != nullptr ? "https://" : "http://";
   const auto open_admin = [&, settings, scheme]() -> Result<> {
     auto admin = http::AdminServer::start(
         {.listen = settings.admin_listen,
@@ -95,7 +97,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
                                             .log = log,
                                             .metrics_listen = settings.etcd_metrics_listen,
                                             .has_json = settings.has_etcd_json,
-                                            .cluster = settings.cluster},
+                                            .cluster = settings.cluster,
+                                            .tls = ends.etcd_tls},
                                            host);
     if (!front_end) return fail(front_end);
     ends.etcd = std::move(*front_end);
@@ -116,7 +119,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
   const auto report = [&ends, &host, named = settings.host.host.etcd_address](const std::string& problem) {
     const std::string address = ends.etcd == nullptr ? "" : named.empty() ? ends.etcd->address() : named;
     host::Host::Ports open{.etcd_address = address, .problem = problem};
-    if (const auto tls = host.tls()) open.is_in_certificate = [tls](const auto& one) { return tls->is_valid_for(one); };
+    const auto tls = ends.etcd_tls != nullptr ? ends.etcd_tls : host.tls();
+    if (tls) open.is_in_certificate = [tls](const auto& one) { return tls->is_valid_for(one); };
     host.post([open](host::Host& running) { running.set_ports(open); });
   };
   ends.keeper.emplace(std::move(ports), port_retry_pause, log, report);
@@ -156,16 +160,19 @@ void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) 
   log(LogLevel::info, "zraftd stops");
 }
 
-int serve(const server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
+int serve(server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
           const LogSink& log) {
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
   auto candidacy = has_cluster ? server::prepare_cluster(settings, log) : etcd::Candidacy();
   if (!candidacy) return cannot_start(candidacy.error(), log);
+  auto etcd_tls = server::prepare_certificates(settings, log);
+  if (!etcd_tls) return cannot_start(etcd_tls.error(), log);
   auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
   if (!started) return cannot_start(started.error(), log);
   host::EmbeddedHost& host = **started;
   std::atomic<bool> is_ready = !has_cluster;
   FrontEnds ends;
+  ends.etcd_tls = std::move(*etcd_tls);
   if (const auto opened = start_front_ends(ends, given, host, recent_log, log); !opened) {
     return cannot_start(opened.error(), log);
   }

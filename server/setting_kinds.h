@@ -174,7 +174,8 @@ Setting choice(const Words& words, const Choice<T> (&choices)[n], Place at) {
   return made;
 }
 
-// The part of the table that is in settings_for_etcd.cc.
+// The parts of the table that have files of their own.
+[[nodiscard]] std::vector<Setting> settings_for_tls();
 [[nodiscard]] std::vector<Setting> settings_for_etcd();
 
 }  // namespace zraft::server

@@ -123,20 +123,45 @@ void check_urls(const Settings& settings, std::vector<std::string>& problems) {
   }
 }
 
-// The addresses that serve keys without TLS, each with the name of its setting.
+// With the identity `node`, a missing tls_ca is reported when the files are loaded.
+bool demands_certificates(const net::TlsFiles& files, const net::TlsRules& rules) {
+  return rules.identity == net::TlsRules::Identity::node ? files.is_on() : !files.ca.empty();
+}
+
+// The addresses that serve keys to clients without a certificate, each with the name of its setting.
 std::vector<std::pair<std::string, std::string>> plain_addresses_of(const Settings& effective) {
+  const bool is_host_safe = demands_certificates(effective.host.tls, effective.host.tls_rules);
+  const bool is_etcd_safe = effective.etcd_tls.is_on() ? !effective.etcd_tls.ca.empty() : is_host_safe;
   std::vector<std::pair<std::string, std::string>> plain;
-  if (!effective.host.tls.is_on()) {
+  if (!is_host_safe) {
     plain = {{"listen", effective.host.host.listen},
              {"snapshot_listener_addr", effective.host.host.snapshot_listen},
              {"admin_listen", effective.admin_listen}};
     for (const std::string& further : effective.host.listen_also) plain.emplace_back("listen_also", further);
-    if (!has_urls(effective.etcd_listen)) plain.emplace_back("etcd_listen", effective.etcd_listen);
   }
+  if (!is_etcd_safe && !has_urls(effective.etcd_listen)) plain.emplace_back("etcd_listen", effective.etcd_listen);
   for (const net::Url& url : urls_in(effective.etcd_listen)) {
-    if (!url.has_tls && !url.is_unix) plain.emplace_back("etcd_listen", url.address);
+    if (!(url.has_tls && is_etcd_safe) && !url.is_unix) plain.emplace_back("etcd_listen", url.address);
   }
   return plain;
+}
+
+// A rule without a certificate would protect nothing.
+void check_certificates(const Settings& settings, std::vector<std::string>& problems) {
+  const auto has_filter = [](const net::TlsRules& rules) {
+    return !rules.crl.empty() || !rules.allowed_names.empty() || !rules.allowed_hosts.empty();
+  };
+  if (has_filter(settings.host.tls_rules) && !settings.host.tls.is_on()) {
+    problems.emplace_back("tls_crl, tls_allowed_names and tls_allowed_hosts need TLS; set tls_cert");
+  }
+  if (has_filter(settings.etcd_tls_rules) && !settings.etcd_tls.is_on()) {
+    problems.emplace_back("etcd_tls_crl and the allowed names and hosts of the etcd port need etcd_tls_cert; set it");
+  }
+  if (settings.host.tls.is_on() || settings.etcd_tls.is_on()) return;
+  const std::string for_clients = has_urls(settings.etcd_listen) ? settings.etcd_listen : "";
+  for (const net::Url& url : urls_in(for_clients + "," + settings.etcd_metrics_listen)) {
+    if (url.has_tls) problems.push_back(net::to_text(url) + " needs a certificate; set etcd_tls_cert and etcd_tls_key");
+  }
 }
 
 // Without TLS, only this machine may connect, unless the operator says otherwise.
@@ -144,6 +169,11 @@ void check_security(const Settings& settings, std::vector<std::string>& problems
   if (settings.insecure) return;
   for (const auto& [name, address] : plain_addresses_of(in_force(settings))) {
     if (address == no_port || is_loopback(address)) continue;
+    if (settings.host.tls.is_on() || settings.etcd_tls.is_on()) {
+      problems.push_back(name + " has " + address + ", where other machines can connect without a certificate: use " +
+                         "TLS with a CA there, or pass --insecure on a trusted network");
+      return;
+    }
     problems.push_back(name + " is " + address +
                        ", so other machines can connect, but TLS is off: set tls_cert, "
                        "tls_key and tls_ca (`zraft certs create` makes them), or pass --insecure on a trusted network");
@@ -210,6 +240,7 @@ std::vector<std::string> problems_of(const Settings& settings) {
   expect_port("admin_listen", settings.admin_listen, "admin");
   if (!has_urls(settings.etcd_listen)) expect_port("etcd_listen", settings.etcd_listen, "etcd");
   check_urls(settings, problems);
+  check_certificates(settings, problems);
   if (problems.empty()) check_security(settings, problems);
   check_sizes(settings, problems);
   return problems;
@@ -223,6 +254,8 @@ Settings in_force(Settings settings) {
   const bool has_etcd_address =
       settings.etcd_listen != no_port && !settings.etcd_listen.ends_with(":0") && !has_urls(settings.etcd_listen);
   host.etcd_address = has_etcd_address ? settings.etcd_listen : "";
+  settings.etcd_tls_rules.versions = settings.host.tls_rules.versions;
+  settings.etcd_tls_rules.ciphers = settings.host.tls_rules.ciphers;
   if (settings.host.log_dir.empty()) settings.host.log_dir = settings.host.data_dir;
   if (settings.host.snapshot_dir.empty()) settings.host.snapshot_dir = settings.host.data_dir;
   if (!settings.snapshot_listener_addr.empty() || settings.snapshot_listener_port != 0) {

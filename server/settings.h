@@ -30,6 +30,10 @@ struct Settings {
   std::string admin_listen;  // empty: loopback, with the port of `listen` plus 1000; "none": no admin port
   std::string etcd_listen;   // empty: loopback, with the port of `listen` plus 2000; "none": no etcd port
   std::string etcd_metrics_listen;  // URLs
+  net::TlsFiles etcd_tls;           // empty: the etcd port uses the certificates of the host
+  // in_force() gives them the versions and ciphers of the host.
+  net::TlsRules etcd_tls_rules = {.identity = net::TlsRules::Identity::server_address};
+  int tls_auto_days = 365;
   bool has_etcd_json = true;
   bool are_ports_required = false;
   bool insecure = false;     // listen on other addresses than loopback without TLS

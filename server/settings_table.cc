@@ -51,7 +51,7 @@ std::vector<Setting> addresses_and_directories() {
            [](Settings& s) -> auto& { return s.admin_listen; }),
       text({"etcd_listen", "HOST:PORT", "Address where clients of etcd reach the keys of the group kv: gRPC and JSON.",
             "Empty: 127.0.0.1, with the port of listen plus 2000. none: no such port.\n"
-            "Clients of etcd expect port 2379. It uses the same TLS settings as listen.\n"
+            "Clients of etcd expect port 2379. It uses etcd_tls_cert, or else the TLS settings of listen.\n"
             "Or URLs with commas: http://HOST:PORT, unix://PATH, and with TLS https:// and unixs://."},
            [](Settings& s) -> auto& { return s.etcd_listen; }),
       text({"etcd_metrics_listen", "URL,...", "URLs that serve only the probes and the metrics of the etcd port.",
@@ -255,8 +255,8 @@ std::vector<Setting> log_output() {
 const std::vector<Setting>& all_settings() {
   static const std::vector<Setting> all = [] {
     std::vector<Setting> gathered;
-    for (auto part : {addresses_and_directories(), security(), timeouts_and_log(), snapshots(), threads(), limits(),
-                      log_output(), settings_for_etcd()}) {
+    for (auto part : {addresses_and_directories(), security(), settings_for_tls(), timeouts_and_log(), snapshots(),
+                      threads(), limits(), log_output(), settings_for_etcd()}) {
       for (Setting& one : part) gathered.push_back(std::move(one));
     }
     return gathered;

@@ -37,7 +37,7 @@ class Translator {
 // In addresses.cc. translate_addresses() requires that check_url_flags() has found no problem.
 void check_url_flags(Translator& to);
 void translate_addresses(Translator& to);
-// In certificates.cc.
+// In security.cc.
 void translate_tls(Translator& to);
 
 }  // namespace zraft::server::etcd_flags

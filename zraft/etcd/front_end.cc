@@ -64,6 +64,12 @@ Limits limits_of_transport(const PortLimits& port) {
   return limits;
 }
 
+void look_at_certificates(node::Loop& loop, const std::shared_ptr<net::TlsContext>& tls) {
+  constexpr Duration pause = Duration::seconds(5);
+  tls->look_at_files(loop.now());
+  loop.wake_at(loop.now() + pause, [&loop, tls] { look_at_certificates(loop, tls); });
+}
+
 std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
   std::array<char, 256> machine{};
   ::gethostname(machine.data(), machine.size() - 1);
@@ -101,10 +107,11 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
                                      Methods methods) {
   http::PortOptions wanted{.name = "etcd API",
                            .listen = options.listen,
-                           .tls = host.tls(),
+                           .tls = options.tls != nullptr ? options.tls : host.tls(),
                            .has_http2 = true,
                            .log = options.log,
-                           .has_roles = host.tls() != nullptr};
+                           .has_roles = host.tls() != nullptr && host.tls()->names_nodes()};
+  if (options.tls != nullptr) loop->post([this, tls = options.tls] { look_at_certificates(*loop, tls); });
   auto opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, service, std::move(methods)));
   if (!opened) return fail(opened);
   port = std::move(*opened);

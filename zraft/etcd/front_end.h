@@ -29,6 +29,7 @@ class FrontEnd {
     std::string metrics_listen = {};  // URLs that serve only the probes and the metrics
     bool has_json = true;             // false: calls need gRPC
     ClusterSettings cluster = {};
+    std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
   };
 
   // Serves until it is destroyed. Requires: the host outlives it. Errors: bad_request, io (it cannot listen there).

@@ -190,7 +190,7 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
       }));
     };
   }
-  auto certificates = net::TlsContext::load(options.tls, options.host.name, one_at_a_time);
+  auto certificates = net::TlsContext::load(options.tls, options.host.name, one_at_a_time, options.tls_rules);
   if (!certificates) return fail(certificates);
   tls = std::move(*certificates);
   shards.resize(options.shards);

@@ -60,6 +60,7 @@ struct EmbedOptions {
   std::vector<std::string> listen_also = {};  // further addresses that serve like Options::listen
   // true: the "host:port" of each host is the name of a Unix socket in the working directory.
   bool uses_unix_sockets = false;
+  net::TlsRules tls_rules = {};
 };
 
 class EmbeddedHost {

@@ -15,9 +15,10 @@ std::unique_ptr<node::Link> EmbeddedNetwork::connect(const std::string& address,
   auto [near, far] = net::InnerLink::pair();
   near->set_handler(handler);
   near->read_on(loop_);
+  const bool has_names = host_.tls() != nullptr && host_.tls()->names_nodes();
   // If the host has stopped, the other end is destroyed with the task, and the handler learns it.
-  host_.post([far = std::move(far), has_tls = host_.tls() != nullptr](Host& host) mutable {
-    if (has_tls) far->set_principal({.names = {host.options().name}, .may_be_host = true});
+  host_.post([far = std::move(far), has_names](Host& host) mutable {
+    if (has_names) far->set_principal({.names = {host.options().name}, .may_be_host = true});
     far->read_on(host.loop());
     host.accept(std::move(far));
   });

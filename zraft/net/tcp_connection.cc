@@ -26,6 +26,11 @@ constexpr int fill_turn_max = 16;
 constexpr int read_turn_max = 4;  // in full buffers
 constexpr char handshake_record = 0x16;
 
+std::string host_in(const std::string& address) {
+  const auto parsed = parse_address(address);
+  return parsed ? parsed->host : address;
+}
+
 }  // namespace
 
 TcpConnection::TcpConnection(std::shared_ptr<TcpConnections> shared, std::string remote, bool is_inbound)
@@ -60,7 +65,8 @@ void TcpConnection::open(int socket, Encryption encryption) {
 
 // Returns false if the connection is closed.
 bool TcpConnection::begin_tls() {
-  auto tls = shared_->settings.tls->begin(!is_inbound_, shared_->loop.now(), shared_->settings.is_http);
+  auto tls =
+      shared_->settings.tls->begin(!is_inbound_, shared_->loop.now(), shared_->settings.is_http, host_in(remote_));
   if (tls) {
     tls_ = std::move(*tls);
   } else {
@@ -84,7 +90,7 @@ void TcpConnection::watch_socket() {
 void TcpConnection::on_ready() {
   const bool can_write = std::exchange(is_waiting_to_write_, false);
   if (can_write) {
-    shared_->loop.report_ready(socket_, !is_input_over_, false);
+    shared_->loop.report_ready(socket_, wants_input(), false);
     flush();  // reports an error of the socket
   }
   if (is_open() && !(can_write && is_input_over_)) read_soon();
@@ -220,7 +226,7 @@ void TcpConnection::flush() {
   watch_delivery();
   if (written && !*written) {
     is_waiting_to_write_ = true;
-    return shared_->loop.report_ready(socket_, !is_input_over_, true);
+    return shared_->loop.report_ready(socket_, wants_input(), true);
   }
   if (written) {
     if (queue_.is_empty()) return on_all_sent();
@@ -289,12 +295,14 @@ std::string TcpConnection::end_text() const {
 bool TcpConnection::decrypt(BytesView input) {
   const bool was_ready = tls_->is_ready();
   for (std::array<char, TlsStream::record_max> plain;;) {
+    const bool is_handshake = !tls_->is_ready();
     const auto size = tls_->read(input, plain);
     if (!size) {
       static_cast<void>(write());  // informs the other side
       close({size.error().code, remote_ + " " + size.error().text});
       return false;
     }
+    if (is_handshake && tls_->is_ready() && is_inbound_ && !shared_->settings.is_unix) check_address();
     if (*size == 0) break;
     if (!give(BytesView(plain.data(), *size))) return false;
   }
@@ -303,8 +311,33 @@ bool TcpConnection::decrypt(BytesView input) {
   return is_open();
 }
 
+void TcpConnection::check_address() {
+  const std::string ip = host_in(remote_);
+  const auto names = tls_->names_to_resolve(ip);
+  if (!names) return;
+  held_.emplace();
+  shared_->loop.report_ready(socket_, false, is_waiting_to_write_);
+  shared_->resolver.confirm(ip, *names, [weak = weak_from_this()](const TcpResolver::Found& found) {
+    if (const auto self = weak.lock(); self && self->is_open()) self->on_address_checked(found.has_value());
+  });
+}
+
+void TcpConnection::on_address_checked(bool is_good) {
+  if (!is_good) {
+    return close({Code::wrong_owner, remote_ + " has a certificate for other addresses than this one; add it to the " +
+                                         "certificate, or set tls_identity to server_address here"});
+  }
+  const Bytes input = std::exchange(held_, std::nullopt).value_or(Bytes());
+  shared_->loop.report_ready(socket_, wants_input(), is_waiting_to_write_);
+  if (input.empty() || give(input)) count_memory();
+}
+
 // Returns false if the connection is closed.
 bool TcpConnection::give(BytesView input) {
+  if (held_) {
+    held_->append(input);
+    return true;
+  }
   if (const Result<> taken = take(input); !taken) close(taken.error());
   return is_open();
 }

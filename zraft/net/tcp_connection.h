@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -144,6 +145,9 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] bool read();
   [[nodiscard]] Next on_received(std::ptrdiff_t size, std::span<char> buffer);
   [[nodiscard]] bool decrypt(BytesView input);
+  void check_address();
+  void on_address_checked(bool is_good);
+  [[nodiscard]] bool wants_input() const { return !is_input_over_ && !held_; }
   [[nodiscard]] bool give(BytesView input);
   void shut();
   void forget_memory();
@@ -155,6 +159,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   State state_ = State::connecting;
   std::unique_ptr<TcpDialer> dialer_;  // while connecting
   std::unique_ptr<TlsStream> tls_;     // null: no TLS
+  std::optional<Bytes> held_;          // input that waits while the names in the certificate are resolved
   SendQueue queue_;
   std::size_t counted_bytes_ = 0;  // in TcpConnections::inbound_bytes
   bool may_begin_tls_ = false;     // until the first byte has arrived

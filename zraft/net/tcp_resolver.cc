@@ -16,7 +16,12 @@ namespace zraft::net {
 struct TcpResolver::State : std::enable_shared_from_this<State> {
   State(EventLoop& its_loop, LookUp how) : loop(its_loop), look_up(std::move(how)) {}
 
-  void begin(const Address& address);
+  struct Lookup {
+    std::string name;  // lookups with the same name have the same result
+    std::function<Found()> run;
+  };
+  void request(Lookup lookup, Done done);
+  void begin(const Lookup& lookup);
   void end(const std::string& name, const Found& found);
 
   EventLoop& loop;
@@ -26,23 +31,23 @@ struct TcpResolver::State : std::enable_shared_from_this<State> {
 
   // The members below are used only on the loop.
   std::map<std::string, std::vector<Done>> waiting;  // by address, for each lookup that was requested
-  std::deque<Address> later;                         // lookups that wait until others have ended
+  std::deque<Lookup> later;                          // lookups that wait until others have ended
   std::size_t in_progress = 0;
 };
 
-void TcpResolver::State::begin(const Address& address) {
+void TcpResolver::State::begin(const Lookup& lookup) {
   ++in_progress;
   try {
-    std::thread([self = shared_from_this(), address] {
-      Found found = self->look_up(address);
+    std::thread([self = shared_from_this(), lookup] {
+      Found found = lookup.run();
       const std::lock_guard lock(self->mutex);
       if (!self->is_open) return;
-      self->loop.post([weak = self->weak_from_this(), name = to_text(address), found = std::move(found)] {
+      self->loop.post([weak = self->weak_from_this(), name = lookup.name, found = std::move(found)] {
         if (const auto state = weak.lock()) state->end(name, found);
       });
     }).detach();
   } catch (const std::system_error& error) {
-    loop.post([weak = weak_from_this(), name = to_text(address), why = std::string(error.what())] {
+    loop.post([weak = weak_from_this(), name = lookup.name, why = std::string(error.what())] {
       if (const auto state = weak.lock()) state->end(name, fail(Code::io, "cannot start a thread: " + why));
     });
   }
@@ -52,7 +57,7 @@ void TcpResolver::State::end(const std::string& name, const Found& found) {
   if (!is_open) return;
   --in_progress;
   if (!later.empty()) {
-    const Address next = std::move(later.front());
+    const Lookup next = std::move(later.front());
     later.pop_front();
     begin(next);
   }
@@ -71,12 +76,27 @@ TcpResolver::~TcpResolver() {
   state_->waiting.clear();
 }
 
+void TcpResolver::State::request(Lookup lookup, Done done) {
+  std::vector<Done>& callbacks = waiting[lookup.name];
+  callbacks.push_back(std::move(done));
+  if (callbacks.size() > 1) return;
+  if (in_progress < lookups_max) return begin(lookup);
+  later.push_back(std::move(lookup));
+}
+
 void TcpResolver::find(const Address& address, Done done) {
-  std::vector<Done>& waiting = state_->waiting[to_text(address)];
-  waiting.push_back(std::move(done));
-  if (waiting.size() > 1) return;
-  if (state_->in_progress < lookups_max) return state_->begin(address);
-  state_->later.push_back(address);
+  state_->request({to_text(address), [address, look_up = state_->look_up] { return look_up(address); }},
+                  std::move(done));
+}
+
+void TcpResolver::confirm(const std::string& ip, const std::vector<std::string>& names, Done done) {
+  std::string name = ip;
+  for (const std::string& one : names) name += " " + std::to_string(one.size()) + ":" + one;
+  const auto run = [ip, names]() -> Found {
+    if (is_address_of(ip, names)) return std::vector<Endpoint>{numeric_endpoint({.host = ip}).value_or(Endpoint())};
+    return fail(Code::wrong_owner, "no name leads to " + ip);
+  };
+  state_->request({std::move(name), run}, std::move(done));
 }
 
 }  // namespace zraft::net

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "zraft/net/event_loop.h"
@@ -31,6 +32,8 @@ class TcpResolver {
 
   // `done` is called on the loop, after this returns. Errors: io.
   void find(const Address& address, Done done);
+  // The same for is_address_of(). Fails if that is false.
+  void confirm(const std::string& ip, const std::vector<std::string>& names, Done done);
 
  private:
   struct State;

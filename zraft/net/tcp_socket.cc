@@ -79,6 +79,23 @@ Result<std::vector<Endpoint>> resolve(const Address& address) {
   return fail(Code::io, error == EAI_SYSTEM ? std::system_category().message(errno) : ::gai_strerror(error));
 }
 
+bool is_address_of(const std::string& ip, const std::vector<std::string>& names) {
+  const auto endpoint = numeric_endpoint({.host = ip});
+  if (!endpoint) return false;
+  std::array<char, NI_MAXHOST> host{};
+  const bool has_name =
+      ::getnameinfo(endpoint->address(), endpoint->size, host.data(), host.size(), nullptr, 0, NI_NAMEREQD) == 0;
+  const auto is_its_name = [own = std::string_view(host.data())](std::string_view name) {
+    return name.starts_with("*.") ? own.ends_with(name.substr(1)) : own == name;
+  };
+  const auto leads_to_it = [&ip](const std::string& name) {
+    if (!is_plain_host(name)) return false;
+    const auto found = resolve({.host = name});
+    return found && std::ranges::any_of(*found, [&ip](const Endpoint& one) { return one.to_address().host == ip; });
+  };
+  return (has_name && std::ranges::any_of(names, is_its_name)) || std::ranges::any_of(names, leads_to_it);
+}
+
 Result<Endpoint> unix_endpoint(const std::string& path) {
   sockaddr_un address{};
   if (path.size() >= sizeof address.sun_path) {

@@ -30,6 +30,9 @@ struct Endpoint {
 [[nodiscard]] std::optional<Endpoint> numeric_endpoint(const Address& address);
 // Blocks while the name is resolved. Returns at least one. Errors: io.
 [[nodiscard]] Result<std::vector<Endpoint>> resolve(const Address& address);
+// Whether the name of this IP address is one of these DNS names, which may begin with "*.", or one of them leads to it.
+// Blocks.
+[[nodiscard]] bool is_address_of(const std::string& ip, const std::vector<std::string>& names);
 // Errors: bad_request (the path is too long).
 [[nodiscard]] Result<Endpoint> unix_endpoint(const std::string& path);
 

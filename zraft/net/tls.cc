@@ -23,6 +23,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/net/tls_errors.h"
+#include "zraft/net/tls_rules.h"
 
 namespace zraft::net {
 namespace {
@@ -42,17 +43,27 @@ struct FreeOpenSsl {
 template <class T>
 using Owned = std::unique_ptr<T, FreeOpenSsl>;
 
-// The last one, as in etcd.
-std::string common_name_of(X509* certificate) {
-  const X509_NAME* const subject = X509_get_subject_name(certificate);
-  std::string name;
-  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
-    unsigned char* text = nullptr;
-    const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    if (size >= 0) name.assign(reinterpret_cast<const char*>(text), static_cast<std::size_t>(size));
-    OPENSSL_free(text);
-  }
-  return name;
+using TlsIdentity = TlsRules::Identity;
+
+// What the callbacks of OpenSSL know of a connection.
+struct Handshake {
+  std::shared_ptr<const CertificateFilter> filter;
+  TlsIdentity identity = TlsIdentity::node;
+  bool is_http = false;
+};
+
+// Null: the node connects to itself.
+const Handshake* handshake_of(const SSL* ssl) { return static_cast<const Handshake*>(SSL_get_app_data(ssl)); }
+
+// OpenSSL calls this for each certificate of the chain.
+int apply_filter(int is_trusted, X509_STORE_CTX* chain) {
+  const Handshake* const handshake =
+      handshake_of(static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx())));
+  if (is_trusted != 1 || handshake == nullptr) return is_trusted;
+  const int verdict =
+      handshake->filter->judge(X509_STORE_CTX_get_current_cert(chain), X509_STORE_CTX_get_error_depth(chain) == 0);
+  if (verdict != X509_V_OK) X509_STORE_CTX_set_error(chain, verdict);
+  return verdict == X509_V_OK ? 1 : 0;
 }
 
 node::Principal principal_of(X509* certificate) {
@@ -76,7 +87,7 @@ constexpr std::string_view http_protocols = "\x02h2\x08http/1.1";
 // Chooses the first of our protocols that the client offers. A stream of frames has none, and ignores the offer.
 int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size, const unsigned char* offered,
                     unsigned int offered_size, void* /*unused*/) {
-  if (SSL_get_app_data(ssl) == nullptr) return SSL_TLSEXT_ERR_NOACK;
+  if (handshake_of(ssl) == nullptr || !handshake_of(ssl)->is_http) return SSL_TLSEXT_ERR_NOACK;
   unsigned char* found = nullptr;
   const int result =
       SSL_select_next_proto(&found, chosen_size, reinterpret_cast<const unsigned char*>(http_protocols.data()),
@@ -139,16 +150,32 @@ std::int64_t first_expiry(const std::vector<X509*>& certificates) {
   return first;
 }
 
-Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name) {
-  for (const auto& [setting, path] :
-       {std::pair("tls_cert", files.cert), {"tls_key", files.key}, {"tls_ca", files.ca}}) {
+bool has_file_of_ca(const TlsFiles& files, const TlsRules& rules) {
+  return rules.identity == TlsIdentity::node || (!files.ca.empty() && files.ca != "system");
+}
+
+Result<> load_authorities(SSL_CTX* context, const TlsFiles& files, const TlsRules& rules) {
+  if (!has_file_of_ca(files, rules)) {
+    SSL_CTX_set_default_verify_paths(context);
+    return {};
+  }
+  if (Result<> readable = check_readable("tls_ca", files.ca); !readable) return readable;
+  if (SSL_CTX_load_verify_file(context, files.ca.c_str()) != 1) {
+    return fail(Code::bad_request, "tls_ca: " + files.ca + " has no certificate in PEM format");
+  }
+  if (rules.identity != TlsIdentity::node || can_verify(context)) return {};
+  return fail(Code::bad_request, "tls_ca: " + files.ca + " is not the certificate of a CA; use that of the CA, ca.crt");
+}
+
+Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name, const TlsRules& rules) {
+  for (const auto& [setting, path] : {std::pair("tls_cert", files.cert), {"tls_key", files.key}}) {
     if (const Result<> readable = check_readable(setting, path); !readable) return fail(readable);
   }
   Owned<SSL_CTX> context(SSL_CTX_new(TLS_method()));
   SSL_CTX* const raw = context.get();
   if (raw == nullptr) return fail(Code::io, "cannot start TLS: OpenSSL has no memory");
-  SSL_CTX_set_min_proto_version(raw, TLS1_3_VERSION);
-  SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  if (const Result<> known = set_versions_and_ciphers(raw, rules); !known) return fail(known);
+  SSL_CTX_set_verify(raw, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, apply_filter);
   // Each certificate in tls_ca is trusted, also that of an intermediate CA without its root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(raw), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);  // idle connections use little memory
@@ -175,16 +202,34 @@ Result<Owned<SSL_CTX>> load_files(const TlsFiles& files, const std::string& name
     return fail(Code::bad_request, "tls_key: " + files.key + " must have the private key of the certificate in " +
                                        files.cert + ", in PEM format and without a password");
   }
-  if (SSL_CTX_load_verify_file(raw, files.ca.c_str()) != 1) {
-    return fail(Code::bad_request, "tls_ca: " + files.ca + " has no certificate in PEM format");
-  }
-  if (!can_verify(raw)) {
-    return fail(Code::bad_request,
-                "tls_ca: " + files.ca + " is not the certificate of a CA; use that of the CA, ca.crt");
-  }
+  if (const Result<> loaded = load_authorities(raw, files, rules); !loaded) return fail(loaded);
   if (name.empty()) return context;
   if (const Result<> good = check_name(raw, files.cert, name); !good) return fail(good);
   return context;
+}
+
+struct LoadedFiles {
+  Owned<SSL_CTX> context;
+  Owned<SSL_CTX> for_connecting;  // null: `context`
+  std::shared_ptr<const CertificateFilter> filter;
+};
+
+Result<LoadedFiles> load_all(const TlsFiles& files, const std::string& name, const TlsRules& rules) {
+  if (files.ca.empty() && !(rules.crl.empty() && rules.allowed_names.empty() && rules.allowed_hosts.empty())) {
+    return fail(Code::bad_request, "tls_ca is missing; revoked certificates and allowed names need a CA");
+  }
+  auto context = load_files(files, name, rules);
+  if (!context) return fail(context);
+  auto filter = CertificateFilter::load(rules);
+  if (!filter) return fail(filter);
+  LoadedFiles loaded{.context = std::move(*context),
+                     .for_connecting = nullptr,
+                     .filter = std::make_shared<const CertificateFilter>(std::move(*filter))};
+  if (rules.connect_cert.empty() && rules.connect_key.empty()) return loaded;
+  context = load_files({.cert = rules.connect_cert, .key = rules.connect_key, .ca = files.ca}, name, rules);
+  if (!context) return fail(context.error().code, "tls_connect_cert and tls_connect_key: " + context.error().text);
+  loaded.for_connecting = std::move(*context);
+  return loaded;
 }
 
 Result<> check_dates(SSL_CTX* context, const TlsFiles& files) {
@@ -219,9 +264,9 @@ Result<> check_handshake(SSL_CTX* context, const TlsFiles& files) {
 }
 
 // Changes with the content. The time of a file may stay the same: `cp -p`, rsync and images of containers set it.
-std::size_t digest_of(const TlsFiles& files) {
+std::size_t digest_of(const TlsFiles& files, const TlsRules& rules) {
   std::ostringstream all;
-  for (const std::string& path : {files.cert, files.key, files.ca}) {
+  for (const std::string& path : {files.cert, files.key, files.ca, rules.connect_cert, rules.connect_key, rules.crl}) {
     std::error_code missing;
     if (std::filesystem::is_regular_file(path, missing)) all << std::ifstream(path).rdbuf();  // a pipe has one reader
     all.clear();
@@ -235,6 +280,8 @@ std::size_t digest_of(const TlsFiles& files) {
 // --- the stream ---
 
 struct TlsStream::Impl {
+  Handshake handshake;
+  bool is_ready = false;
   Owned<SSL> ssl;
   BytesView input;
   Bytes output;
@@ -286,7 +333,7 @@ BIO* make_bio(TlsStream::Impl& stream) {
 TlsStream::TlsStream(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsStream::~TlsStream() = default;
 
-bool TlsStream::is_ready() const { return impl_->principal.has_value(); }
+bool TlsStream::is_ready() const { return impl_->is_ready; }
 
 Result<std::size_t> TlsStream::read(BytesView& input, std::span<char, record_max> plain) {
   SSL* const ssl = impl_->ssl.get();
@@ -300,7 +347,15 @@ Result<std::size_t> TlsStream::read(BytesView& input, std::span<char, record_max
     if (problem.is_plain_text) impl_->output += tls_alert;
     return fail(Code::wrong_owner, problem.text);
   }
-  if (!is_ready() && SSL_is_init_finished(ssl) == 1) impl_->principal = principal_of(SSL_get0_peer_certificate(ssl));
+  if (!is_ready() && SSL_is_init_finished(ssl) == 1) {
+    impl_->is_ready = true;
+    X509* const certificate = SSL_get0_peer_certificate(ssl);
+    const bool names_nodes = impl_->handshake.identity == TlsIdentity::node;
+    if (certificate != nullptr && (names_nodes || impl_->handshake.is_http)) {
+      impl_->principal = principal_of(certificate);
+      impl_->principal->may_be_host = impl_->principal->may_be_host && names_nodes;
+    }
+  }
   return static_cast<std::size_t>(std::max(size, 0));
 }
 
@@ -329,6 +384,18 @@ void TlsStream::remove_output(std::size_t size) {
 
 const node::Principal* TlsStream::principal() const { return impl_->principal ? &*impl_->principal : nullptr; }
 
+// As in etcd, a certificate without any DNS name or IP address is valid from everywhere.
+std::optional<std::vector<std::string>> TlsStream::names_to_resolve(const std::string& ip) const {
+  X509* const certificate = SSL_get0_peer_certificate(impl_->ssl.get());
+  if (impl_->handshake.identity != TlsIdentity::address || impl_->handshake.is_http || certificate == nullptr ||
+      is_certificate_for(certificate, ip)) {
+    return std::nullopt;
+  }
+  std::vector<std::string> names = principal_of(certificate).names;
+  if (names.empty() && !has_ip_addresses(certificate)) return std::nullopt;
+  return names;
+}
+
 std::string_view TlsStream::protocol() const {
   const unsigned char* name = nullptr;
   unsigned int size = 0;
@@ -339,32 +406,37 @@ std::string_view TlsStream::protocol() const {
 // --- the certificates ---
 
 struct TlsContext::Impl {
-  Impl(TlsFiles its_files, std::string its_name, LogSink its_log_sink)
-      : files(std::move(its_files)), name(std::move(its_name)), log_sink(std::move(its_log_sink)) {}
+  Impl(TlsFiles its_files, std::string its_name, LogSink its_log_sink, TlsRules its_rules)
+      : files(std::move(its_files)),
+        rules(std::move(its_rules)),
+        name(rules.identity == TlsIdentity::node ? std::move(its_name) : ""),
+        log_sink(std::move(its_log_sink)) {}
   void refresh(Instant now);
-  void use(Owned<SSL_CTX> loaded);
+  void use(LoadedFiles loaded);
   void warn_of_expiry();
-  [[nodiscard]] Result<Owned<SSL_CTX>> load_changed() const;
+  [[nodiscard]] Result<LoadedFiles> load_changed() const;
   void say(LogLevel level, const std::string& text) const {
     if (log_sink) log_sink(level, text);
   }
 
   const TlsFiles files;
-  const std::string name;
+  const TlsRules rules;
+  const std::string name;  // empty: the certificate need not name a node
   const LogSink log_sink;
   std::mutex mutex;  // guards the members below
   Instant checked_at;
   std::size_t digest = 0;  // of the files in use
   std::string refusal;     // why the present files are not in use, as logged
-  Owned<SSL_CTX> context;
+  LoadedFiles in_use;
   std::vector<Expiry> expiries;
   std::int64_t warned_at = 0;  // seconds since 1970
 };
 
-void TlsContext::Impl::use(Owned<SSL_CTX> loaded) {
-  context = std::move(loaded);
-  expiries = {{"tls_cert", first_expiry(certificates_of_cert(context.get()))},
-              {"tls_ca", first_expiry(certificates_of_ca(context.get()))}};
+void TlsContext::Impl::use(LoadedFiles loaded) {
+  in_use = std::move(loaded);
+  SSL_CTX* const context = in_use.context.get();
+  expiries = {{"tls_cert", first_expiry(certificates_of_cert(context))}};
+  if (has_file_of_ca(files, rules)) expiries.push_back({"tls_ca", first_expiry(certificates_of_ca(context))});
   warned_at = 0;
 }
 
@@ -386,20 +458,20 @@ void TlsContext::Impl::warn_of_expiry() {
 
 // Refuses what the other side would refuse. At the start such files are accepted, because there are no better ones, and
 // the node can then use new ones without a restart.
-Result<Owned<SSL_CTX>> TlsContext::Impl::load_changed() const {
-  auto changed = load_files(files, name);
+Result<LoadedFiles> TlsContext::Impl::load_changed() const {
+  auto changed = load_all(files, name, rules);
   if (!changed) return changed;
-  if (const Result<> current = check_dates(changed->get(), files); !current) return fail(current);
+  if (const Result<> current = check_dates(changed->context.get(), files); !current) return fail(current);
   if (name.empty()) return changed;
-  const Result<> accepted = check_handshake(changed->get(), files);
-  if (!accepted && check_handshake(context.get(), files)) return fail(accepted);
+  const Result<> accepted = check_handshake(changed->context.get(), files);
+  if (!accepted && check_handshake(in_use.context.get(), files)) return fail(accepted);
   return changed;
 }
 
 void TlsContext::Impl::refresh(Instant now) {
   if (checked_at != Instant{} && now - checked_at < check_interval) return;
   checked_at = now;
-  const std::size_t found = digest_of(files);
+  const std::size_t found = digest_of(files, rules);
   if (found == digest) return refusal.clear();
   // Refused files are tried again, because a certificate may only be too early for this clock.
   auto changed = load_changed();
@@ -416,23 +488,28 @@ void TlsContext::Impl::refresh(Instant now) {
 TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsContext::~TlsContext() = default;
 
-Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string name, LogSink log_sink) {
+Result<std::shared_ptr<TlsContext>> TlsContext::load(TlsFiles files, std::string name, LogSink log_sink,
+                                                     TlsRules rules) {
   if (!files.is_on()) return nullptr;
-  auto impl = std::make_unique<Impl>(std::move(files), std::move(name), std::move(log_sink));
-  impl->digest = digest_of(impl->files);
-  auto context = load_files(impl->files, impl->name);
-  if (!context) return fail(context);
-  impl->use(std::move(*context));
-  const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->context.get(), impl->files);
+  auto impl = std::make_unique<Impl>(std::move(files), std::move(name), std::move(log_sink), std::move(rules));
+  impl->digest = digest_of(impl->files, impl->rules);
+  auto loaded = load_all(impl->files, impl->name, impl->rules);
+  if (!loaded) return fail(loaded);
+  impl->use(std::move(*loaded));
+  const Result<> accepted = impl->name.empty() ? Result<>() : check_handshake(impl->in_use.context.get(), impl->files);
   if (!accepted) impl->say(LogLevel::error, "other nodes will refuse this one: " + accepted.error().text);
   return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 
-Result<> TlsContext::check(const TlsFiles& files, const std::string& name) {
+Result<> TlsContext::check(const TlsFiles& files, const std::string& name, const TlsRules& rules) {
   if (!files.is_on()) return {};
-  const auto context = load_files(files, name);
-  return context ? check_handshake(context->get(), files) : fail(context);
+  const bool names_nodes = rules.identity == TlsIdentity::node;
+  const auto loaded = load_all(files, names_nodes ? name : "", rules);
+  if (!loaded) return fail(loaded);
+  return names_nodes ? check_handshake(loaded->context.get(), files) : check_dates(loaded->context.get(), files);
 }
+
+bool TlsContext::names_nodes() const { return impl_->rules.identity == TlsIdentity::node; }
 
 void TlsContext::look_at_files(Instant now) {
   const std::lock_guard lock(impl_->mutex);
@@ -447,17 +524,18 @@ std::vector<TlsContext::Expiry> TlsContext::expiries() const {
 
 bool TlsContext::is_valid_for(const std::string& host) const {
   const std::lock_guard lock(impl_->mutex);
-  X509* const own = SSL_CTX_get0_certificate(impl_->context.get());
-  return X509_check_ip_asc(own, host.c_str(), 0) == 1 ||
-         X509_check_host(own, host.data(), host.size(), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, nullptr) == 1;
+  return is_certificate_for(SSL_CTX_get0_certificate(impl_->in_use.context.get()), host);
 }
 
-Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant now, bool is_http) {
+Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant now, bool is_http,
+                                                     const std::string& server) {
   auto stream = std::make_unique<TlsStream::Impl>();
   {
     const std::lock_guard lock(impl_->mutex);
     impl_->refresh(now);
-    stream->ssl.reset(SSL_new(impl_->context.get()));
+    const LoadedFiles& files = impl_->in_use;
+    stream->ssl.reset(SSL_new((is_connecting && files.for_connecting ? files.for_connecting : files.context).get()));
+    stream->handshake = {.filter = files.filter, .identity = impl_->rules.identity, .is_http = is_http};
   }
   SSL* const ssl = stream->ssl.get();
   if (ssl == nullptr) return fail(Code::io, "cannot start TLS: OpenSSL has no memory");
@@ -467,7 +545,11 @@ Result<std::unique_ptr<TlsStream>> TlsContext::begin(bool is_connecting, Instant
     SSL_set_alpn_protos(ssl, reinterpret_cast<const unsigned char*>(http_protocols.data()),
                         static_cast<unsigned int>(http_protocols.size()));
   }
-  if (is_http) SSL_set_app_data(ssl, stream.get());  // for choose_protocol()
+  SSL_set_app_data(ssl, &stream->handshake);
+  if (!names_nodes() && is_connecting) expect_server(ssl, server);
+  if (!names_nodes() && (is_connecting ? impl_->rules.trusts_any_server : impl_->files.ca.empty())) {
+    SSL_set_verify(ssl, SSL_VERIFY_NONE, nullptr);
+  }
   if (is_connecting) {
     SSL_set_connect_state(ssl);
     SSL_do_handshake(ssl);  // writes the first message

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// TLS 1.3 below the frames, with OpenSSL. A TlsStream encrypts and decrypts the bytes of one connection. It has no
-// socket: the caller moves the encrypted bytes. Both sides must have a certificate of an accepted authority.
+// TLS below the frames, with OpenSSL. A TlsStream encrypts and decrypts the bytes of one connection. It has no
+// socket: the caller moves the encrypted bytes. By default (TlsRules), it is TLS 1.3, and both sides must have a
+// certificate of an accepted authority.
 //
 // The end of a connection is not authenticated (no close_notify), because a link may lose its last frames anyway, and
 // an incomplete frame is dropped.
@@ -10,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -52,8 +54,13 @@ class TlsStream {
   [[nodiscard]] BytesView output() const;
   void remove_output(std::size_t size);
 
-  // The identity of the other side. Null before the stream is ready.
+  // The identity of the other side. Null before the stream is ready, without a certificate, and for frames unless
+  // certificates name nodes.
   [[nodiscard]] const node::Principal* principal() const;
+  // With TlsRules::Identity::address, a node that connects must do so from an address in its certificate. Returns
+  // nothing if it does. Otherwise the caller must find `ip` among the addresses of these DNS names, or refuse the
+  // connection. Requires: is_ready().
+  [[nodiscard]] std::optional<std::vector<std::string>> names_to_resolve(const std::string& ip) const;
   // The protocol that both sides have agreed on, "h2" or "http/1.1". Empty if there is none, as for frames.
   [[nodiscard]] std::string_view protocol() const;
 
@@ -68,17 +75,20 @@ class TlsContext {
  public:
   // Loads the files. `name`: of this node, for which the certificate must be; empty: a client. Returns null without
   // TLS. Errors: bad_request; the text names the setting and says what to do.
-  static Result<std::shared_ptr<TlsContext>> load(TlsFiles files, std::string name = {}, LogSink log_sink = nullptr);
+  static Result<std::shared_ptr<TlsContext>> load(TlsFiles files, std::string name = {}, LogSink log_sink = nullptr,
+                                                  TlsRules rules = {});
   // Loads the files of a node, and returns why it could not start with them, or could not connect to another node that
   // has such files. A node starts in spite of the latter, and logs it: alone, it may still serve its clients.
-  [[nodiscard]] static Result<> check(const TlsFiles& files, const std::string& name);
+  [[nodiscard]] static Result<> check(const TlsFiles& files, const std::string& name, const TlsRules& rules = {});
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
   // Begins a connection. The stream of the connecting side has output at once. `is_http`: that side offers h2 and
-  // http/1.1 (ALPN), and the accepting side chooses one of them. Errors: io (no memory).
-  [[nodiscard]] Result<std::unique_ptr<TlsStream>> begin(bool is_connecting, Instant now, bool is_http = false);
+  // http/1.1 (ALPN), and the accepting side chooses one of them. `server`: the host to which it connects.
+  // Errors: io (no memory).
+  [[nodiscard]] Result<std::unique_ptr<TlsStream>> begin(bool is_connecting, Instant now, bool is_http = false,
+                                                         const std::string& server = {});
   // Loads changed files as begin() does, and warns once a day of certificates that expire within 30 days. Call it
   // regularly, because new connections may be rare.
   void look_at_files(Instant now);
@@ -88,6 +98,7 @@ class TlsContext {
     std::int64_t at = 0;  // of the first certificate of this file to expire, in seconds since 1970
   };
   [[nodiscard]] std::vector<Expiry> expiries() const;  // of the files in use
+  [[nodiscard]] bool names_nodes() const;              // TlsRules::Identity::node
   // Whether programs that connect to this DNS name or IP address accept the certificate.
   [[nodiscard]] bool is_valid_for(const std::string& host) const;
 

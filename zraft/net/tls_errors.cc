@@ -17,6 +17,12 @@ std::string refused_here(long reason) {
     case X509_V_ERR_CERT_HAS_EXPIRED: return "has a certificate that has expired; replace it there";
     case X509_V_ERR_CERT_NOT_YET_VALID: return "has a certificate that is not valid yet; check the clocks";
     case X509_V_ERR_INVALID_PURPOSE: return "has a certificate for another purpose, for example a client's";
+    case X509_V_ERR_CERT_REVOKED: return "has a certificate that is revoked; replace it there";
+    case X509_V_ERR_CERT_REJECTED:
+      return "has a name that is not allowed here (client certificate authentication failed); allow it, or replace "
+             "the certificate there";
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH: return "has a certificate for other hosts; add this one to it";
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
@@ -31,7 +37,8 @@ std::string refused_here(long reason) {
 
 TlsProblem problem_of(const SSL* ssl) {
   const unsigned long error = ERR_peek_last_error();
-  if (const long verified = SSL_get_verify_result(ssl); verified != X509_V_OK) return {refused_here(verified)};
+  const long verified = SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE ? X509_V_OK : SSL_get_verify_result(ssl);
+  if (verified != X509_V_OK) return {refused_here(verified)};
   switch (ERR_GET_REASON(error)) {
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return {"has no certificate; set tls_cert and tls_key there"};
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED: return {"requires a certificate; set tls_cert and tls_key"};
@@ -41,6 +48,9 @@ TlsProblem problem_of(const SSL* ssl) {
       return {std::string("refused our certificate, because it was ") + other_authority};
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
       return {"refused our certificate, because it is for another purpose (tls_cert)"};
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return {"refused our certificate, because it is revoked; replace it"};
+    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+      return {"refused our certificate (remote error: tls: bad certificate); the log there says why"};
     case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_HTTP_REQUEST:
     case SSL_R_HTTPS_PROXY_REQUEST:

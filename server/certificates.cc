@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See certificates.h.
+#include "server/certificates.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/net/address.h"
+#include "zraft/net/event_loop.h"
+#include "zraft/net/tls.h"
+#include "zraft/net/tls_certificates.h"
+#include "zraft/net/url.h"
+#include "zraft/storage/real_files.h"
+
+namespace zraft::server {
+namespace {
+
+bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
+  return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
+}
+
+// The texts of a TlsContext begin with the name of a setting of the host.
+std::string for_etcd_port(std::string_view text) {
+  return (text.starts_with("tls_") && !text.starts_with("tls_ciphers") ? "etcd_" : "") + std::string(text);
+}
+
+std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
+  std::vector<std::string> hosts{"localhost"};
+  for (const std::string& text : urls) {
+    const auto address = net::parse_address(net::parse_url(text).value_or(net::Url()).address);
+    const bool is_valid = address && net::check_certificate_address(address->host);
+    if (is_valid && std::ranges::find(hosts, address->host) == hosts.end()) hosts.push_back(address->host);
+  }
+  return hosts;
+}
+
+// RealFiles makes the directories durable, which the host relies on.
+Result<> make_automatic(const Settings& settings, const std::string& name, const std::vector<std::string>& urls,
+                        net::TlsFiles& files) {
+  const std::string directory = settings.host.data_dir + "/certs";
+  files.cert = directory + "/" + name + ".crt";
+  files.key = directory + "/" + name + ".key";
+  const net::TlsRules lenient{.identity = net::TlsRules::Identity::server_address};
+  if (net::TlsContext::check({.cert = files.cert, .key = files.key}, "", lenient)) return {};
+  const auto made = net::make_certificate(
+      {.name = settings.host.host.name, .days = settings.tls_auto_days, .addresses = hosts_in(urls)}, nullptr);
+  if (!made) return fail(made);
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  const auto place = storage::RealFiles::make(**loop, directory);
+  if (!place) return fail(place);
+  if (Result<> written = storage::replace_file(**place, name + ".key", made->key); !written) return written;
+  return storage::replace_file(**place, name + ".crt", made->certificate);
+}
+
+Result<> make_automatic_certificates(Settings& settings) {
+  if (is_automatic(settings.host.tls, settings.host.tls_rules)) {
+    settings.host.tls_rules.trusts_any_server = true;
+    if (Result<> made = make_automatic(settings, "peer", settings.cluster.peer_urls, settings.host.tls); !made)
+      return made;
+  }
+  if (!is_automatic(settings.etcd_tls, settings.etcd_tls_rules)) return {};
+  return make_automatic(settings, "client", settings.cluster.client_urls, settings.etcd_tls);
+}
+
+}  // namespace
+
+Result<std::shared_ptr<net::TlsContext>> prepare_certificates(Settings& settings, LogSink log) {
+  if (const Result<> made = make_automatic_certificates(settings); !made) return fail(made);
+  auto loaded = net::TlsContext::load(
+      settings.etcd_tls, "",
+      [log = std::move(log)](LogLevel level, std::string_view text) { log(level, for_etcd_port(text)); },
+      in_force(settings).etcd_tls_rules);
+  if (!loaded) return fail(loaded.error().code, for_etcd_port(loaded.error().text));
+  return loaded;
+}
+
+Result<> check_files_of_tls(const Settings& settings) {
+  const host::EmbedOptions& host = settings.host;
+  if (!is_automatic(host.tls, host.tls_rules)) {
+    if (Result<> good = net::TlsContext::check(host.tls, host.host.name, host.tls_rules); !good) return good;
+  }
+  if (is_automatic(settings.etcd_tls, settings.etcd_tls_rules)) return {};
+  const Result<> good = net::TlsContext::check(settings.etcd_tls, "", in_force(settings).etcd_tls_rules);
+  if (!good) return fail(good.error().code, for_etcd_port(good.error().text));
+  return {};
+}
+
+}  // namespace zraft::server

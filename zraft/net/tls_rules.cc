@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See tls_rules.h.
+#include "zraft/net/tls_rules.h"
+
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <memory>
+#include <string_view>
+
+namespace zraft::net {
+namespace {
+
+constexpr unsigned host_flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+
+// Returns the list for OpenSSL. Ciphers that it has dropped are left out, and those of TLS 1.3 are always on.
+Result<std::string> cipher_list_of(const std::vector<std::string>& ciphers) {
+  std::string list;
+  for (const std::string& cipher : ciphers) {
+    const std::string standard = cipher.ends_with("_POLY1305") ? cipher + "_SHA256" : cipher;  // Go has both names
+    const std::string_view name = OPENSSL_cipher_name(standard.c_str());
+    if (name.starts_with("TLS_") || cipher.contains("_WITH_RC4_") || cipher.contains("_WITH_3DES_")) continue;
+    if (name == "(NONE)") {
+      return fail(Code::bad_request, "tls_ciphers: unknown cipher suite \"" + cipher +
+                                         "\"; use names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
+    }
+    list.append(name).append(":");
+  }
+  return list;
+}
+
+std::string serial_of(const ASN1_INTEGER* number) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(number)),
+          static_cast<std::size_t>(ASN1_STRING_length(number))};
+}
+
+// Returns false for null.
+bool add_serials(X509_CRL* list, std::set<std::string>& serials) {
+  const std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)> owned(list, X509_CRL_free);
+  if (list == nullptr) return false;
+  const STACK_OF(X509_REVOKED)* const revoked = X509_CRL_get_REVOKED(list);
+  for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
+    serials.insert(serial_of(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
+  }
+  return true;
+}
+
+}  // namespace
+
+Result<> set_versions_and_ciphers(SSL_CTX* context, const TlsRules& rules) {
+  using Versions = TlsRules::Versions;
+  const auto list =
+      rules.ciphers.empty() ? "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:" : cipher_list_of(rules.ciphers);
+  if (!list) return fail(list);
+  const bool has_old_version = rules.versions != Versions::only_1_3 && !list->empty();
+  SSL_CTX_set_min_proto_version(context, has_old_version ? TLS1_2_VERSION : TLS1_3_VERSION);
+  if (rules.versions == Versions::only_1_2) SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION);
+  if (!has_old_version && rules.versions != Versions::only_1_2) return {};
+  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_CIPHER_SERVER_PREFERENCE);
+  // The ciphers that HTTP/2 forbids come last.
+  const std::string ordered = *list + "!aNULL:!eNULL:+SHA384:+SHA256:+SHA1:+kRSA";
+  if (has_old_version && SSL_CTX_set_cipher_list(context, ordered.c_str()) == 1) return {};
+  return fail(Code::bad_request, "tls_ciphers has no safe cipher suite of TLS 1.2; add one with ECDHE and GCM");
+}
+
+bool is_certificate_for(X509* certificate, const std::string& host) {
+  return X509_check_ip_asc(certificate, host.c_str(), 0) == 1 ||
+         X509_check_host(certificate, host.data(), host.size(), host_flags, nullptr) == 1;
+}
+
+bool has_ip_addresses(const X509* certificate) {
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      GENERAL_NAMES_free);
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    if (sk_GENERAL_NAME_value(names.get(), i)->type == GEN_IPADD) return true;
+  }
+  return false;
+}
+
+std::string common_name_of(const X509* certificate) {
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  std::string name;
+  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
+    unsigned char* text = nullptr;
+    const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (size >= 0) name.assign(reinterpret_cast<const char*>(text), static_cast<std::size_t>(size));
+    OPENSSL_free(text);
+  }
+  return name;
+}
+
+void expect_server(SSL* ssl, std::string host) {
+  X509_VERIFY_PARAM* const wanted = SSL_get0_param(ssl);
+  if (X509_VERIFY_PARAM_set1_ip_asc(wanted, host.c_str()) == 1) return;
+  if (host.size() > 1 && host.back() == '.') host.pop_back();
+  X509_VERIFY_PARAM_set_hostflags(wanted, host_flags);
+  X509_VERIFY_PARAM_set1_host(wanted, host.data(), host.size());
+  SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
+}
+
+Result<CertificateFilter> CertificateFilter::load(const TlsRules& rules) {
+  CertificateFilter filter;
+  filter.names_ = rules.allowed_names;
+  filter.hosts_ = rules.allowed_hosts;
+  if (rules.crl.empty()) return filter;
+  const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(rules.crl.c_str(), "rb"), BIO_free);
+  bool has_list = false;
+  if (file != nullptr) {
+    while (add_serials(PEM_read_bio_X509_CRL(file.get(), nullptr, nullptr, nullptr), filter.revoked_)) has_list = true;
+    if (!has_list && BIO_ctrl(file.get(), BIO_CTRL_RESET, 0, nullptr) == 0) {
+      has_list = add_serials(d2i_X509_CRL_bio(file.get(), nullptr), filter.revoked_);
+    }
+  }
+  if (has_list) return filter;
+  return fail(Code::bad_request,
+              "tls_crl: " + rules.crl + " must be a list of revoked certificates, in DER or PEM format");
+}
+
+int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
+  if (revoked_.contains(serial_of(X509_get0_serialNumber(certificate)))) return X509_V_ERR_CERT_REVOKED;
+  if (!is_leaf) return X509_V_OK;
+  const auto is_its = [certificate](const std::string& host) { return is_certificate_for(certificate, host); };
+  const bool has_name = names_.empty() || std::ranges::find(names_, common_name_of(certificate)) != names_.end();
+  return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
+}
+
+}  // namespace zraft::net
