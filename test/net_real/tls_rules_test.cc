@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The forms of TLS that TlsRules allow beside the strict one, between two real networks on loopback.
+#include <gtest/gtest.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "test/net_real/real_world.h"
+#include "test/net_real/tls_files.h"
+#include "zraft/net/tcp_socket.h"
+#include "zraft/net/tls.h"
+
+namespace zraft::net {
+namespace {
+
+using RuleIdentity = TlsRules::Identity;
+using RuleVersions = TlsRules::Versions;
+
+struct TlsParty {
+  TlsFiles files = {};
+  TlsRules rules = {.identity = RuleIdentity::address};
+};
+
+template <class T, auto release>
+using Freed = std::unique_ptr<T, decltype([](T* object) { release(object); })>;
+
+Freed<X509, X509_free> certificate_in(const std::string& path) {
+  const Freed<BIO, BIO_free> file(BIO_new_file(path.c_str(), "r"));
+  return Freed<X509, X509_free>(PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr));
+}
+
+class TlsRulesTest : public testing::Test {
+ protected:
+  // Its certificate has the DNS name `name`. That of a node also has 127.0.0.1.
+  TlsParty party(const std::string& name, CertificateUse use = CertificateUse::node) {
+    return {.files = ca_.issue({.name = name, .use = use})};
+  }
+
+  // Writes a list that revokes the certificate of this party.
+  std::string revoke(const TlsParty& whom, bool is_pem) {
+    const Freed<X509_CRL, X509_CRL_free> list(X509_CRL_new());
+    const Freed<ASN1_TIME, ASN1_TIME_free> long_ago(ASN1_TIME_set(nullptr, 0));
+    const Freed<EVP_PKEY, EVP_PKEY_free> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+    X509_REVOKED* const entry = X509_REVOKED_new();
+    X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate_in(whom.files.cert).get()));
+    X509_REVOKED_set_revocationDate(entry, long_ago.get());
+    X509_CRL_add0_revoked(list.get(), entry);
+    X509_CRL_set1_lastUpdate(list.get(), long_ago.get());
+    X509_CRL_sign(list.get(), key.get(), EVP_sha256());
+    std::string path = ca_.write("revoked.crl", "");
+    const Freed<BIO, BIO_free> file(BIO_new_file(path.c_str(), "wb"));
+    EXPECT_EQ(is_pem ? PEM_write_bio_X509_CRL(file.get(), list.get()) : i2d_X509_CRL_bio(file.get(), list.get()), 1);
+    return path;
+  }
+
+  static std::shared_ptr<TlsContext> context_of(const TlsParty& one) {
+    return TlsContext::load(one.files, "any", nullptr, one.rules).value();
+  }
+
+  // Sends two frames. Returns "accepted", or why the server closed the connection, without the address.
+  std::string outcome(const std::shared_ptr<TlsContext>& server, const TlsParty& client,
+                      const std::string& host = "127.0.0.1") {
+    test::Recorder at_server;
+    test::Recorder at_client;
+    std::unique_ptr<TcpNetwork> server_network;
+    std::unique_ptr<TcpNetwork> client_network;
+    std::unique_ptr<node::Listener> listener;
+    std::vector<std::unique_ptr<node::Link>> links;
+    loop_.on_loop([&] {
+      server_network = std::make_unique<TcpNetwork>(*loop_, NetworkSettings{.tls = server});
+      client_network = std::make_unique<TcpNetwork>(*loop_, NetworkSettings{.tls = context_of(client)});
+      listener = *server_network->listen("127.0.0.1:0", [&](std::unique_ptr<node::Link> link) {
+        link->set_handler(&at_server);
+        links.push_back(std::move(link));
+      });
+      links.push_back(client_network->connect(host + listener->address().substr(9), &at_client));
+      for (const char* body : {"one", "two"}) links.front()->send_bytes(node::FrameKind::hello, body);
+    });
+    const auto told = at_server.told.wait([](const auto& now) { return now.frames.size() == 2 || now.closed; });
+    loop_.on_loop([&] {
+      EXPECT_EQ(links.back()->principal(), nullptr);
+      links.clear();
+      listener.reset();
+      client_network.reset();
+      server_network.reset();
+    });
+    if (!told.closed) return "accepted";
+    EXPECT_TRUE(told.frames.empty());
+    return told.closed->text.substr(told.closed->text.find(' ') + 1);
+  }
+  std::string outcome(const TlsParty& server, const TlsParty& client, const std::string& host = "127.0.0.1") {
+    return outcome(context_of(server), client, host);
+  }
+
+  test::RealLoop loop_;
+  test::Authority ca_{"rules"};
+};
+
+void expect_begins(const std::string& text, const std::string& beginning) {
+  EXPECT_TRUE(text.starts_with(beginning)) << text << "\ndoes not begin with\n" << beginning;
+}
+
+TEST_F(TlsRulesTest, TheServerMustHaveTheHostToWhichTheOtherSideConnects) {
+  EXPECT_EQ(outcome(party("a"), party("b")), "accepted");
+  EXPECT_EQ(outcome(party("localhost"), party("b"), "localhost"), "accepted");
+  expect_begins(outcome(party("a"), party("b"), "localhost"), "refused our certificate");
+}
+
+TEST_F(TlsRulesTest, ANodeMustConnectFromAnAddressOfItsCertificate) {
+  EXPECT_EQ(outcome(party("a"), party("localhost", CertificateUse::client)), "accepted");
+  // The resolver knows this name without a DNS server: it is an IP address.
+  const TlsParty elsewhere = party("127.0.0.9", CertificateUse::client);
+  expect_begins(outcome(party("a"), elsewhere), "has a certificate for other addresses");
+  TlsParty lenient = party("a");
+  lenient.rules.identity = RuleIdentity::server_address;
+  EXPECT_EQ(outcome(lenient, elsewhere), "accepted");
+}
+
+TEST(AddressOfNames, IsFoundInBothDirections) {
+  EXPECT_TRUE(is_address_of("127.0.0.1", {"*.invalid", "localhost"}));
+  EXPECT_FALSE(is_address_of("127.0.0.1", {"*.invalid"}));
+  EXPECT_FALSE(is_address_of("127.0.0.1", {}));
+}
+
+TEST_F(TlsRulesTest, OnlyACaDemandsCertificates) {
+  const test::Authority other("other_rules");
+  TlsParty stranger{.files = other.issue({.name = "b"})};
+  TlsParty server = party("a");
+  stranger.files.ca = server.files.ca;
+  expect_begins(outcome(server, stranger), "has a certificate issued by an unknown CA");
+  server.files.ca = "";
+  EXPECT_EQ(outcome(server, stranger), "accepted");
+  stranger.files.ca = "";
+  expect_begins(outcome(server, stranger), "refused our certificate");
+  stranger.rules.trusts_any_server = true;
+  EXPECT_EQ(outcome(server, stranger), "accepted");
+}
+
+TEST_F(TlsRulesTest, AllowedNamesApplyToTheCertificateForConnecting) {
+  TlsParty server = party("a");
+  server.rules.allowed_names = {"x", "c"};
+  TlsParty client = party("b");
+  expect_begins(outcome(server, client), "has a name that is not allowed");
+  const TlsParty allowed = party("c");
+  client.rules.connect_cert = allowed.files.cert;
+  client.rules.connect_key = allowed.files.key;
+  EXPECT_EQ(outcome(server, client), "accepted");
+  server.rules.allowed_names = {};
+  server.rules.allowed_hosts = {"b"};
+  expect_begins(outcome(server, client), "has a name that is not allowed");
+  EXPECT_EQ(outcome(server, party("b")), "accepted");
+}
+
+TEST_F(TlsRulesTest, RevokedCertificatesAreRefusedWithoutARestart) {
+  const TlsParty first = party("b");
+  const TlsParty second = party("c");
+  TlsParty server = party("a");
+  server.rules.crl = revoke(first, false);
+  const auto context = context_of(server);
+  expect_begins(outcome(context, first), "has a certificate that is revoked");
+  EXPECT_EQ(outcome(context, second), "accepted");
+  revoke(second, true);
+  context->look_at_files(loop_.on_loop([this] { return loop_->now(); }) + Duration::seconds(2));
+  EXPECT_EQ(outcome(context, first), "accepted");
+  expect_begins(outcome(context, second), "has a certificate that is revoked");
+}
+
+TEST_F(TlsRulesTest, BothSidesNeedAVersionAndACipherInCommon) {
+  TlsParty server = party("a");
+  TlsParty client = party("b");
+  client.rules.versions = RuleVersions::only_1_2;
+  EXPECT_EQ(outcome(server, client), "failed in TLS: unsupported protocol");
+  server.rules.versions = RuleVersions::from_1_2;
+  EXPECT_EQ(outcome(server, client), "accepted");
+  server.rules.ciphers = {"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", "TLS_AES_128_GCM_SHA256"};
+  EXPECT_EQ(outcome(server, client), "accepted");
+  client.rules.ciphers = {"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"};
+  EXPECT_EQ(outcome(server, client), "failed in TLS: no shared cipher");
+}
+
+TEST_F(TlsRulesTest, RulesThatCannotApplyAreRefused) {
+  const auto problem = [](const TlsParty& one) { return TlsContext::check(one.files, "", one.rules).error().text; };
+  TlsParty server = party("a");
+  server.rules.ciphers = {"AES"};
+  expect_begins(problem(server), "tls_ciphers: unknown cipher suite \"AES\"");
+  server.rules.ciphers = {};
+  server.rules.crl = server.files.cert;
+  expect_begins(problem(server), "tls_crl: ");
+  server.files.ca = "";
+  expect_begins(problem(server), "tls_ca is missing");
+}
+
+}  // namespace
+}  // namespace zraft::net
