@@ -25,8 +25,12 @@ struct TlsParty {
   TlsRules rules = {.identity = RuleIdentity::address};
 };
 
+template <auto release>
+struct FreeWith {
+  void operator()(auto* object) const { release(object); }
+};
 template <class T, auto release>
-using Freed = std::unique_ptr<T, decltype([](T* object) { release(object); })>;
+using Freed = std::unique_ptr<T, FreeWith<release>>;
 
 Freed<X509, X509_free> certificate_in(const std::string& path) {
   const Freed<BIO, BIO_free> file(BIO_new_file(path.c_str(), "r"));

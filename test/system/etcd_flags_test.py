@@ -121,6 +121,19 @@ class EtcdFlags(SystemTest):
         self.assertIn("deadline exceeded", late)
         self.assertIn('"revision":"2"', curl(f"{url}/kv/put", *PUT, "-k"))
 
+    def test_roles_limit_a_client_without_a_certificate(self) -> None:
+        certs = self.place / "certs"
+        self.zraft("certs", "create", str(certs), "n1")
+        files = ("--tls-ca", f"{certs}/ca.crt", "--tls-cert", f"{certs}/n1.crt", "--tls-key", f"{certs}/n1.key")
+        (node,) = self.add_nodes(1, *files)
+        node.etcd = f"http://127.0.0.1:{free_ports(1)[0]}"
+        node.start()
+        self.expect(None, 0, *files, "create", "kv", node.peer)
+        wait.until("a write succeeds", lambda: "revision" in curl(f"{node.etcd}/v3/kv/put", *PUT))
+        self.expect(None, 0, *files, "role", "set", "*", "read")
+        wait.until("a write is refused", lambda: '"code":7' in curl(f"{node.etcd}/v3/kv/put", *PUT))
+        self.assertIn('"Yg=="', curl(f"{node.etcd}/v3/kv/range", *GET))
+
     def test_a_port_that_is_in_use_ends_the_process(self) -> None:
         (member,) = self.add_members(1, "http", f"--log-outputs={self.place}/file")
         with socket.create_server(("127.0.0.1", int(member.client.split(":")[1]))):
