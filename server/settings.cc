@@ -254,6 +254,11 @@ Settings in_force(Settings settings) {
   const bool has_etcd_address =
       settings.etcd_listen != no_port && !settings.etcd_listen.ends_with(":0") && !has_urls(settings.etcd_listen);
   host.etcd_address = has_etcd_address ? settings.etcd_listen : "";
+  // Others verify the host to which they connect, and a certificate may have no IP address.
+  const std::vector<net::Url> own_urls = urls_in(net::join_list(settings.cluster.peer_urls));
+  if (settings.host.tls_rules.identity != net::TlsRules::Identity::node && !own_urls.empty()) {
+    host.advertised = own_urls.front().address;
+  }
   settings.etcd_tls_rules.versions = settings.host.tls_rules.versions;
   settings.etcd_tls_rules.ciphers = settings.host.tls_rules.ciphers;
   if (settings.host.log_dir.empty()) settings.host.log_dir = settings.host.data_dir;

@@ -161,6 +161,7 @@ TEST_F(EtcdFlags, PeersAndClientsHaveTheirOwnCertificates) {
             "./auto pk pca x,y address 1.2");
   EXPECT_EQ(shown(start(tls_peers + "--peer-auto-tls --self-signed-cert-validity 2"), "tls_cert tls_auto_days"),
             "auto 730");
+  EXPECT_EQ(in_force(asked.settings).host.host.advertised, "a:2");
   const CommandLine plain = start("--cert-file c --key-file k --client-cert-auth");
   EXPECT_EQ(shown(plain, "etcd_tls_cert"), "");
   EXPECT_EQ(plain.notes,

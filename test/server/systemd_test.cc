@@ -55,7 +55,8 @@ TEST_F(SystemdTest, ReportsReadinessAndAHangingLoop) {
   auto host = host::EmbeddedHost::start(
       {.host = {.name = "n1", .listen = "127.0.0.1:0"}, .data_dir = (place_ / "n1").string()}, {}, nullptr);
   ASSERT_TRUE(host) << host.error().text;
-  const std::jthread watchdog = notify_systemd(**host);
+  const std::atomic<bool> is_ready = true;
+  const std::jthread watchdog = notify_systemd(**host, is_ready);
   EXPECT_EQ(next_within(std::chrono::seconds(10)), "READY=1");
   EXPECT_EQ(next_within(std::chrono::seconds(10)), "WATCHDOG=1");
 

@@ -238,7 +238,7 @@ Result<std::unique_ptr<node::Listener>> Host::listen(const std::string& address)
 
 // Before the host listens, the port may still be 0. Such an address is not sent to others.
 net::Hello Host::hello() const {
-  const std::string here = address();
+  const std::string here = options_.advertised.empty() ? address() : options_.advertised;
   const auto parsed = net::parse_address(here);
   return {.version = options_.version,
           .role = net::Hello::Role::host,

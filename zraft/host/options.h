@@ -146,6 +146,9 @@ struct Options {
   std::function<void(const Result<>&)> on_loaded = {};
   // Called once, if the disk fails. The host then acknowledges no more writes and should end.
   std::function<void(const Error&)> on_failed = {};
+
+  // The "host:port" at which hosts that do not know this one yet answer it. Empty: the address of `listen`.
+  std::string advertised = {};
 };
 
 // Returns all problems of the options. A host with any of them does not start.
