@@ -46,6 +46,9 @@ class HostWorld {
   void kill() { world.kill(process_); }
   void must_start();
   [[nodiscard]] Host& host() { return *host_; }
+  // Of its process, while it is up.
+  [[nodiscard]] node::Loop& loop() { return running_->loop; }
+  [[nodiscard]] node::Network& network() { return running_->network; }
   [[nodiscard]] bool is_up() const { return host_ != nullptr; }
 
   void run(Duration length) { world.run_until(world.now() + length); }

@@ -184,6 +184,30 @@ TEST(StoreSettings, WaitForVersionSeven) {
   EXPECT_TRUE(files_of(member.machine).contains(settings_file_name));
 }
 
+TEST(StoreSettings, AnAlarmRefusesPutsAndLeasesUntilItEnds) {
+  Member first(Revisions::counted);
+  first.run(put("a", "1"));
+  EXPECT_EQ(first.machine.version_needed(encode(RevisionCommand(SetAlarm{}))), version_of_alarms);
+  first.apply(SetAlarm{.member = 7, .is_raised = true});
+  Member member;
+  member.restore_from(first);
+  EXPECT_EQ(std::get<Alarms>(member.ask(ReadAlarms{})).members, std::vector<std::uint64_t>{7});
+  EXPECT_EQ(why(member.apply(put("a", "2"))), Refusal::Why::no_space);
+  EXPECT_EQ(why(member.apply(GrantLease{.seconds = 5})), Refusal::Why::no_space);
+  EXPECT_EQ(member.run(erase(all)).revision, 3);
+  member.apply(SetAlarm{.member = 7, .is_raised = false});
+  EXPECT_EQ(member.run(put("a", "2")).revision, 4);
+}
+
+TEST(StoreSettings, AllAlarmsThatItTakesFitIntoASnapshot) {
+  Member member(Revisions::counted);
+  std::uint64_t raised = 0;
+  while (!std::holds_alternative<Refusal>(member.apply(SetAlarm{.member = raised, .is_raised = true}))) ++raised;
+  Member other;
+  other.restore_from(member);
+  EXPECT_EQ(std::get<Alarms>(other.ask(ReadAlarms{})).members.size(), raised);
+}
+
 TEST(StoreSettings, ADamagedFileIsRefused) {
   Member member(Revisions::counted);
   auto files = files_of(member.machine);

@@ -215,6 +215,15 @@ TEST_F(PeerMeshTest, AnIncomingConnectionEndsThePauseOfTheLinkToThatHost) {
   EXPECT_EQ(network_.attempts.size(), 2u);
 }
 
+TEST_F(PeerMeshTest, AHostThatListensOnAnotherAddressIsRecognizedByItsName) {
+  connect_to_b();
+  b().close("refused");
+  mesh_->heard_at("10.0.0.2:1", "stranger");
+  EXPECT_EQ(network_.attempts.size(), 1u);
+  mesh_->heard_at("10.0.0.2:1", "b");
+  EXPECT_EQ(network_.attempts.size(), 2u);
+}
+
 // Found by zraft-sim --seed 634: a connection attempt from the time of a partition hung for seconds afterwards, and the
 // leader could not answer the requests of a follower.
 TEST_F(PeerMeshTest, AMessageFromAMemberEndsAHangingAttempt) {

@@ -84,6 +84,20 @@ TEST(Membership, IsDecodedAsItWasEncoded) {
   }
 }
 
+TEST(Membership, HasNotesOfLimitedSize) {
+  Membership membership = joint();
+  Bytes without;
+  encode(membership, without);
+  membership.members.back().note = "of a member";
+  Bytes with;
+  encode(membership, with);
+  EXPECT_EQ(decode_membership(with), membership);
+  drop_notes(membership);
+  EXPECT_EQ(decode_membership(without), membership);
+  membership.note = std::string(note_bytes_max + 1, 'n');
+  EXPECT_EQ(membership.valid().error().code, Code::too_large);
+}
+
 TEST(Membership, RejectsTruncatedAndAdditionalBytes) {
   Bytes bytes;
   encode(joint(), bytes);

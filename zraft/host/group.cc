@@ -180,7 +180,7 @@ void Group::add_lists(net::PeerStatus& status, Instant now) const {
   status.leader_changes = history_.changes(now);
   for (const raft::Member& member : status.membership.members) {
     const std::optional<Instant> since = parts_.transport->reached_since(member.id);
-    if (!since || !parts_.transport->heard(member.id)) continue;
+    if (!since) continue;
     status.contacts.push_back({member.id, static_cast<std::uint64_t>((now - *since).to_milliseconds())});
   }
   for (const node::OpenSession& one : keeper_.first()) {

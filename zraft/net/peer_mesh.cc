@@ -361,7 +361,9 @@ std::optional<Instant> PeerMesh::GroupTransport::heard(raft::NodeId member) cons
 std::optional<Instant> PeerMesh::GroupTransport::reached_since(raft::NodeId member) const {
   const Route* route = find(routes_, member);
   if (route == nullptr || !route->link->reaches(*route->name)) return std::nullopt;
-  return route->link->began();
+  // The first beats may not have been reviewed yet.
+  const bool is_new = mesh_.loop_.now() - route->link->began() < mesh_.settings_.lost_after;
+  return is_new || route->link->heard() ? std::optional(route->link->began()) : std::nullopt;
 }
 
 std::optional<node::Room> PeerMesh::GroupTransport::room_of(raft::NodeId member) const {

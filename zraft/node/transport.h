@@ -47,7 +47,7 @@ class Transport {
     return std::nullopt;
   }
 
-  // Since when this host is connected to the node of this member, at its address in the membership. Empty: it is not.
+  // Since when the node of this member answers at its address in the membership. Empty: it does not.
   [[nodiscard]] virtual std::optional<Instant> reached_since(raft::NodeId member) const {
     static_cast<void>(member);
     return std::nullopt;

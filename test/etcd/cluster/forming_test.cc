@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a node without a member decides.
+#include "zraft/etcd/cluster/forming.h"
+
+#include <gtest/gtest.h>
+
+#include "zraft/etcd/cluster/initial_cluster.h"
+#include "zraft/etcd/group/notes.h"
+
+namespace zraft::etcd {
+namespace {
+
+const ClusterSettings of_three{.initial_cluster = "a=http://a:1,b=http://b:1,c=http://c:1"};
+
+// The nodes in the order of their ids.
+Candidacy empty_node(std::size_t number) {
+  const std::string name = candidacy_of(of_three, "a")->members.at(number).name;
+  return candidacy_of(of_three, name).value();
+}
+
+Candidacy node_with_data(std::size_t number, std::uint64_t term, std::uint64_t index) {
+  Candidacy own = empty_node(number);
+  own.has_data = true;
+  own.last = {{term}, {index}};
+  own.committed = {index - 1};
+  own.store_bytes = 1'000;
+  return own;
+}
+
+net::PeerStatus waiting(const Candidacy& node) { return status_of(node, "kv", false); }
+
+// The member of a node that has founded the group with another one.
+net::PeerStatus founder(const Candidacy& node, const Candidacy& other) {
+  net::PeerStatus row = waiting(node);
+  row.membership = std::get<Found>(next_step(node, {waiting(other)})).membership;
+  row.group_id = {77};
+  row.role = "follower";
+  row.term = cluster_note_of(row).first_term;
+  row.last = {2};
+  return row;
+}
+
+net::PeerStatus elected(net::PeerStatus row) {
+  row.term = next(row.term);
+  row.role = "leader";
+  row.leader = row.peer;
+  return row;
+}
+
+std::string why_it_waits(const Step& step) {
+  return std::holds_alternative<Wait>(step) ? std::get<Wait>(step).why : "it does not";
+}
+
+// etcd prints them when it starts without settings.
+TEST(InitialCluster, HasTheIdsOfEtcd) {
+  const auto members = parse_initial_cluster("default=http://localhost:2380", "etcd-cluster").value();
+  EXPECT_EQ(text_of_id(members.at(0).id), "8e9e05c52164694d");
+  EXPECT_EQ(text_of_id(cluster_id_of(members)), "cdf818194e3a8c32");
+}
+
+TEST(InitialCluster, ANameMayHaveSeveralUrlsButNoAddressOccursTwice) {
+  EXPECT_EQ(parse_initial_cluster("a=http://b:2, a=http://a:1,", "")->at(0).peer_urls,
+            (std::vector<std::string>{"http://a:1", "http://b:2"}));
+  for (const char* text : {"a=http://a:1,b=https://a:1", "a", "a=a:1", "a=http://a", "a=http://a:0"}) {
+    EXPECT_EQ(parse_initial_cluster(text, "").error().code, Code::bad_request) << text;
+  }
+}
+
+TEST(InitialCluster, MustAgreeWithTheOwnNameAndUrls) {
+  EXPECT_FALSE(candidacy_of(of_three, "d").has_value());
+  ClusterSettings settings{.initial_cluster = "a=http://10.0.0.1:1", .peer_urls = {"http://some-name:1"}};
+  EXPECT_TRUE(candidacy_of(settings, "a").has_value());
+  for (const char* url : {"http://10.0.0.2:1", "http://10.0.0.1:2"}) {
+    settings.peer_urls = {url};
+    EXPECT_FALSE(candidacy_of(settings, "a").has_value()) << url;
+  }
+}
+
+TEST(Forming, TheLowestIdOfAMajorityFounds) {
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {})).contains("a majority"));
+  EXPECT_FALSE(std::get<Found>(next_step(empty_node(1), {waiting(empty_node(2))})).is_complete);
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(2), {waiting(empty_node(1))})).contains("is to found"));
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {status_of(empty_node(1), "kv", true)})).contains("founds"));
+}
+
+TEST(Forming, NodesOfAnotherTokenOrOfAnExistingClusterDoNotCount) {
+  ClusterSettings other = of_three;
+  other.initial_token = "other";
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(*candidacy_of(other, "c"))})).contains("another"));
+  Candidacy joiner = empty_node(1);
+  joiner.joins_only = true;
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(joiner)})).contains("a majority"));
+  EXPECT_TRUE(why_it_waits(next_step(joiner, {waiting(empty_node(2))})).contains("existing"));
+}
+
+TEST(Forming, AMemberThatStillLoadsKeepsAMajorityOfEmptyNodesFromFounding) {
+  const net::PeerStatus loading{.group = "kv", .group_id = {77}, .peer = "c@c:1", .role = "loading"};
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(empty_node(1)), loading})).contains("loading"));
+}
+
+TEST(Forming, AfterAnElectionANodeJoinsWithoutAVote) {
+  const net::PeerStatus first = founder(empty_node(0), empty_node(1));
+  EXPECT_FALSE(std::get<Join>(next_step(empty_node(1), {first})).start.is_incomplete);
+  const Join join = std::get<Join>(next_step(empty_node(1), {waiting(empty_node(2)), elected(first)}));
+  EXPECT_TRUE(join.start.is_incomplete);
+  EXPECT_EQ(join.start.self.value, empty_node(1).self.id);
+  EXPECT_EQ(join.start.membership.voters.size(), 2U);
+}
+
+TEST(Forming, TheNewestLogOfEtcdFounds) {
+  const Candidacy longest = node_with_data(0, 4, 900);
+  const Candidacy newest = node_with_data(2, 5, 800);
+  EXPECT_TRUE(why_it_waits(next_step(longest, {waiting(newest)})).contains("is to found"));
+  EXPECT_EQ(cluster_note_of(founder(newest, longest)).first_term, raft::Term{5});
+}
+
+TEST(Forming, EmptyNodesMakeNoMajorityBesideDataOfEtcd) {
+  const Candidacy full = node_with_data(2, 5, 800);
+  EXPECT_TRUE(why_it_waits(next_step(full, {waiting(empty_node(0)), waiting(empty_node(1))})).contains("majority"));
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(empty_node(1)), waiting(full)})).contains("has data"));
+}
+
+TEST(Forming, ALaterLogOfEtcdJoinsOnlyIfNothingAcknowledgedIsLost) {
+  const net::PeerStatus first = founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700));
+  Candidacy late = node_with_data(2, 5, 810);
+  EXPECT_TRUE(std::get<Error>(next_step(late, {elected(first)})).text.contains("acknowledged"));
+  late.committed = {800};
+  EXPECT_TRUE(why_it_waits(next_step(late, {first})).contains("longer here"));
+  EXPECT_TRUE(std::holds_alternative<Join>(next_step(late, {elected(first)})));
+}
+
+// Otherwise the group would replace the restored data by its own.
+TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
+  Candidacy restored = node_with_data(2, 1, 3);
+  const net::PeerStatus same = elected(founder(node_with_data(0, 1, 3), node_with_data(1, 1, 3)));
+  EXPECT_TRUE(std::holds_alternative<Join>(next_step(restored, {same})));
+  ++restored.store_bytes;
+  for (const net::PeerStatus& other : {same, elected(founder(empty_node(0), empty_node(1))),
+                                       elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)))}) {
+    EXPECT_TRUE(why_it_waits(next_step(restored, {other})).contains("has other data"));
+  }
+}
+
+}  // namespace
+}  // namespace zraft::etcd

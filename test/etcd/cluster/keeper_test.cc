@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Real hosts and keepers on simulated seams. KEEPER_SEEDS sets the number of random runs.
+#include "zraft/etcd/cluster/keeper.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <deque>
+#include <set>
+
+#include "test/host/host_world.h"
+#include "zraft/etcd/cluster/membership_edit.h"
+#include "zraft/kv/messages.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::etcd {
+namespace {
+
+using host::test::HostWorld;
+
+class Cluster {
+ public:
+  struct Node {
+    std::unique_ptr<HostWorld> host;
+    ClusterSettings settings;
+    std::optional<ClusterKeeper> keeper;
+    bool is_ready = false;
+    std::string ending;
+    std::string waits;
+  };
+
+  Cluster(std::size_t size, std::uint64_t seed) : random(seed), seed_(seed) {
+    for (std::size_t n = 0; n < size; ++n) settings_.initial_cluster += name_of(n) + "=http://" + name_of(n) + ":1,";
+    for (std::size_t n = 0; n < size; ++n) add_node();
+  }
+  ~Cluster() {
+    for (std::size_t n = 0; n < nodes.size(); ++n) kill(n);
+    disks_.clear();
+    while (!nodes.empty()) nodes.pop_back();
+  }
+  Cluster(const Cluster&) = delete;
+  Cluster& operator=(const Cluster&) = delete;
+
+  static std::string name_of(std::size_t n) { return "n" + std::to_string(n + 1); }
+  Node& add_node() {
+    auto host = nodes.empty() ? std::make_unique<HostWorld>(seed_)
+                              : std::make_unique<HostWorld>(*nodes[0].host, name_of(nodes.size()));
+    host->options.check_laws = false;
+    host->options.on_leadership = [this, n = nodes.size()](const std::string&, bool leads) {
+      if (leads) led.insert(nodes[n].host->host().peers().begin()->first.first);
+    };
+    host->backends["memory-counted"] = [] {
+      return std::make_unique<machines::MemoryKv>(machines::KvLimits(), machines::Revisions::counted);
+    };
+    Node& node = nodes.emplace_back();
+    node.host = std::move(host);
+    node.settings = settings_;
+    return node;
+  }
+
+  void start(std::size_t n) {
+    Node& node = nodes[n];
+    HostWorld& host = *node.host;
+    if (host.is_up()) return;
+    host.options.seed = random.next();
+    host.must_start();
+    ClusterKeeper::Options options{.own_address = name_of(n) + ":1", .own = *candidacy_of(node.settings, name_of(n))};
+    options.announce = [&host](const auto& forming, const auto& then) {
+      host.host().set_forming(forming);
+      then(host.host().callers());
+    };
+    options.on_ready = [&node](const net::PeerStatus&) { node.is_ready = true; };
+    options.on_end = [&node](const Error& why) { node.ending = why.text; };
+    options.log = [&node](LogLevel, std::string_view text) { node.waits = text; };
+    node.keeper.emplace(host.loop(), host.network(), std::move(options), random.fork());
+  }
+  void kill(std::size_t n) {
+    if (!nodes[n].host->is_up()) return;
+    nodes[n].host->kill();
+    nodes[n].keeper.reset();
+    nodes[n].host->end();
+    nodes[n].is_ready = false;
+  }
+  void wipe(std::size_t n) {
+    kill(n);
+    HostWorld& host = *nodes[n].host;
+    sim::Disk* disk = &disks_.emplace_back(host.world, host.id, sim::DiskSettings());
+    host.mounted = {disk, disk, disk};
+  }
+  void run_ms(std::int64_t ms) { nodes[0].host->run(Duration::milliseconds(ms)); }
+  // Starts all nodes.
+  testing::AssertionResult becomes_ready() {
+    for (std::size_t n = 0; n < nodes.size(); ++n) start(n);
+    for (int round = 0; round < 300 && !std::ranges::all_of(nodes, &Node::is_ready); ++round) run_ms(100);
+    const auto late = std::ranges::find(nodes, false, &Node::is_ready);
+    if (late == nodes.end()) return testing::AssertionSuccess();
+    return testing::AssertionFailure() << late->host->options.name << ": " << late->waits << late->ending;
+  }
+
+  net::PeerStatus status(std::size_t n) {
+    const net::Reply reply = nodes[n].host->told(net::GetStatus{"kv"});
+    return reply.error.code == Code::ok ? std::get<net::Status>(reply.body).peers.at(0) : net::PeerStatus();
+  }
+  // Returns true if a leader has acknowledged it.
+  bool put(const std::string& key) {
+    return std::ranges::any_of(nodes, [&key](const Node& node) {
+      const net::Propose put{"kv", encode(kv::Command(kv::Put{key, "v"}))};
+      return node.host->is_up() && node.host->told(put, Duration::milliseconds(300)).error.code == Code::ok;
+    });
+  }
+  bool has(std::size_t n, const std::string& key) {
+    const net::Reply reply =
+        nodes[n].host->told(net::Query{"kv", net::Consistency::follower, encode(kv::Query(kv::Get{key}))});
+    return reply.error.code == Code::ok &&
+           std::holds_alternative<kv::Found>(*kv::decode_answer(std::get<net::Data>(reply.body).data));
+  }
+  // As a front end of the first node does it.
+  Changed edit(const std::function<Changed(const net::PeerStatus&)>& change) {
+    HostWorld& host = *nodes[0].host;
+    client::AsyncClient client(host.loop(), host.network(), {.hosts = {"n1:1"}, .group = "kv"}, random.fork());
+    std::optional<Changed> result;
+    edit_membership(host.loop(), client,
+                    {.address = "n1:1",
+                     .deadline = host.world.now() + Duration::seconds(5),
+                     .change = [&change](const net::PeerStatus& leader, bool) { return change(leader); }},
+                    [&result](Changed changed) { result = std::move(changed); });
+    while (!result) run_ms(10);
+    return *result;
+  }
+  void grow() {
+    const std::size_t n = nodes.size();
+    const Member member{.id = 100 + n, .peer_urls = {"http://" + name_of(n) + ":1"}};
+    ASSERT_TRUE(edit([&](const auto& leader) { return with_added(leader, member, {.is_strict = false}); }));
+    settings_.initial_cluster += name_of(n) + "=" + member.peer_urls.front() + ",";
+    settings_.initial_state = ClusterSettings::State::existing;
+    add_node();
+    ASSERT_TRUE(becomes_ready());
+  }
+
+  Random random;
+  std::deque<Node> nodes;
+  std::set<raft::GroupId> led;  // the groups that have had a leader
+
+ private:
+  const std::uint64_t seed_;
+  ClusterSettings settings_;
+  std::deque<sim::Disk> disks_;
+};
+
+TEST(ClusterKeeper, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
+  Cluster cluster(3, 1);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.kill(2);
+  while (!cluster.put("acknowledged")) cluster.run_ms(100);
+  cluster.kill(0);
+  cluster.wipe(1);
+  cluster.start(1);
+  cluster.start(2);
+  cluster.run_ms(5'000);
+  EXPECT_EQ(cluster.status(1).role, "incomplete");
+  EXPECT_EQ(cluster.status(2).leader, "");
+  ASSERT_TRUE(cluster.becomes_ready());
+  EXPECT_TRUE(cluster.has(1, "acknowledged"));
+}
+
+TEST(ClusterKeeper, TheFirstNodeOfAGrownClusterRejoinsAlthoughItsSettingsNameNobodyElse) {
+  Cluster cluster(1, 2);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.grow();
+  cluster.grow();
+  EXPECT_EQ(cluster.status(2).membership.voters.size(), 3U);
+  cluster.wipe(0);
+  cluster.run_ms(10'000);
+  ASSERT_TRUE(cluster.becomes_ready());
+  EXPECT_EQ(cluster.led.size(), 1U);
+}
+
+TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
+  Cluster cluster(3, 3);
+  ASSERT_TRUE(cluster.becomes_ready());
+  const net::PeerStatus before = cluster.status(2);
+  cluster.kill(2);
+  cluster.wipe(0);
+  cluster.wipe(1);
+  cluster.start(0);
+  cluster.start(1);
+  cluster.run_ms(5'000);
+  cluster.start(2);
+  cluster.run_ms(2'000);
+  EXPECT_TRUE(cluster.nodes[2].waits.contains("has begun the cluster again")) << cluster.nodes[2].waits;
+  EXPECT_EQ(cluster.status(2).group_id, before.group_id);
+  EXPECT_FALSE(cluster.nodes[2].is_ready);
+}
+
+TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
+  Cluster cluster(3, 4);
+  ASSERT_TRUE(cluster.becomes_ready());
+  const std::uint64_t id = cluster.status(1).self.value;
+  ASSERT_TRUE(cluster.edit([id](const auto& leader) { return with_removed(leader, id, {.is_strict = false}); }));
+  cluster.run_ms(3'000);
+  EXPECT_TRUE(cluster.nodes[1].ending.contains("permanently removed"));
+}
+
+void block_at_random(Cluster& cluster) {
+  std::vector<sim::HostId> hosts;
+  for (const Cluster::Node& node : cluster.nodes) hosts.push_back(node.host->id);
+  const sim::Shape shape = sim::all_shapes.at(cluster.random.below(sim::all_shapes.size()));
+  cluster.nodes[0].host->fabric.set_blocked(sim::blocked_by(shape, hosts, std::nullopt, cluster.random));
+}
+
+// Nodes start in any order, are killed, and are cut off. Later one of them loses its disk.
+TEST(ClusterKeeper, OneClusterFormsAndKeepsItsWritesWhateverHappens) {
+  const char* const wanted = std::getenv("KEEPER_SEEDS");
+  for (std::uint64_t seed = 1; seed <= (wanted == nullptr ? 20 : std::strtoull(wanted, nullptr, 10)); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Cluster cluster(2 + seed % 4, seed);
+    std::vector<std::string> keys;
+    for (int step = 0; step < 40; ++step) {
+      const std::size_t n = cluster.random.below(cluster.nodes.size());
+      const std::uint64_t what = cluster.random.below(10);
+      if (step == 20) {
+        cluster.nodes[0].host->fabric.heal({});
+        ASSERT_TRUE(cluster.becomes_ready());
+        if (cluster.nodes.size() > 2) cluster.wipe(n);
+      }
+      what < 6 ? cluster.start(n) : what < 8 ? cluster.kill(n) : block_at_random(cluster);
+      cluster.run_ms(cluster.random.between(0, step % 2 == 0 ? 20 : 1'500));
+      if (cluster.put(std::to_string(step))) keys.push_back(std::to_string(step));
+    }
+    cluster.nodes[0].host->fabric.heal({});
+    ASSERT_TRUE(cluster.becomes_ready());
+    cluster.run_ms(2'000);
+    EXPECT_EQ(cluster.led.size(), 1U);
+    for (const std::string& key : keys) EXPECT_TRUE(cluster.has(seed % cluster.nodes.size(), key)) << key;
+  }
+}
+
+}  // namespace
+}  // namespace zraft::etcd
