@@ -86,16 +86,21 @@ TEST(Membership, IsDecodedAsItWasEncoded) {
 
 TEST(Membership, HasNotesOfLimitedSize) {
   Membership membership = joint();
-  Bytes without;
-  encode(membership, without);
-  membership.members.back().note = "of a member";
-  Bytes with;
-  encode(membership, with);
-  EXPECT_EQ(decode_membership(with), membership);
-  drop_notes(membership);
-  EXPECT_EQ(decode_membership(without), membership);
-  membership.note = std::string(note_bytes_max + 1, 'n');
+  membership.notes[membership.members.back().id] = "of a member";
+  Bytes bytes;
+  encode(membership, bytes);
+  EXPECT_EQ(decode_membership(bytes), membership);
+  membership.notes[{}] = std::string(note_bytes_max + 1, 'n');
   EXPECT_EQ(membership.valid().error().code, Code::too_large);
+}
+
+TEST(Membership, ANoteStaysAsLongAsItsMember) {
+  Membership three = voters_up_to(3);
+  three.notes = {{{0}, "group"}, {{1}, "first"}, {{3}, "third"}};
+  const Membership both = first_step(three, voters_up_to(2));
+  EXPECT_EQ(both.notes, three.notes);
+  three.notes.erase({3});
+  EXPECT_EQ(last_step(both).notes, three.notes);
 }
 
 TEST(Membership, RejectsTruncatedAndAdditionalBytes) {

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Nodes with the settings of etcd form their cluster, change its members, and take over from Debian's etcd.
+# Nodes with the settings of etcd form their cluster, change its members, and take over from the program in
+# REAL_ETCD.
 import json
 import os
-import shutil
 import socket
 import subprocess
 import unittest
@@ -12,6 +12,7 @@ import wait
 from processes import BIN, Node, SystemTest, die_with_parent, free_ports
 
 READY = "ready to serve client requests"
+REAL_ETCD = os.environ.get("REAL_ETCD")
 ZRAFT = [str(BIN / "zraftd"), "etcd"]
 
 
@@ -107,11 +108,11 @@ class EtcdClusterTest(SystemTest):
         node.ask("alarm", "disarm")
         node.ask("put", "b", "1")
 
-    @unittest.skipUnless(shutil.which("etcd"), "needs Debian's etcd")
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_zraft_takes_over_from_members_that_differ_and_only_once(self):
         members = self.cluster(3)
         for member in members:
-            member.program = ["etcd"]
+            member.program = [REAL_ETCD]
         self.start_all(members)
         members[1].ask("put", "a", "1")
         members[0].kill()
@@ -127,7 +128,7 @@ class EtcdClusterTest(SystemTest):
         self.assertEqual((after, members[0].members()), (before, listed))
 
         members[0].stop()
-        members[0].program = ["etcd"]
+        members[0].program = [REAL_ETCD]
         members[0].start()
         members[0].says("listening for peers")
         members[0].kill()

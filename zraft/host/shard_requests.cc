@@ -194,8 +194,8 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
   // The version of a new leader's state machine may still be behind its log.
   const bool takes_notes = group->shared_machine()->version() >= raft::version_of_notes ||
-                           raft::has_notes(group->node().core().membership()) || !group->node().core().is_leader();
-  if (raft::has_notes(body.wanted) && !takes_notes) {
+                           !group->node().core().membership().notes.empty() || !group->node().core().is_leader();
+  if (!body.wanted.notes.empty() && !takes_notes) {
     return answer(reply_of({Code::unsupported,
                             "this change of members needs version 8 of the group: upgrade zraft on "
                             "all its nodes, then run zraft upgrade " +

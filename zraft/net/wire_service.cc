@@ -160,9 +160,9 @@ Bytes encode(const Request& request, std::uint16_t version) {
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
   }
   const auto* start = std::get_if<StartPeer>(&request.body);
-  if (version < raft::version_of_notes && start != nullptr && raft::has_notes(start->membership)) {
+  if (version < raft::version_of_notes && start != nullptr && !start->membership.notes.empty()) {
     StartPeer instead = *start;  // which an earlier host can read, and refuses because of its version
-    raft::drop_notes(instead.membership);
+    instead.membership.notes.clear();
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
   }
   return encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
@@ -184,9 +184,10 @@ Result<Request> decode_request(BytesView bytes) {
 
 Bytes encode(const Reply& reply, std::uint16_t version) {
   const auto* status = version < raft::version_of_notes ? std::get_if<Status>(&reply.body) : nullptr;
-  if (status != nullptr && std::ranges::any_of(status->peers, raft::has_notes, &PeerStatus::membership)) {
+  const auto has_notes = [](const PeerStatus& peer) { return !peer.membership.notes.empty(); };
+  if (status != nullptr && std::ranges::any_of(status->peers, has_notes)) {
     Reply instead = reply;
-    for (PeerStatus& peer : std::get<Status>(instead.body).peers) raft::drop_notes(peer.membership);
+    for (PeerStatus& peer : std::get<Status>(instead.body).peers) peer.membership.notes.clear();
     return encode(instead, version);
   }
   return encode_listed<ServiceFields>([&](auto fields) {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,6 @@ struct Member {
   // A leader hands over to an up-to-date voter with a higher priority. A voter with priority 0 campaigns only after a
   // long time without a leader.
   std::uint32_t priority = 1;
-  std::string note = {};  // see Membership::note
   friend bool operator==(const Member&, const Member&) = default;
 };
 
@@ -40,9 +40,9 @@ struct Membership {
   std::vector<NodeId> leaving;    // outgoing voters that are removed after joint consensus; others become learners
   // The last removed_max members that were removed, oldest first. An id in this list is never used again.
   std::vector<NodeId> removed;
-  // What a front end keeps with the members, since version 8 of the group. Raft does not read notes. A change of the
-  // members that leaves one empty keeps the present one.
-  std::string note = {};
+  // What a front end keeps about each member, and under the id 0 about the group. Since version 8 of the group. Raft
+  // does not read notes. A change of the members keeps those that it does not replace, until their member is removed.
+  std::map<NodeId, std::string> notes = {};
 
   [[nodiscard]] bool is_joint() const { return !outgoing.empty(); }  // joint consensus, thesis 4.3
   [[nodiscard]] bool is_voter(NodeId id) const;                      // in `voters` or `outgoing`

@@ -38,7 +38,7 @@ constexpr std::uint64_t indexes_skipped_min = std::uint64_t{1} << 32;
 using Version = std::uint16_t;
 constexpr Version version_newest = 8;  // that this build supports
 constexpr Version version_first = 3;   // of a group without such an entry; older builds cannot read one
-constexpr Version version_of_notes = 8;  // Member::note and Membership::note
+constexpr Version version_of_notes = 8;  // Membership::notes
 [[nodiscard]] Bytes encode_version(Version version);
 // Returns 0 if the bytes are invalid.
 [[nodiscard]] Version decode_version(BytesView payload);

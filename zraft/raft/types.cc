@@ -51,8 +51,7 @@ const Member* Membership::find(NodeId id) const {
 Result<> Membership::valid() const {
   if (members.size() > members_max) return fail(Code::too_large, "membership: more than 1024 members");
   if (voters.empty()) return fail(Code::bad_request, "membership: there are no voters; name at least one");
-  const auto is_long = [](const Member& member) { return member.note.size() > note_bytes_max; };
-  if (note.size() > note_bytes_max || std::ranges::any_of(members, is_long)) {
+  if (std::ranges::any_of(notes, [](const auto& note) { return note.second.size() > note_bytes_max; })) {
     return fail(Code::too_large, "membership: a note has more than " + std::to_string(note_bytes_max) + " bytes");
   }
   std::vector<std::string_view> peers;
@@ -125,6 +124,7 @@ Membership first_step(const Membership& from, Membership to) {
   }
   // An outgoing voter becomes a learner only when the joint membership ends, and is not promoted before.
   std::erase_if(to.promoting, [&](NodeId id) { return to.is_voter(id); });
+  keep_notes(from, to);
   note_removed(from, to);
   return to;
 }
@@ -134,40 +134,36 @@ Membership last_step(const Membership& joint) {
   std::erase_if(to.members, [&](const Member& member) { return std::ranges::binary_search(joint.leaving, member.id); });
   to.outgoing.clear();
   to.leaving.clear();
+  keep_notes(joint, to);
   note_removed(joint, to);
   return to;
 }
 
-bool has_notes(const Membership& membership) {
-  return !membership.note.empty() ||
-         std::ranges::any_of(membership.members, [](const Member& member) { return !member.note.empty(); });
-}
-
-void drop_notes(Membership& membership) {
-  membership.note.clear();
-  for (Member& member : membership.members) member.note.clear();
+BytesView note_of(const Membership& membership, NodeId id) {
+  const auto found = membership.notes.find(id);
+  return found == membership.notes.end() ? BytesView() : BytesView(found->second);
 }
 
 void keep_notes(const Membership& present, Membership& wanted) {
-  if (wanted.note.empty()) wanted.note = present.note;
-  for (Member& member : wanted.members) {
-    const Member* before = present.find(member.id);
-    if (before != nullptr && member.note.empty()) member.note = before->note;
-  }
+  std::erase_if(wanted.notes, [](const auto& note) { return note.second.empty(); });
+  wanted.notes.insert(present.notes.begin(), present.notes.end());
+  std::erase_if(wanted.notes,
+                [&wanted](const auto& note) { return note.first != NodeId{} && wanted.find(note.first) == nullptr; });
 }
 
 void encode(const Membership& membership, Bytes& out) {
   Encoder to(out);
   FieldWriter<MembershipFields> fields(to);
   fields(membership);
-  const std::uint32_t flags =
-      (membership.removed.empty() ? 0 : removed_follow) | (has_notes(membership) ? notes_follow : 0);
+  const auto has_note = [&membership](NodeId id) { return !note_of(membership, id).empty(); };
+  const bool has_notes = has_note({}) || std::ranges::any_of(membership.members, has_note, &Member::id);
+  const std::uint32_t flags = (membership.removed.empty() ? 0 : removed_follow) | (has_notes ? notes_follow : 0);
   to.u32(static_cast<std::uint32_t>(membership.leaving.size()) | flags);
   for (const NodeId id : membership.leaving) to.u64(id.value);
   if (!membership.removed.empty()) fields(membership.removed);
-  if ((flags & notes_follow) == 0) return;
-  fields(membership.note);
-  for (const Member& member : membership.members) fields(member.note);
+  if (!has_notes) return;
+  fields(note_of(membership, {}));
+  for (const Member& member : membership.members) fields(note_of(membership, member.id));
 }
 
 Result<Membership> decode_membership(BytesView bytes) {
@@ -181,12 +177,13 @@ Result<Membership> decode_membership(BytesView bytes) {
     membership.leaving.push_back({from.u64()});
   }
   if (has_removed) fields(membership.removed);
-  const bool do_notes_follow = (leaving & notes_follow) != 0;
-  if (do_notes_follow) {
-    fields(membership.note);
-    for (Member& member : membership.members) fields(member.note);
+  const bool has_notes = (leaving & notes_follow) != 0;
+  if (has_notes) {
+    fields(membership.notes[{}]);
+    for (const Member& member : membership.members) fields(membership.notes[member.id]);
+    std::erase_if(membership.notes, [](const auto& note) { return note.second.empty(); });
   }
-  if (!from.ok() || has_removed == membership.removed.empty() || do_notes_follow != has_notes(membership)) {
+  if (!from.ok() || has_removed == membership.removed.empty() || has_notes == membership.notes.empty()) {
     return fail(Code::corrupt, "membership: invalid encoding");
   }
   if (auto ok = membership.valid(); !ok) return fail(Code::corrupt, ok.error().text);

@@ -49,10 +49,9 @@ struct HardState {
 // Requires: joint.is_joint().
 [[nodiscard]] Membership last_step(const Membership& joint);
 
-[[nodiscard]] bool has_notes(const Membership& membership);
-// For builds before version 8.
-void drop_notes(Membership& membership);
-// Gives each empty note of `wanted` the text that it has in `present`.
+// Empty if there is none.
+[[nodiscard]] BytesView note_of(const Membership& membership, NodeId id);
+// Gives `wanted` the notes of `present` that it lacks, and drops those of members that it does not have.
 void keep_notes(const Membership& present, Membership& wanted);
 
 void encode(const Membership& membership, Bytes& out);

@@ -81,6 +81,7 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
   const raft::NodeId id = self->id;
   std::erase_if(others.members, [id](const raft::Member& member) { return member.id == id; });
   for (auto* ids : {&others.voters, &others.outgoing, &others.promoting, &others.leaving}) std::erase(*ids, id);
+  others.notes.erase(id);
   if (others.voters.empty()) {
     return Error{Code::conflict,
                  "this node was the only voter, and has lost its data. Restart a learner with "
@@ -111,19 +112,17 @@ Step found(const Candidacy& own, const Rows& candidates, bool is_complete) {
   for (const Member& member : own.members) {
     const auto row = std::ranges::find(candidates, raft::NodeId{member.id}, &net::PeerStatus::self);
     const std::string node = row == candidates.end() ? "" : row->peer.substr(0, row->peer.find('@'));
-    auto made = raft_member_of(member, member.id == own.self.id ? own.node : node);
-    if (!made) return made.error();
-    membership.members.push_back(std::move(*made));
+    const Result<> put = put_member(membership, member, member.id == own.self.id ? own.node : node);
+    if (!put) return put.error();
     if (!member.is_learner) membership.voters.push_back({member.id});
   }
-  std::ranges::sort(membership.members, {}, &raft::Member::id);
   std::ranges::sort(membership.voters);
   const raft::Position first = own.has_data ? own.last : first_entries;
-  membership.note = encode(ClusterNote{.id = own.cluster_id,
-                                       .first_term = first.term,
-                                       .first_index = first.index,
-                                       .is_imported = own.has_data,
-                                       .imported_bytes = own.store_bytes});
+  membership.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
+                                            .first_term = first.term,
+                                            .first_index = first.index,
+                                            .is_imported = own.has_data,
+                                            .imported_bytes = own.store_bytes});
   if (Result<> good = membership.valid(); !good) return good.error();
   return Found{.membership = std::move(membership), .is_complete = is_complete};
 }

@@ -33,7 +33,7 @@ Result<std::string> address_of_urls(const std::vector<std::string>& urls) {
 std::string address_of(const raft::Member& member) { return member.peer.substr(member.peer.find('@') + 1); }
 
 Member member_of(const raft::Membership& membership, const raft::Member& member, std::string_view scheme) {
-  MemberNote note = note_of(member);
+  MemberNote note = member_note_of(membership, member);
   // `zraft replace` changes an address, but no note.
   if (address_of_urls(note.peer_urls).value_or("") != address_of(member)) {
     note.peer_urls = {std::string(scheme) + address_of(member)};
@@ -55,18 +55,24 @@ std::vector<Member> members_of(const raft::Membership& membership, std::string_v
   return members;
 }
 
-Result<raft::Member> raft_member_of(const Member& member, std::string_view node, bool awaits_vote) {
+Result<> put_member(raft::Membership& membership, const Member& member, std::string_view node, bool awaits_vote) {
   const auto address = address_of_urls(member.peer_urls);
   if (!address) return fail(address);
+  Bytes note = encode(MemberNote{.name = member.name,
+                                 .peer_urls = member.peer_urls,
+                                 .client_urls = member.client_urls,
+                                 .awaits_vote = awaits_vote});
+  if (note.size() > raft::note_bytes_max) {
+    return fail(Code::bad_request, "the name and the URLs of a member may have " +
+                                       std::to_string(raft::note_bytes_max) + " bytes: use fewer or shorter ones");
+  }
   if (node.empty()) node = net::is_name(member.name) ? std::string_view(member.name) : "unnamed";
-  const MemberNote note{.name = member.name,
-                        .peer_urls = member.peer_urls,
-                        .client_urls = member.client_urls,
-                        .awaits_vote = awaits_vote};
-  raft::Member made{.id = {member.id}, .peer = std::string(node) + "@" + *address, .note = encode(note)};
-  if (made.note.size() <= raft::note_bytes_max) return made;
-  return fail(Code::bad_request, "the name and the URLs of a member may have " + std::to_string(raft::note_bytes_max) +
-                                     " bytes together: use fewer or shorter ones");
+  const raft::NodeId id{member.id};
+  auto place = std::ranges::lower_bound(membership.members, id, {}, &raft::Member::id);
+  if (membership.find(id) == nullptr) place = membership.members.insert(place, {.id = id, .peer = {}});
+  place->peer = std::string(node) + "@" + *address;
+  membership.notes[id] = std::move(note);
+  return {};
 }
 
 std::string text_of_id(std::uint64_t id) {

@@ -34,9 +34,10 @@ struct Member {
                                std::string_view scheme = "http://");
 [[nodiscard]] std::vector<Member> members_of(const raft::Membership& membership, std::string_view scheme = "http://");
 
-// `node`: the name of its node; empty: not known yet. Errors: bad_request.
-[[nodiscard]] Result<raft::Member> raft_member_of(const Member& member, std::string_view node,
-                                                  bool awaits_vote = false);
+// Adds the member as a learner, or changes the one with its id. `node`: the name of its node; empty: not known yet.
+// Errors: bad_request.
+[[nodiscard]] Result<> put_member(raft::Membership& membership, const Member& member, std::string_view node,
+                                  bool awaits_vote = false);
 
 // As etcdctl prints it.
 [[nodiscard]] std::string text_of_id(std::uint64_t id);

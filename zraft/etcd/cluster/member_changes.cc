@@ -52,17 +52,9 @@ void insert_id(std::vector<raft::NodeId>& ids, raft::NodeId id) {
   if (!std::ranges::binary_search(ids, id)) ids.insert(std::ranges::lower_bound(ids, id), id);
 }
 
-// Adds the member, or replaces the one with its id.
 Changed with_member(raft::Membership membership, const Member& member, std::string_view node, bool awaits_vote) {
-  auto made = raft_member_of(member, node, awaits_vote);
-  if (!made) return std::unexpected(status_of(made.error()));
-  const auto place = std::ranges::lower_bound(membership.members, made->id, {}, &raft::Member::id);
-  if (place != membership.members.end() && place->id == made->id) {
-    made->priority = place->priority;
-    *place = std::move(*made);
-  } else {
-    membership.members.insert(place, std::move(*made));
-  }
+  const Result<> put = put_member(membership, member, node, awaits_vote);
+  if (!put) return std::unexpected(status_of(put.error()));
   return membership;
 }
 
@@ -132,7 +124,8 @@ Changed with_peer_urls(const net::PeerStatus& leader, std::uint64_t id, std::vec
   member.peer_urls = std::move(urls);
   if (!address_of_urls(member.peer_urls)) return std::unexpected(statuses::bad_urls);
   if (is_taken(now, member)) return std::unexpected(statuses::peer_url_exists);
-  return with_member(now, member, present->peer.substr(0, present->peer.find('@')), note_of(*present).awaits_vote);
+  return with_member(now, member, present->peer.substr(0, present->peer.find('@')),
+                     member_note_of(now, *present).awaits_vote);
 }
 
 Changed with_started(const net::PeerStatus& leader, const Member& member, const std::string& node) {
@@ -143,7 +136,9 @@ Changed with_started(const net::PeerStatus& leader, const Member& member, const 
   Member started = member_of(wanted, *present, has_tls ? "https://" : "http://");
   started.name = member.name;
   started.client_urls = member.client_urls;
-  if (note_of(*present).awaits_vote && !wanted.is_voter(present->id)) insert_id(wanted.promoting, present->id);
+  if (member_note_of(wanted, *present).awaits_vote && !wanted.is_voter(present->id)) {
+    insert_id(wanted.promoting, present->id);
+  }
   return with_member(std::move(wanted), started, node, false);
 }
 

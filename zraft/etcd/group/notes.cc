@@ -13,12 +13,14 @@ Bytes encode(const MemberNote& note) { return encode_fields<OwnFields>(note); }
 
 ClusterNote cluster_note_of(const net::PeerStatus& member) {
   ClusterNote note;
-  return decode_fields<OwnFields>(member.membership.note, note) ? note : ClusterNote{.id = member.group_id.value};
+  return decode_fields<OwnFields>(raft::note_of(member.membership, {}), note)
+             ? note
+             : ClusterNote{.id = member.group_id.value};
 }
 
-MemberNote note_of(const raft::Member& member) {
+MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member) {
   MemberNote note;
-  if (decode_fields<OwnFields>(member.note, note)) return note;
+  if (decode_fields<OwnFields>(raft::note_of(membership, member.id), note)) return note;
   return {.name = member.peer.substr(0, member.peer.find('@'))};
 }
 

@@ -39,6 +39,6 @@ struct MemberNote {
 // Without a note, the id is that of the group.
 [[nodiscard]] ClusterNote cluster_note_of(const net::PeerStatus& member);
 // Without a note, the name is that of the node, and there are no URLs.
-[[nodiscard]] MemberNote note_of(const raft::Member& member);
+[[nodiscard]] MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member);
 
 }  // namespace zraft::etcd
