@@ -86,6 +86,7 @@ test-etcd:
 	@test/etcd/beside.py
 	@test/etcd/restore.py
 	@test/etcd/move_in.py
+	@REAL_ETCD=$$(echo build/etcd/programs-*/etcd) python3 test/system/etcd_cluster_test.py
 	@test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS))
 
 test-aarch64:

@@ -168,6 +168,12 @@ Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink&
   return own;
 }
 
+void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host) {
+  host.post([forming = etcd::status_of(own, etcd_group, /*is_founding=*/false)](host::Host& running) {
+    running.set_forming(forming);
+  });
+}
+
 Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& settings, etcd::Candidacy own,
                                                             host::EmbeddedHost& host, Callbacks callbacks) {
   auto loop = net::EventLoop::open();

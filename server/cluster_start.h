@@ -23,6 +23,9 @@ namespace zraft::server {
 // node must not start. Requires: the settings are those in force, and fit into the memory.
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
+// From now on, requests of clients wait for the member. Call it before their ports open.
+void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
+
 class ClusterThread {
  public:
   struct Callbacks {

@@ -27,6 +27,7 @@
 #include "server/reload.h"
 #include "server/systemd.h"
 #include "zraft/etcd/front_end.h"
+#include "zraft/etcd/version.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/host.h"
 #include "zraft/http/admin_server.h"
@@ -170,6 +171,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
   if (!started) return cannot_start(started.error(), log);
   host::EmbeddedHost& host = **started;
+  if (has_cluster) server::announce_candidacy(*candidacy, host);
   std::atomic<bool> is_ready = !has_cluster;
   FrontEnds ends;
   ends.etcd_tls = std::move(*etcd_tls);
@@ -255,7 +257,8 @@ int main(int argc, char** argv) {
     return 0;
   }
   if (asked.action == CommandLine::Action::show_etcd_version) {
-    print("etcd Version: 3.7.0\nThis is zraft " ZRAFT_VERSION ", with the settings and the API of etcd.\n");
+    print(std::string("etcd Version: ") + etcd::etcd_version +
+          "\nThis is zraft " ZRAFT_VERSION ", with the settings and the API of etcd.\n");
     return 0;
   }
   if (!asked.problems.empty()) return refuse(asked.problems);

@@ -42,6 +42,7 @@ std::vector<std::pair<std::string, RevisionCommand>> revision_commands() {
           {"end", EndLeases{{{.lease = 7, .renewed = 1}}}},
           {"compact", Compact{4}},
           {"keep_history", KeepHistory{}},
+          {"set_alarm", SetAlarm{.member = 7, .is_raised = true}},
           {"configure", Configure{.chosen_quota = 600, .retention = Retention{Retention::By::revisions, 1}}}};
 }
 
@@ -60,6 +61,7 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"leases", ReadLeases{}},
           {"overview", ReadOverview{}},
           {"lease_start", ReadLeaseStart{7}},
+          {"alarms", ReadAlarms{}},
           {"store_status", ReadStoreStatus{}}};
 }
 
@@ -71,6 +73,7 @@ std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
            Leases{.revision = 12, .count = 1, .leases = {{.lease = 7, .seconds = 5, .renewed = 2}}, .keys = {"k"}}},
           {"overview", Overview{.revision = 12, .compacted = 4, .keys = 1, .has_history = true}},
           {"lease_start", LeaseStart{.revision = 12, .time = {3'000}}},
+          {"alarms", Alarms{.revision = 12, .members = {7}}},
           {"store_status", StoreStatus{.revision = 12, .is_counted = true, .settings = {.default_quota = 600}}}};
 }
 

@@ -180,7 +180,8 @@ PeerStatus status_of_leader() {
           .version_newest = 5,
           .etcd_address = "10.0.0.1:2379",
           .leader_changes = {{Term{5}, "a@10.0.0.1:7000", 7'000, "b was silent for 412 ms"}},
-          .first_sessions = {{9, 10'000}}};
+          .first_sessions = {{9, 10'000}},
+          .contacts = {{NodeId{2}, 60'000}}};
 }
 
 std::vector<Sample> replies() {

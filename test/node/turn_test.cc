@@ -189,7 +189,7 @@ TEST_F(NodeTurn, AfterARestartTheStateMachineGetsTheWholeLogInSeveralTurns) {
   Setup setup{.voters = 1, .log = std::vector<std::uint64_t>(5000, 1), .hard_state = {{1}, raft::NodeId{1}}};
   make(std::move(setup));
   log.is_prompt = false;
-  loop.advance(Duration::milliseconds(700));
+  loop.advance(Duration::milliseconds(1));
   log.complete();  // the vote for itself
   loop.run();
   EXPECT_EQ(machine.count, 0) << "the commit index is not known yet";

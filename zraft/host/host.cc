@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/host/inbound.h"
+#include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
 #include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
@@ -383,6 +384,9 @@ void Host::serve(net::Request request, Answer answer) {
     return serve_of_all(std::move(request), std::move(answer));
   }
   const std::string group = roles::group_of(request.body);
+  if (forming_ && forming_->group == group && is_for_member(request.body) && !places_.contains(group)) {
+    return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
+  }
   if (const auto* body = std::get_if<net::StartPeer>(&request.body)) {
     const std::size_t shard = claim(body->group, body->group_id);
     return serve_change(shard, group, std::move(request), std::move(answer));

@@ -69,6 +69,7 @@ class Host {
   void set_ports(Ports ports) { ports_ = std::move(ports); }
 
   // What this host tells of a group while it has no member of it, but is about to form or join it. Nothing: it is not.
+  // Requests for its member get the answer `loading`, so that clients try again.
   void set_forming(std::optional<net::PeerStatus> forming) { forming_ = std::move(forming); }
   // The addresses of the other hosts that are connected to this one.
   [[nodiscard]] std::vector<std::string> callers() const;

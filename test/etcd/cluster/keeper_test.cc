@@ -193,6 +193,14 @@ TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   EXPECT_FALSE(cluster.nodes[2].is_ready);
 }
 
+TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {
+  Cluster cluster(3, 5);
+  cluster.start(0);
+  cluster.run_ms(500);
+  EXPECT_EQ(cluster.nodes[0].host->told(net::Propose{"kv", "any"}).error.code, Code::loading);
+  EXPECT_TRUE(cluster.status(0).problem.contains("a majority"));
+}
+
 TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
   Cluster cluster(3, 4);
   ASSERT_TRUE(cluster.becomes_ready());

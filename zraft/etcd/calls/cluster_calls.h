@@ -10,11 +10,9 @@
 #include "zraft/etcd/calls/paged_reads.h"
 #include "zraft/etcd/group/group.h"
 #include "zraft/etcd/transport/call.h"
+#include "zraft/etcd/version.h"
 
 namespace zraft::etcd {
-
-// What clients see as the version of the server.
-constexpr const char* etcd_version = "3.7.0";
 
 // Requires: the group and the reads outlive the methods and their calls.
 void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads);

@@ -73,7 +73,7 @@ class ClusterKeeper {
   std::optional<Instant> could_found_;  // since when, without a break
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
-  bool is_announced_ = false;
+  bool is_announced_ = true;  // perhaps by the owner of this object
   bool is_introduced_ = false;
   bool is_ready_ = false;
   raft::Term configured_;  // the term in which this member, as the leader, has done so
