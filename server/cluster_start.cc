@@ -45,6 +45,17 @@ Result<bool> has_member(const host::EmbedOptions& host) {
   return false;
 }
 
+// A new node must not hide the data of etcd behind an empty store.
+Result<> check_not_of_etcd(const Settings& settings) {
+  const std::string& data = settings.host.data_dir;
+  std::error_code error;
+  const bool is_new = !std::filesystem::exists(data + "/" + directories::catalogue_path, error);
+  const bool is_read = !settings.cluster.etcd_data.empty() && !settings.cluster.initial_cluster.empty();
+  if (is_read || !is_new || !std::filesystem::exists(data + "/member/snap/db", error)) return {};
+  return fail(Code::conflict, data + " has data of etcd. To take it over, run `zraftd etcd` with the flags of that " +
+                                  "etcd. Otherwise choose another directory");
+}
+
 // `use` gets the files of the data directory, which is created if it is missing.
 Result<> with_files(const std::string& directory, const std::function<Result<>(storage::Files&)>& use) {
   const auto loop = net::EventLoop::open();
@@ -103,11 +114,13 @@ Result<etcd::Candidacy> candidacy_with_data(const Settings& settings, const LogS
                 "the member has been permanently removed from the cluster of etcd. To join it again, "
                 "delete the data directory of this node, and run etcdctl member add");
   }
+  const auto initial = etcd::candidacy_of(settings.cluster, settings.host.host.name);
   etcd::Candidacy own{.node = settings.host.host.name,
                       .cluster_id = found->cluster_id,
                       .self = *self,
                       .members = found->members,
                       .has_data = true,
+                      .initial_id = initial ? initial->cluster_id : 0,
                       .last = found->last,
                       .committed = found->committed,
                       .store_bytes = found->store_bytes};
@@ -159,6 +172,8 @@ kv::Configure store_settings_of(const Settings& settings, const LogSink& log) {
 }  // namespace
 
 Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log) {
+  if (Result<> good = check_not_of_etcd(settings); !good) return fail(good);
+  if (settings.cluster.initial_cluster.empty()) return etcd::Candidacy();
   auto own = candidacy_in_directories(settings, log);
   if (!own) return own;
   own->self.name = settings.cluster.member_name.empty() ? own->node : settings.cluster.member_name;

@@ -20,7 +20,8 @@
 namespace zraft::server {
 
 // Looks at the directories of zraft and etcd, and does what force_new_cluster asks for. Blocks. After an error, the
-// node must not start. Requires: the settings are those in force, and fit into the memory.
+// node must not start. Without initial_cluster, the result is empty. Requires: the settings are those in force, and fit
+// into the memory.
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
 // From now on, requests of clients wait for the member. Call it before their ports open.

@@ -164,7 +164,7 @@ void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) 
 int serve(server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
           const LogSink& log) {
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
-  auto candidacy = has_cluster ? server::prepare_cluster(settings, log) : etcd::Candidacy();
+  auto candidacy = server::prepare_cluster(settings, log);
   if (!candidacy) return cannot_start(candidacy.error(), log);
   auto etcd_tls = server::prepare_certificates(settings, log);
   if (!etcd_tls) return cannot_start(etcd_tls.error(), log);

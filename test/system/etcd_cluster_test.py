@@ -108,6 +108,12 @@ class EtcdClusterTest(SystemTest):
         node.ask("alarm", "disarm")
         node.ask("put", "b", "1")
 
+    def test_plain_zraftd_does_not_start_empty_on_a_directory_of_etcd(self):
+        (self.place / "member/snap").mkdir(parents=True)
+        (self.place / "member/snap/db").touch()
+        said = self.refuses_to_start(1, "--name=n1", "--listen=127.0.0.1:0", f"--data={self.place}")
+        self.assertIn("has data of etcd", said)
+
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_zraft_takes_over_from_members_that_differ_and_only_once(self):
         members = self.cluster(3)

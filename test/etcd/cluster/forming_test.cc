@@ -108,6 +108,22 @@ TEST(Forming, AfterAnElectionANodeJoinsWithoutAVote) {
   EXPECT_EQ(join.start.membership.voters.size(), 2U);
 }
 
+// etcdutl may have been given another token than the servers.
+TEST(Forming, EmptyNodesFindAnImportedClusterThatHasAnotherIdThanTheirSettingsGive) {
+  Candidacy first = node_with_data(0, 5, 800);
+  Candidacy second = node_with_data(1, 5, 700);
+  first.initial_id = first.cluster_id;
+  first.cluster_id = second.cluster_id = 4711;
+  const Step step = next_step(empty_node(1), {waiting(empty_node(2)), elected(founder(first, second))});
+  EXPECT_TRUE(std::holds_alternative<Join>(step));
+}
+
+TEST(Forming, ANodeFoundsNothingAloneWhileAnotherClusterCountsOnIt) {
+  const net::PeerStatus other = elected(founder(empty_node(0), empty_node(1)));
+  const Candidacy alone = candidacy_of({.initial_cluster = "a=http://a:1"}, "a").value();
+  EXPECT_TRUE(why_it_waits(next_step(alone, {other})).contains("--initial-cluster-state existing"));
+}
+
 TEST(Forming, TheNewestLogOfEtcdFounds) {
   const Candidacy longest = node_with_data(0, 4, 900);
   const Candidacy newest = node_with_data(2, 5, 800);

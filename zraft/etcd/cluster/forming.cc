@@ -55,7 +55,8 @@ bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
 bool is_own_group(const Candidacy& own, const net::PeerStatus& row) {
   if (is_candidate(row) || row.membership.members.empty()) return false;
   const ClusterNote note = cluster_note_of(row);
-  return (own.joins_only || note.id == own.cluster_id) && (!own.has_data || has_same_origin(own, note));
+  if (own.has_data) return note.id == own.cluster_id && has_same_origin(own, note);
+  return own.joins_only || note.id == own.cluster_id || note.initial_id == own.cluster_id;
 }
 
 Step step_into(const Candidacy& own, const net::PeerStatus& row) {
@@ -119,6 +120,7 @@ Step found(const Candidacy& own, const Rows& candidates, bool is_complete) {
   std::ranges::sort(membership.voters);
   const raft::Position first = own.has_data ? own.last : first_entries;
   membership.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
+                                            .initial_id = own.initial_id,
                                             .first_term = first.term,
                                             .first_index = first.index,
                                             .is_imported = own.has_data,
@@ -200,6 +202,7 @@ Step next_step(const Candidacy& own, const Rows& others) {
   Rows members;
   Rows candidates;
   std::string strangers;
+  bool is_expected = false;  // by another cluster
   for (const net::PeerStatus& row : others) {
     if (is_own_group(own, row)) {
       members.push_back(row);
@@ -209,11 +212,15 @@ Step next_step(const Candidacy& own, const Rows& others) {
       return Wait{row.peer + " has a member that is " + row.role};
     } else if (row.group_id.value != 0 && row.role != "removed" && !own.joins_only) {
       strangers += ". " + row.peer + " has other data, or another initial cluster or token";
+      is_expected = is_expected || (!own.has_data && own_member(own, row.membership) != nullptr);
     }
   }
   if (!members.empty()) return join(own, members);
   if (own.joins_only) return Wait{"the initial state is existing, but no node of the initial cluster has a member"};
   Step step = elect(own, candidates);
+  // Several nodes that agree on other settings are meant to begin again. One alone has rather lost its data.
+  if (is_expected && own.members.size() == 1) step = Wait{"another cluster has a member at this address"};
+  if (is_expected) strangers += ". To join that cluster, start with --initial-cluster-state existing";
   if (auto* wait = std::get_if<Wait>(&step)) wait->why += strangers;
   return step;
 }

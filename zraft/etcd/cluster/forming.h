@@ -35,6 +35,7 @@ struct Candidacy {
 
   // Of etcd's data.
   bool has_data = false;
+  std::uint64_t initial_id = 0;  // the id that the cluster would have without it
   raft::Position last = {};
   raft::Index committed = {};
   std::uint64_t store_bytes = 0;

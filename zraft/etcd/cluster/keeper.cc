@@ -191,7 +191,12 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
       return !row.leader.empty() && row.group_id != member.group_id &&
              cluster_note_of(row).id == cluster_note_of(member).id;
     });
-    if (rival == rows.end()) return look_later(member.membership.members.size() == 1 ? quick_pause : forming_pause);
+    if (rival == rows.end() && member.role == "incomplete") {
+      return take(
+          Wait{"it may have lost data, so it does not vote until the other members have elected a leader. If "
+               "too few of them have their data, restart one that has it with --force-new-cluster"});
+    }
+    if (rival == rows.end()) return look_later(is_ready_ ? keeping_pause : forming_pause);
     if (has_seen_election(member)) {
       return take(Wait{rival->peer +
                        " has begun the cluster again, without the data of this node. To go on with this data, stop "

@@ -15,14 +15,15 @@
 namespace zraft::etcd {
 
 struct ClusterNote {
-  std::uint64_t id = 0;  // for clients; it stays when the id of the group changes
+  std::uint64_t id = 0;          // for clients; it stays when the id of the group changes
+  std::uint64_t initial_id = 0;  // that follows from the settings of the founder; etcd's data may have had another
   // The end of the log with which the group began. With the data of etcd, it is the end of etcd's log.
   raft::Term first_term = {};
   raft::Index first_index = {};
   bool is_imported = false;
   std::uint64_t imported_bytes = 0;
   static void list(auto& self, auto& fields) {
-    fields(self.id, self.first_term, self.first_index, self.is_imported, self.imported_bytes);
+    fields(self.id, self.initial_id, self.first_term, self.first_index, self.is_imported, self.imported_bytes);
   }
 };
 
