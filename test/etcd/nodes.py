@@ -95,7 +95,7 @@ class EtcdNode(ZraftNode):
             "--data-dir",
             str(self.data),
             "--log-level",
-            "error",
+            "info" if self.program else "error",
             *([] if self.is_durable else ["--unsafe-no-fsync"]),
             "--listen-client-urls",
             client,
@@ -165,13 +165,14 @@ class Cluster:
             self.start()
 
     def swap(self, numbers: Sequence[int], system: str) -> None:
-        """Stops these nodes of etcd, and starts them with the same flags and the program of this system."""
+        """Stops these nodes of etcd together. Each starts with the same flags and the program of this system as soon
+        as it has ended: etcd's leader may try for 7 seconds to hand over to a node that stops too."""
         nodes = [node for node in (self.nodes[number] for number in numbers) if isinstance(node, EtcdNode)]
         for node in nodes:
             node.signal(signal.SIGTERM)
-        for node in nodes:
-            node.ended()
-        for node in nodes:
+        while nodes:
+            node = wait.until("a node of etcd ends", lambda: next((one for one in nodes if not one.is_running()), None))
+            nodes.remove(node)
             node.program = link_etcd(self.place / f"{node.name}.bin", system)
             node.start()
 
