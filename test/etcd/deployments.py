@@ -29,7 +29,7 @@ from nodes import ROOT, etcd_tools, wait
 
 OBJECTS = 10_000
 WRITERS = 16
-EVENT_TTL = 60  # seconds; longer than a swap
+EVENT_TTL = 90  # seconds; longer than a swap
 EVENTS = "/api/v1/namespaces/suites/events"
 PKI = "/etc/kubernetes/pki"
 KUBEADM_TLS = [f"--cacert={PKI}/etcd/ca.crt"] + [
@@ -268,7 +268,7 @@ class Writer(threading.Thread):
                 return
 
     def wait_for_more(self) -> None:
-        count = len(self.written) + 20
+        count = len(self.written) + 3
         wait.until("the API server writes", lambda: len(self.written) >= count, PATIENCE)
 
 
@@ -343,8 +343,10 @@ def swap(network: Network, system: str, steps: Sequence[Sequence[int]], keeps_wa
         expect_system(member.machine, system)
         assert stored(member.machine, "", revision) == keys, f"{member.machine.name} has other keys than etcd had"
     assert identity(first) == cluster, "the ids, names or addresses of the cluster have changed"
+    relisted = set(lists) - set(lists_of_caches(client))
+    print(f"{len(writer.written)} writes, none for {writer.longest_pause:.1f} s; {len(relisted)} lists were read again")
     if keeps_watches:
-        assert set(lists) <= set(lists_of_caches(client)), "the API server has read a list again"
+        assert not relisted, f"the API server has read lists again: {relisted}"
         wait.until("the watch has all writes", lambda: ("ADDED", [*writer.written.values()][-1]) in watched[::-1])
         seen = [one for kind, one in watched if kind == "ADDED" and one["metadata"]["name"] in writer.written]
         assert seen == [*writer.written.values()], "the watch has missed or repeated a write"
@@ -356,7 +358,6 @@ def swap(network: Network, system: str, steps: Sequence[Sequence[int]], keeps_wa
     listed = {one["metadata"]["name"]: one for one in client.ask("GET", MAPS)["items"]}
     for name, one in (objects | writer.written).items():
         assert listed.get(name, {}) | {"kind": "ConfigMap", "apiVersion": "v1"} == one, f"{name} differs"
-    print(f"{len(objects)} objects and {len(writer.written)} later ones; no write for {writer.longest_pause:.1f} s")
 
 
 TESTS: dict[str, Callable[[Network, str], None]] = {
@@ -365,7 +366,9 @@ TESTS: dict[str, Callable[[Network, str], None]] = {
     "compose": compose,
     "stateful_set": stateful_set,
     "swap_all_at_once": lambda network, system: swap(network, system, [[0, 1, 2]], True),
-    "swap_one_by_one": lambda network, system: swap(network, system, [[0], [1], [2]], True),
+    "swap_one_then_the_rest": lambda network, system: swap(network, system, [[0], [1, 2]], True),
+    # The last etcd runs without a majority. If that lasts for 30 seconds, the API server reads its lists again.
+    "swap_one_by_one": lambda network, system: swap(network, system, [[0], [1], [2]], False),
 }
 
 

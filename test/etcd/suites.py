@@ -460,7 +460,7 @@ def swap_under_patroni(arguments: argparse.Namespace, logs: pathlib.Path) -> Out
 # These start the program `etcd` themselves, so --kill does not apply.
 STARTING_SUITES: dict[str, Callable[[argparse.Namespace, pathlib.Path], Outcome]] = {
     "deployments": deployments("kubeadm", "kubeadm_join", "compose", "stateful_set"),
-    "swap-kubernetes": deployments("swap_all_at_once", "swap_one_by_one"),
+    "swap-kubernetes": deployments("swap_all_at_once", "swap_one_then_the_rest", "swap_one_by_one"),
     "swap-patroni": swap_under_patroni,
     "etcd-common": own_tests("common"),
     "etcd-e2e": own_tests("e2e"),
