@@ -23,6 +23,7 @@ PYTHON = "/usr/bin/python3"  # The user postgres may not see another one.
 PROGRAMS = pathlib.Path("/usr/lib/postgresql/15/bin")
 SHORTEST = {"ttl": 20, "retry_timeout": 5}  # seconds; Patroni takes no shorter lease
 DEFAULTS = {"ttl": 30, "retry_timeout": 10}
+PATIENT = {"ttl": 55, "retry_timeout": 25}  # If all nodes of etcd stop together, they need up to 15 seconds for it.
 PATIENCE = 120
 USER = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
 
@@ -171,8 +172,9 @@ def check_swap(cluster: Cluster, place: pathlib.Path, system: str, steps: Sequen
     # Patroni refuses answers with a lower term than it has seen, so etcd's must not be that of a new cluster.
     for node in cluster.nodes * 3:
         cluster.make_leader(node)
-    with primary_and_replica(cluster, install(place), DEFAULTS) as (first, second):
-        with primary_stays(first, second, DEFAULTS["ttl"]):
+    times = PATIENT if len(steps) == 1 else DEFAULTS
+    with primary_and_replica(cluster, install(place), times) as (first, second):
+        with primary_stays(first, second, times["ttl"]):
             for numbers in steps:
                 cluster.swap(numbers, system)
         fail_over(first, second)
