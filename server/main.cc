@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
@@ -71,7 +72,8 @@ struct FrontEnds {
   std::shared_ptr<net::TlsContext> etcd_tls;  // null: the etcd port uses the certificates of the host
   std::unique_ptr<http::AdminServer> admin;
   std::unique_ptr<etcd::FrontEnd> etcd;
-  std::atomic<etcd::FrontEnd*> open_etcd = nullptr;  // the same, for other threads
+  std::mutex opening;       // the etcd port may open before or after the member is ready
+  bool has_member = false;  // that is ready
   std::optional<server::PortKeeper> keeper;
 };
 
@@ -102,8 +104,9 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
                                             .tls = ends.etcd_tls},
                                            host);
     if (!front_end) return fail(front_end);
+    const std::lock_guard lock(ends.opening);
     ends.etcd = std::move(*front_end);
-    ends.open_etcd = ends.etcd.get();
+    if (ends.has_member) ends.etcd->await_ready([] {});
     for (const net::Url& url : ends.etcd->urls()) log(LogLevel::info, "API of etcd: " + net::to_text(url));
     for (const net::Url& url : ends.etcd->metrics_urls()) log(LogLevel::info, "probes of etcd: " + net::to_text(url));
     return {};
@@ -183,8 +186,9 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
       say_ready(member, log);
       is_ready = true;
     };
-    etcd::FrontEnd* const front_end = ends.open_etcd;
-    front_end == nullptr ? tell() : front_end->await_ready(tell);
+    const std::lock_guard lock(ends.opening);
+    ends.has_member = true;
+    ends.etcd == nullptr ? tell() : ends.etcd->await_ready(tell);
   };
   auto cluster = has_cluster ? server::ClusterThread::start(settings, std::move(*candidacy), host, {on_ready, log})
                              : std::unique_ptr<server::ClusterThread>();

@@ -192,8 +192,8 @@ TEST(StoreSettings, AnAlarmRefusesPutsAndLeasesUntilItEnds) {
   Member member;
   member.restore_from(first);
   EXPECT_EQ(std::get<Alarms>(member.ask(ReadAlarms{})).members, std::vector<std::uint64_t>{7});
-  EXPECT_EQ(why(member.apply(put("a", "2"))), Refusal::Why::no_space);
-  EXPECT_EQ(why(member.apply(GrantLease{.seconds = 5})), Refusal::Why::no_space);
+  EXPECT_EQ(why(member.apply(put("a", "2"))), Refusal::Why::has_alarm);
+  EXPECT_EQ(why(member.apply(GrantLease{.seconds = 5})), Refusal::Why::has_alarm);
   EXPECT_EQ(member.run(erase(all)).revision, 3);
   member.apply(SetAlarm{.member = 7, .is_raised = false});
   EXPECT_EQ(member.run(put("a", "2")).revision, 4);

@@ -43,7 +43,7 @@ AsyncClient::AsyncClient(node::Loop& loop, node::Network& network, Settings sett
       network_(network),
       settings_(std::move(settings)),
       random_(random),
-      hosts_(settings_.hosts, static_cast<std::size_t>(random_.next())) {}
+      hosts_(settings_.hosts, static_cast<std::size_t>(random_.next()), settings_.learns_hosts) {}
 
 AsyncClient::~AsyncClient() { loop_.cancel(sweep_timer_); }
 

@@ -15,7 +15,8 @@ constexpr std::size_t hosts_max = 64;
 
 }  // namespace
 
-Hosts::Hosts(std::vector<std::string> given, std::size_t first) : given_(std::move(given)), all_(given_) {
+Hosts::Hosts(std::vector<std::string> given, std::size_t first, bool learns)
+    : given_(std::move(given)), learns_(learns), all_(given_) {
   CHECK(!all_.empty(), "a client knows at least one host");
   next_ = first % all_.size();
 }
@@ -56,7 +57,8 @@ bool Hosts::take(const net::Status& status) {
 }
 
 void Hosts::learn(const std::string& address) {
-  if (std::ranges::find(all_, address) == all_.end() && all_.size() < hosts_max) all_.push_back(address);
+  const bool is_new = std::ranges::find(all_, address) == all_.end();
+  if (learns_ && is_new && all_.size() < hosts_max) all_.push_back(address);
 }
 
 }  // namespace zraft::client

@@ -15,7 +15,7 @@ namespace zraft::client {
 class Hosts {
  public:
   // Requires: `given` is not empty.
-  Hosts(std::vector<std::string> given, std::size_t first);
+  Hosts(std::vector<std::string> given, std::size_t first, bool learns = true);
 
   [[nodiscard]] const std::vector<std::string>& all() const { return all_; }
   // Returns the hosts in turn.
@@ -34,6 +34,7 @@ class Hosts {
   void learn(const std::string& address);
 
   const std::vector<std::string> given_;
+  const bool learns_;
   std::vector<std::string> all_;
   std::size_t next_ = 0;
   std::string leader_;

@@ -35,6 +35,8 @@ struct Settings {
   std::size_t requests_max = 100'000;                   // in flight; beyond: busy
   std::size_t queue_bytes_max = std::size_t{64} << 20;  // send queue of a connection; beyond: busy
   std::shared_ptr<net::TlsContext> loaded_tls = {};     // internal: certificates to use instead of `tls`
+  // false: the client asks only `hosts`, and the leader that they name. It learns no other members.
+  bool learns_hosts = true;
 };
 
 }  // namespace zraft::client

@@ -98,6 +98,7 @@ struct FrontEnd::World {
   std::unique_ptr<NodeHealth> health;
   std::unique_ptr<NodeMetrics> metrics;
   std::unique_ptr<http::Port> port;
+  Service* api = nullptr;                    // of that port
   std::unique_ptr<http::Port> metrics_port;  // null: there is none
   std::optional<net::LoopThread> thread;
 };
@@ -112,13 +113,17 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
                            .log = options.log,
                            .has_roles = host.tls() != nullptr && host.tls()->names_nodes()};
   if (options.tls != nullptr) loop->post([this, tls = options.tls] { look_at_certificates(*loop, tls); });
-  auto opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, service, std::move(methods)));
+  service.is_held = !options.cluster.initial_cluster.empty();
+  auto made = std::make_unique<Service>(*loop, service, std::move(methods));
+  api = made.get();
+  auto opened = http::Port::open(wanted, *loop, std::move(made));
   if (!opened) return fail(opened);
   port = std::move(*opened);
   if (options.metrics_listen.empty()) return {};
   wanted.name = "metrics port";
   wanted.listen = options.metrics_listen;
   service.has_json = false;
+  service.is_held = false;
   service.instead = [](std::string_view) { return "this port serves only probes and metrics; use a client URL"; };
   opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, std::move(service), Methods()));
   if (!opened) return fail(opened);
@@ -131,7 +136,12 @@ FrontEnd::FrontEnd(std::unique_ptr<World> world) : world_(std::move(world)) {}
 FrontEnd::~FrontEnd() { world_->thread.reset(); }
 
 void FrontEnd::await_ready(std::move_only_function<void()> then) {
-  world_->loop->post([this, then = std::move(then)]() mutable { world_->group->await_ready(std::move(then)); });
+  world_->loop->post([this, then = std::move(then)]() mutable {
+    world_->group->await_ready([this, then = std::move(then)]() mutable {
+      world_->api->release();
+      then();
+    });
+  });
 }
 
 void FrontEnd::send_away() {
@@ -174,6 +184,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                                                         .name = options.group,
                                                         .tls = host.tls(),
                                                         .raises_alarm = options.cluster.quota_bytes != 0,
+                                                        .needs_own_member = !options.cluster.initial_cluster.empty(),
                                                         .authorise = authorise},
                                          Random(net::seed_of_the_system()));
   world->network->set_own([&group = *world->group](const std::string& address) {

@@ -38,7 +38,8 @@ class FrontEnd {
   FrontEnd(const FrontEnd&) = delete;
   FrontEnd& operator=(const FrontEnd&) = delete;
 
-  // Calls `then` on the thread of this object, as soon as this node serves clients, and its probes say so.
+  // Calls `then` on the thread of this object, as soon as this node serves clients, and its probes say so. With an
+  // initial cluster, clients of gRPC wait until then.
   void await_ready(std::move_only_function<void()> then);
 
   // Before the node stops: sends the clients to other nodes. Blocks until their requests are answered, or for two

@@ -127,6 +127,12 @@ std::string Group::peer_of(std::optional<raft::NodeId> id) const {
   return {};
 }
 
+std::string Group::hint_of(std::optional<raft::NodeId> id) const {
+  const std::string peer = peer_of(id);
+  const std::string address = peer.empty() ? "" : parts_.transport->moved_to(*id);
+  return address.empty() ? peer : peer.substr(0, peer.find('@') + 1) + address;
+}
+
 // The catalogue has the address from the creation of the member. A change of the membership may have replaced it.
 const std::string& Group::current_peer() const {
   const raft::Member* self = node_.core().membership().find(entry_.self);

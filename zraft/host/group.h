@@ -120,6 +120,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] std::string difference() const;
   // "name@host:port" of a member; empty if there is no such member.
   [[nodiscard]] std::string peer_of(std::optional<raft::NodeId> id) const;
+  // The same for clients, with the address at which its node answers now.
+  [[nodiscard]] std::string hint_of(std::optional<raft::NodeId> id) const;
   // A connection and a member. Remembers a few of those for which the connection was found to come from the member's
   // host, as long as the members stay the same. Requires: the id of the connection is not 0.
   using Sender = std::pair<std::uint64_t, raft::NodeId>;

@@ -71,8 +71,12 @@ class Host {
   // What this host tells of a group while it has no member of it, but is about to form or join it. Nothing: it is not.
   // Requests for its member get the answer `loading`, so that clients try again.
   void set_forming(std::optional<net::PeerStatus> forming) { forming_ = std::move(forming); }
-  // The addresses of the other hosts that are connected to this one.
-  [[nodiscard]] std::vector<std::string> callers() const;
+  // Those who take this host for a member of their cluster.
+  struct Callers {
+    std::vector<std::string> hosts = {};  // the addresses of those that are connected
+    std::string etcd = {};                // from where a member of etcd has connected just now; empty: none has
+  };
+  [[nodiscard]] Callers callers() const;
 
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] node::Loop& loop() const { return seams_.front().loop; }
@@ -138,6 +142,7 @@ class Host {
   void turn_away(std::uint64_t link, const net::TurnedAway& told);
   [[nodiscard]] const Piece& encoded(std::size_t shard,
                                      const std::shared_ptr<const std::vector<node::Change>>& changes);
+  void on_call_of_etcd(const std::string& remote);
   void heard_beat(const net::Beat& beat);
   void heard_at(const Shard::Sender& sender);
   void say(LogLevel level, const std::string& text) const;
@@ -176,6 +181,12 @@ class Host {
   std::set<std::uint64_t> client_links_;  // links of clients
   std::optional<Ports> ports_;
   std::optional<net::PeerStatus> forming_;
+  struct CallOfEtcd {
+    std::string from;
+    Instant at;
+    Instant logged;
+  };
+  std::optional<CallOfEtcd> call_of_etcd_;  // the last one
   roles::KnownRoles roles_;
   bool is_roles_member_awaited_ = false;  // it has not reported since the start
   AuditLog audit_;

@@ -166,12 +166,22 @@ void Host::add_forming(const std::string& group, net::Reply& reply) const {
   if (!has_member) status->peers.push_back(*forming_);
 }
 
-std::vector<std::string> Host::callers() const {
-  std::vector<std::string> addresses;
+Host::Callers Host::callers() const {
+  Callers callers;
   for (const auto& [id, inbound] : inbound_) {
-    if (!inbound->sender().address.empty()) addresses.push_back(inbound->sender().address);
+    if (!inbound->sender().address.empty()) callers.hosts.push_back(inbound->sender().address);
   }
-  return addresses;
+  if (call_of_etcd_ && loop().now() - call_of_etcd_->at < Duration::seconds(2)) callers.etcd = call_of_etcd_->from;
+  return callers;
+}
+
+// etcd connects dozens of times a second, as long as the operator takes to swap its last member.
+void Host::on_call_of_etcd(const std::string& remote) {
+  const Instant now = loop().now();
+  const std::string from = remote.substr(0, remote.rfind(':'));
+  const bool is_due = !call_of_etcd_ || now - call_of_etcd_->logged >= Duration::seconds(60);
+  if (is_due) say(LogLevel::warning, "a member at " + from + " still runs etcd; swap it too");
+  call_of_etcd_ = {.from = from, .at = now, .logged = is_due ? now : call_of_etcd_->logged};
 }
 
 monitoring::Load Host::load() const {

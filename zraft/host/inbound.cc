@@ -9,6 +9,7 @@
 
 #include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
+#include "zraft/net/frame.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
@@ -49,6 +50,10 @@ void Host::Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
 }
 
 void Host::Inbound::on_closed(const Error& why) {
+  if (why.text.ends_with(net::sent_by_etcd)) {
+    host_.on_call_of_etcd(remote_);
+    return close();
+  }
     // A closed connection is routine. An invalid frame is not.
   const LogLevel level = why.code == Code::io ? LogLevel::debug : LogLevel::warning;
   host_.say(level, "the connection from " + remote_ + " was closed: " + why.text);

@@ -30,7 +30,7 @@ net::Reply reply_of(node::Reply from, const Group* group) {
   } else if (from.is_of_machine) {
     reply.body = net::Data{};  // tells the client that a retry does not help
   } else if (group != nullptr) {
-    reply.leader = group->peer_of(from.leader);
+    reply.leader = group->hint_of(from.leader);
   }
   return reply;
 }
@@ -312,8 +312,10 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
   std::string other;
   if (body.group.empty()) {
     if (!left_.empty()) other = next_of_left(left_.begin()->first);
-  } else if (find(body.group) == nullptr) {
+  } else if (const Group* group = find(body.group); group == nullptr) {
     other = next_of_left(body.group);
+  } else if (const auto leader = group->node().core().leader(); group->hint_of(leader) != group->peer_of(leader)) {
+    other = group->hint_of(leader);
   }
   answer({.id = 0, .error = {}, .leader = std::move(other), .body = std::move(status)});
 }
@@ -388,7 +390,7 @@ void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answ
                    reply.body = net::Watching{
                        .data = std::move(from.data), .index = from.index, .watchable = std::move(from.watchable)};
                  } else if (found != peers_.end()) {
-                   reply.leader = found->second->peer_of(from.leader);
+                   reply.leader = found->second->hint_of(from.leader);
                  }
                  answer(std::move(reply));
                });

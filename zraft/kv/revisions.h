@@ -310,7 +310,8 @@ struct Refusal {
     too_many_leases,
     no_revisions,  // the backend keeps none
     no_space,      // the store has reached its quota
-    last = no_space,
+    has_alarm,     // see SetAlarm
+    last = has_alarm,
   };
   Why why = Why::key_not_found;
   Revision revision = 0;  // of the store

@@ -256,7 +256,12 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
 node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
   if (!is_configure(command.data)) store.begin_history(command.index);
   Entry entry{.store = store, .command = command};
-  return entry.evaluator.finish(encode(carry_out(entry))).value();
+  RevisionOutcome outcome = carry_out(entry);
+  auto* refusal = std::get_if<Refusal>(&outcome);
+  if (refusal != nullptr && refusal->why == Refusal::Why::no_space && !store.quota().alarms().empty()) {
+    refusal->why = Refusal::Why::has_alarm;
+  }
+  return entry.evaluator.finish(encode(outcome)).value();
 }
 
 Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query) {

@@ -33,6 +33,12 @@ FrameHeader make_header(node::FrameKind kind, std::size_t size, std::uint32_t ch
   return header;
 }
 
+bool is_of_etcd(BytesView bytes) {
+  constexpr std::array<BytesView, 5> requests{"GET /raft", "POST /raft", "GET /version", "GET /members",
+                                              "GET /downgrade"};
+  return std::ranges::any_of(requests, [bytes](BytesView request) { return bytes.starts_with(request); });
+}
+
 }  // namespace
 
 FrameHeader frame_header(node::FrameKind kind, const Pieces& body) {
@@ -58,6 +64,7 @@ Result<> FrameReader::read_header() {
   body_size_ = from.u32();
   checksum_ = from.u32();
   if (is_tls()) return fail(Code::corrupt, "TLS, but TLS is off here; set tls_cert, tls_key and tls_ca");
+  if (found_magic != magic && is_of_etcd(bytes)) return fail(Code::corrupt, sent_by_etcd);
   if (found_magic != magic) return fail(Code::corrupt, "data that is not a zraft frame");
   if (from.u32() != crc32c(bytes.substr(0, checksummed_header))) {
     return fail(Code::corrupt, "a frame with an invalid header checksum");

@@ -21,6 +21,9 @@
 
 namespace zraft::net {
 
+// The end of the text of an error, if the other side is a member of a cluster of etcd.
+constexpr const char* sent_by_etcd = "a request of etcd";
+
 constexpr std::size_t frame_header_size = 16;
 constexpr std::size_t frame_body_max = std::size_t{64} << 20;  // default limit
 

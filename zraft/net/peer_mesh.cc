@@ -301,6 +301,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   void hear(raft::NodeId member, const std::string& address) override;
   [[nodiscard]] std::optional<Instant> heard(raft::NodeId member) const override;
   [[nodiscard]] std::optional<Instant> reached_since(raft::NodeId member) const override;
+  [[nodiscard]] std::string moved_to(raft::NodeId member) const override;
   [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const override;
   [[nodiscard]] bool may_campaign() override { return mesh_.may_campaign(); }
   [[nodiscard]] bool uses(const std::vector<const HostLink*>& links) const;
@@ -364,6 +365,12 @@ std::optional<Instant> PeerMesh::GroupTransport::reached_since(raft::NodeId memb
   // The first beats may not have been reviewed yet.
   const bool is_new = mesh_.loop_.now() - route->link->began() < mesh_.settings_.lost_after;
   return is_new || route->link->heard() ? std::optional(route->link->began()) : std::nullopt;
+}
+
+std::string PeerMesh::GroupTransport::moved_to(raft::NodeId member) const {
+  const Route* route = find(routes_, member);
+  const HostLink* link = link_to(member);
+  return route != nullptr && link != route->link && link->reaches(*route->name) ? link->address() : "";
 }
 
 std::optional<node::Room> PeerMesh::GroupTransport::room_of(raft::NodeId member) const {

@@ -53,6 +53,12 @@ class Transport {
     return std::nullopt;
   }
 
+  // The address at which the node of this member answers, if that is not the one in the membership. Otherwise empty.
+  [[nodiscard]] virtual std::string moved_to(raft::NodeId member) const {
+    static_cast<void>(member);
+    return {};
+  }
+
   // What the process of this member said last, also if it is lost. Empty: it was never heard.
   [[nodiscard]] virtual std::optional<Room> room_of(raft::NodeId member) const {
     static_cast<void>(member);

@@ -65,10 +65,12 @@ class Cluster {
     if (host.is_up()) return;
     host.options.seed = random.next();
     host.must_start();
-    ClusterKeeper::Options options{.own_address = name_of(n) + ":1", .own = *candidacy_of(node.settings, name_of(n))};
-    options.announce = [&host](const auto& forming, const auto& then) {
+    ClusterKeeper::Options options{.own_address = host.options.listen, .own = *candidacy_of(node.settings, name_of(n))};
+    options.announce = [this, &host](const auto& forming, const auto& then) {
       host.host().set_forming(forming);
-      then(host.host().callers());
+      ClusterKeeper::Callers callers = host.host().callers();
+      callers.etcd = calling_etcd;
+      then(callers);
     };
     options.on_ready = [&node](const net::PeerStatus&) { node.is_ready = true; };
     options.on_end = [&node](const Error& why) { node.ending = why.text; };
@@ -139,6 +141,7 @@ class Cluster {
   }
 
   Random random;
+  std::string calling_etcd;
   std::deque<Node> nodes;
   std::set<raft::GroupId> led;  // the groups that have had a leader
 
@@ -192,6 +195,33 @@ TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   EXPECT_TRUE(cluster.nodes[2].waits.contains("has begun the cluster again")) << cluster.nodes[2].waits;
   EXPECT_EQ(cluster.status(2).group_id, before.group_id);
   EXPECT_FALSE(cluster.nodes[2].is_ready);
+}
+
+TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
+  Cluster cluster(3, 6);
+  cluster.calling_etcd = "n3";
+  cluster.start(0);
+  cluster.start(1);
+  cluster.run_ms(5'000);
+  EXPECT_TRUE(cluster.led.empty());
+  cluster.calling_etcd.clear();
+  EXPECT_TRUE(cluster.becomes_ready());
+}
+
+// n2 listens on another port than the membership says.
+TEST(ClusterKeeper, ChangesOfMembersReachALeaderThatHasMoved) {
+  Cluster cluster(3, 7);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.kill(1);
+  cluster.nodes[1].host->options.listen = "n2:2";
+  ASSERT_TRUE(cluster.becomes_ready());
+  const raft::NodeId moved = cluster.status(1).self;
+  for (const Cluster::Node& node : cluster.nodes) node.host->told(net::TransferLeadership{"kv", moved});
+  cluster.run_ms(100);
+  ASSERT_EQ(cluster.status(1).role, "leader");
+  EXPECT_EQ(cluster.nodes[0].host->told(net::Propose{"kv", encode(kv::Command(kv::Put{"k", "v"}))}).leader, "n2@n2:2");
+  EXPECT_TRUE(
+      cluster.edit([moved](const auto& leader) { return with_peer_urls(leader, moved.value, {"http://n2:2"}); }));
 }
 
 TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {

@@ -56,6 +56,14 @@ class GrpcTest : public testing::Test {
   std::unique_ptr<test::Http2Client> client_;
 };
 
+TEST_F(GrpcTest, AServiceThatIsHeldSaysNothingUntilItIsReleased) {
+  open({.is_held = true});
+  EXPECT_TRUE(world_->receive(client_->take_output()));
+  EXPECT_EQ(world_->take_output(), "");
+  world_->release();
+  EXPECT_NE(world_->take_output(), "");
+}
+
 TEST_F(GrpcTest, AnswersACall) {
   const Answer answer = call(range, range_of("key", "value"));
   EXPECT_EQ(answer.field(":status"), "200");

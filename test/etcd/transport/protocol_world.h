@@ -45,6 +45,8 @@ class ProtocolWorld final : public http::Outlet {
     return std::exchange(output, {});
   }
 
+  void release() { service_.release(); }
+
   Fake fake;
   zraft::test::ManualLoop loop;
   Bytes output;

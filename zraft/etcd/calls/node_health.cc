@@ -47,8 +47,10 @@ void NodeHealth::look() {
 Health NodeHealth::now() {
   Health health{.alarm = alarm_of(group_), .leader = group_.problem()};
   if (!group_.has_member()) {
-    health.member = health.local_reads = "this node runs no member of the group " + group_.options().name +
-                                         ": it is new, was removed, or has lost its data; see zraft health";
+    health.member = health.local_reads =
+        "this node runs no member of the group " + group_.options().name + ": " +
+        (group_.absence().empty() ? "it is new, was removed, or has lost its data; see zraft health"
+                                  : group_.absence());
     return health;
   }
   const net::PeerStatus& member = group_.member();

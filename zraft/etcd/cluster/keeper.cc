@@ -81,16 +81,18 @@ void ClusterKeeper::ask_all(std::vector<std::string> addresses,
                   } else if (reply.error.code != Code::not_found) {
                     round->silent.push_back(address);
                   }
-                  if (--round->missing == 0) then(std::move(round->rows), std::move(round->silent));
+                  if (--round->missing > 0) return;
+                  std::ranges::sort(round->rows, {}, &net::PeerStatus::peer);  // so a reason to wait keeps its text
+                  then(std::move(round->rows), std::move(round->silent));
                 });
   }
 }
 
 // --- without a member ---
 
-void ClusterKeeper::form(const std::vector<std::string>& callers) {
+void ClusterKeeper::form(const Callers& callers) {
   std::vector<std::string> addresses = std::exchange(learnt_, {});
-  addresses.insert(addresses.end(), callers.begin(), callers.end());
+  addresses.insert(addresses.end(), callers.hosts.begin(), callers.hosts.end());
   for (const Member& member : options_.own.members) {
     if (member.id != options_.own.self.id) addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
   }
@@ -99,10 +101,14 @@ void ClusterKeeper::form(const std::vector<std::string>& callers) {
       if (const auto leader = net::parse_peer(row.leader)) learnt_.push_back(leader->address);
     }
     Step step = next_step(options_.own, rows);
-    const auto caller = std::ranges::find_first_of(callers, silent);
-    if (std::holds_alternative<Found>(step) && caller != callers.end() && !options_.own.has_data) {
+    const bool founds_empty = std::holds_alternative<Found>(step) && !options_.own.has_data;
+    const auto caller = std::ranges::find_first_of(callers.hosts, silent);
+    if (founds_empty && caller != callers.hosts.end()) {
       step = Wait{"the node at " + *caller +
                   " takes this one for a member of its cluster, but does not answer. Add it to the initial cluster"};
+    } else if (founds_empty && !callers.etcd.empty()) {
+      step = Wait{"this node has no data, but etcd at " + callers.etcd +
+                  " takes it for a member. Swap the members that have data, or stop that etcd to begin empty"};
     }
     if (!std::holds_alternative<Found>(step)) could_found_.reset();
     std::visit([this](const auto& any) { take(any); }, step);
@@ -198,9 +204,10 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
     }
     if (rival == rows.end()) return look_later(is_ready_ ? keeping_pause : forming_pause);
     if (has_seen_election(member)) {
-      return take(Wait{rival->peer +
-                       " has begun the cluster again, without the data of this node. To go on with this data, stop "
-                       "the other nodes and restart this one with --force-new-cluster. To give it up, delete it"});
+      return take(Wait{
+          rival->peer +
+          " has begun the cluster again, without the data of this node. To go on with this data, stop "
+          "the other nodes, delete theirs, and restart this one with --force-new-cluster. To give it up, delete it"});
     }
     options_.own.joins_only = !options_.own.has_data;
     learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};

@@ -14,12 +14,14 @@
 #include "zraft/client/async_client.h"
 #include "zraft/etcd/cluster/forming.h"
 #include "zraft/etcd/cluster/member_changes.h"
+#include "zraft/host/host.h"
 #include "zraft/kv/revisions.h"
 
 namespace zraft::etcd {
 
 class ClusterKeeper {
  public:
+  using Callers = host::Host::Callers;
   struct Options {
     std::string own_address = {};  // of this node, "host:port"
     std::string group = "kv";
@@ -28,8 +30,7 @@ class ClusterKeeper {
     kv::Configure store = {};
 
     // Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
-    std::function<void(std::optional<net::PeerStatus> forming, std::function<void(std::vector<std::string>)> then)>
-        announce = {};
+    std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
     // The member has caught up with a leader, and the others know of it. Called once.
@@ -51,7 +52,7 @@ class ClusterKeeper {
   void ask_all(std::vector<std::string> addresses, std::function<void(Rows, std::vector<std::string>)> then);
 
   // Without a member.
-  void form(const std::vector<std::string>& callers);
+  void form(const Callers& callers);
   void take(const Found& step);
   void take(const Join& step);
   void take(const Wait& step);

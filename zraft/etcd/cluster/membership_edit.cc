@@ -33,9 +33,9 @@ class Editing : public std::enable_shared_from_this<Editing> {
                   if (has_member && status->peers.back().role == "leader") {
                     return self->change(address, status->peers.back());
                   }
-                  // A node whose member was removed names another one.
-                  const bool knows_leader = has_member && !status->peers.back().leader.empty();
-                  const auto next = net::parse_peer(knows_leader ? status->peers.back().leader : reply.leader);
+                  // The reply names a leader that has moved, or another member if that of this node was removed.
+                  const bool is_named = !reply.leader.empty() || !has_member;
+                  const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
                   next&& is_first ? self->ask(next->address, /*is_first=*/false) : self->look_later();
                 });
   }

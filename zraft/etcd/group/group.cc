@@ -43,7 +43,11 @@ Group::Group(node::Loop& loop, node::Network& network, Options options, Random r
     : loop_(loop),
       options_(std::move(options)),
       client_(loop, network,
-              {.hosts = {options_.own_address}, .group = options_.name, .name = "etcd", .loaded_tls = options_.tls},
+              {.hosts = {options_.own_address},
+               .group = options_.name,
+               .name = "etcd",
+               .loaded_tls = options_.tls,
+               .learns_hosts = !options_.needs_own_member},
               random.fork()),
       writes_(loop, client_, random.fork()),
       random_(random.fork()) {
@@ -176,24 +180,19 @@ void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited
           const auto* refusal = result ? std::get_if<kv::Refusal>(&*result) : nullptr;
           const bool is_full = refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
           auto answer = [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); };
-          if (is_full && options_.raises_alarm && alarms_.empty()) return raise_alarm(deadline, std::move(answer));
+          if (is_full && options_.raises_alarm) return raise_alarm(deadline, std::move(answer));
           await_applied(revision, deadline, std::move(answer));
         });
   });
 }
 
-// The alarm of another member may be the reason for the refusal.
 void Group::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
-  ask_newest(encode(kv::RevisionQuery(kv::ReadAlarms{})), deadline,
-             [this, deadline, then = std::move(then)](const Answer& answer) mutable {
-               if (!answer || !alarms_.empty()) return then();
-               const kv::SetAlarm alarm{.member = member_.self.value, .is_raised = true};
-               writes_.write(encode(kv::RevisionCommand(alarm)), deadline,
-                             [this, alarm, then = std::move(then)](const client::Outcome& outcome) mutable {
-                               if (outcome.error.code == Code::ok) alarms_ = {alarm.member};
-                               then();
-                             });
-             });
+  const kv::SetAlarm alarm{.member = member_.self.value, .is_raised = true};
+  writes_.write(encode(kv::RevisionCommand(alarm)), deadline,
+                [this, alarm, then = std::move(then)](const client::Outcome& outcome) mutable {
+                  if (outcome.error.code == Code::ok && alarms_.empty()) alarms_ = {alarm.member};
+                  then();
+                });
 }
 
 // The answer is told only afterwards, so reads of this member need not wait for it.
@@ -361,6 +360,8 @@ void Group::learn_member(std::move_only_function<void()> then) {
   client_.ask(options_.own_address, net::GetStatus{options_.name}, deadline,
               [this, deadline, take, then = std::move(then)](const net::Reply& reply) mutable {
                 has_member_ = take(reply);
+                const auto* own = std::get_if<net::Status>(&reply.body);
+                absence_ = has_member_ || own == nullptr || own->peers.empty() ? "" : own->peers.front().problem;
                 const std::string node = has_member_ ? std::string() : another_node();
                 if (node.empty()) return then();
                 client_.ask(node, net::GetStatus{options_.name}, deadline,

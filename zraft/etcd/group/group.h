@@ -42,6 +42,8 @@ class Group {
     std::string name = "kv";       // of the group
     std::shared_ptr<net::TlsContext> tls = {};
     bool raises_alarm = false;  // when the store refuses a write because of its quota
+    // Only the member on this node names the leader. The nodes of the other members may have begun another group.
+    bool needs_own_member = false;
     // Checks the roles of a client, and calls `then` on the loop of this object. Null: there are no roles.
     std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                        std::move_only_function<void(Result<Audited>)> then)>
@@ -102,8 +104,9 @@ class Group {
   void await_ready(std::move_only_function<void()> then);
   // The members in whose names the alarm NOSPACE is raised. Refreshed with member(), and by each read of them.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
-  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;       // that the group understands
-  [[nodiscard]] bool has_member() const { return has_member_; }  // that runs on this node
+  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;               // that the group understands
+  [[nodiscard]] bool has_member() const { return has_member_; }          // that runs on this node
+  [[nodiscard]] const std::string& absence() const { return absence_; }  // why none does, if the node has told it
   [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
   // Why this node cannot serve clients now; empty: it can.
   [[nodiscard]] std::string problem() const;
@@ -177,6 +180,7 @@ class Group {
   std::uint64_t pending_writes_ = 0;
   std::uint64_t failed_writes_ = 0;
   net::PeerStatus member_;
+  std::string absence_;
   std::uint64_t cluster_id_ = 0;
   std::vector<std::uint64_t> alarms_;
   bool has_member_ = false;       // on this node

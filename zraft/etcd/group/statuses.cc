@@ -18,6 +18,7 @@ Status status_of(const kv::Refusal& refusal) {
       return {Status::Code::resource_exhausted,
               "this result is larger than 32 MiB, and cannot be sent in parts: read fewer keys, in the order of the "
               "keys, or outside of a transaction"};
+    case Why::has_alarm:
     case Why::no_space: return statuses::no_space;
     case Why::no_revisions: break;
   }

@@ -194,6 +194,7 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
 Http2Session::~Http2Session() {
   while (!streams_.empty()) close_stream(*streams_.back());
   nghttp2_session_del(session_);
+  service_.forget(outlet_);
 }
 
 bool Http2Session::receive(BytesView input) {
@@ -205,6 +206,7 @@ bool Http2Session::receive(BytesView input) {
 }
 
 void Http2Session::produce(Bytes& out, std::size_t size_max) {
+  if (service_.holds(outlet_)) return;
   output_ = &out;
   output_max_ = size_max;
   while (out.size() < size_max) {

@@ -80,7 +80,17 @@ void Service::look_for_leader() {
 
 bool Service::has_lost_leader() const {
   // It may have come back since the last look.
-  return without_leader_ >= limits().time_without_leader && !options_.problem().empty();
+  return !is_held_ && without_leader_ >= limits().time_without_leader && !options_.problem().empty();
+}
+
+bool Service::holds(http::Outlet& outlet) {
+  if (is_held_) held_.insert(&outlet);
+  return is_held_;
+}
+
+void Service::release() {
+  is_held_ = false;
+  for (http::Outlet* outlet : std::exchange(held_, {})) outlet->want_flush();
 }
 
 void Service::destroy_later(std::unique_ptr<Call> call) {

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +44,7 @@ struct ServiceOptions {
   std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: there is no such page
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
   bool has_json = true;  // false: of HTTP, only the pages are served
+  bool is_held = false;  // until Service::release()
 };
 
 class Service final : public http::Application {
@@ -66,6 +68,12 @@ class Service final : public http::Application {
 
   [[nodiscard]] Health health() const;
   [[nodiscard]] bool has_lost_leader() const;
+
+  // While the service is held, it says nothing in HTTP/2, like an etcd that is not ready. So clients of gRPC use other
+  // nodes, or wait. Returns true if so; release() then flushes the outlet, unless forget() comes first.
+  [[nodiscard]] bool holds(http::Outlet& outlet);
+  void forget(http::Outlet& outlet) { held_.erase(&outlet); }
+  void release();
 
   // Calls with one answer hold this until their answer has left.
   using Presence = std::shared_ptr<const char>;
@@ -92,6 +100,8 @@ class Service final : public http::Application {
   Methods methods_;
   const std::shared_ptr<Calls> ended_ = std::make_shared<Calls>();
   Duration without_leader_;
+  bool is_held_ = options_.is_held;
+  std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const Presence json_streams_ = std::make_shared<const char>();
   node::Lifetime lifetime_;
