@@ -3,12 +3,36 @@
 // See handover.h.
 #include "zraft/host/handover.h"
 
+#include <algorithm>
+#include <optional>
+#include <tuple>
 #include <utility>
 
 namespace zraft::host {
 namespace {
 
 constexpr Duration check_interval = Duration::milliseconds(1);
+
+// The core takes a member for alive until an election timeout has passed. In a rolling restart, the one that has just
+// stopped must not be chosen. Nothing: the core chooses.
+std::optional<raft::NodeId> successor_in(Group& group) {
+  const raft::Core& core = group.node().core();
+  const auto* leader = std::get_if<raft::Leader>(&core.role());
+  if (leader == nullptr) return std::nullopt;
+  const auto rank = [&core](const raft::Progress& one) {
+    return std::tuple(!one.is_full(), core.membership().find(one.id())->priority, one.match());
+  };
+  const raft::Progress* best = nullptr;
+  bool is_any_gone = false;
+  for (const raft::Progress& progress : leader->progresses) {
+    if (!std::ranges::binary_search(core.membership().voters, progress.id())) continue;
+    const bool is_reached = group.transport().reached_since(progress.id()).has_value();
+    is_any_gone = is_any_gone || !is_reached;
+    if (!is_reached || core.membership().find(progress.id())->priority == 0) continue;
+    if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
+  }
+  return is_any_gone && best != nullptr ? std::optional(best->id()) : std::nullopt;
+}
 
 }  // namespace
 
@@ -17,7 +41,8 @@ void Handover::start(const std::vector<directories::PeerKey>& led) {
     Group* const group = find_(key);
     if (group == nullptr || group->node().core().membership().voters.size() < 2) continue;
     left_.insert(key);
-    group->node().transfer(std::nullopt, deadline_, [this, key, life = lifetime_.watch()](const node::Reply& reply) {
+    const auto target = successor_in(*group);
+    group->node().transfer(target, deadline_, [this, key, life = lifetime_.watch()](const node::Reply& reply) {
       if (!life.is_over() && reply.error.code != Code::ok) given_up_.insert(key);
     });
   }

@@ -224,6 +224,20 @@ TEST(ClusterKeeper, ChangesOfMembersReachALeaderThatHasMoved) {
       cluster.edit([moved](const auto& leader) { return with_peer_urls(leader, moved.value, {"http://n2:2"}); }));
 }
 
+TEST(ClusterKeeper, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {
+  for (const std::size_t distance : {1U, 2U}) {
+    Cluster cluster(3, 8);
+    ASSERT_TRUE(cluster.becomes_ready());
+    std::size_t leader = 0;
+    while (cluster.status(leader).role != "leader") ++leader;
+    cluster.kill((leader + distance) % 3);
+    cluster.run_ms(10);
+    cluster.nodes[leader].host->host().hand_over([] {});
+    cluster.run_ms(80);
+    EXPECT_EQ(cluster.status((leader + 3 - distance) % 3).role, "leader") << distance;
+  }
+}
+
 TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {
   Cluster cluster(3, 5);
   cluster.start(0);
