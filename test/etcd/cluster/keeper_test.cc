@@ -180,6 +180,21 @@ TEST(ClusterKeeper, TheFirstNodeOfAGrownClusterRejoinsAlthoughItsSettingsNameNob
   EXPECT_EQ(cluster.led.size(), 1U);
 }
 
+TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
+  Cluster cluster(1, 2);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.grow();
+  cluster.grow();
+  cluster.wipe(0);
+  cluster.kill(1);
+  cluster.kill(2);
+  cluster.start(0);
+  cluster.run_ms(3'000);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.run_ms(61'000);
+  for (const Cluster::Node& node : cluster.nodes) EXPECT_TRUE(node.waits.contains("other data")) << node.waits;
+}
+
 TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   Cluster cluster(3, 3);
   ASSERT_TRUE(cluster.becomes_ready());

@@ -25,6 +25,20 @@ constexpr Duration reminder_pause = Duration::seconds(30);
 // the settings do not name: they connect to this node at least once a second.
 constexpr Duration founding_patience = Duration::milliseconds(1'100);
 
+std::vector<std::string> addresses_around(const net::PeerStatus& member, std::vector<std::string> addresses) {
+  for (const raft::Member& other : member.membership.members) {
+    if (other.id != member.self) addresses.push_back(address_of(other));
+  }
+  return addresses;
+}
+
+auto rival_of(const net::PeerStatus& member, const std::vector<net::PeerStatus>& rows) {
+  return std::ranges::find_if(rows, [&member](const net::PeerStatus& row) {
+    return !row.leader.empty() && row.group_id != member.group_id &&
+           cluster_note_of(row).id == cluster_note_of(member).id;
+  });
+}
+
 }  // namespace
 
 ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random)
@@ -176,7 +190,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   if (member.membership.members.empty()) return look_later(forming_pause);  // it loads, or is damaged
   if (member.leader.empty()) return look_for_rivals(member);
   if (member.role == "leader" && configured_ != member.term) return configure_store(member);
-  if (is_ready_) return look_later(keeping_pause);
+  if (is_ready_) return loop_.now() - compared_at_ < reminder_pause ? look_later(keeping_pause) : compare(member);
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
     // The list of members in a group of an earlier version does without.
@@ -186,17 +200,26 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   });
 }
 
-// Another group of the same cluster has a leader, so this one never gets its first.
-void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
-  std::vector<std::string> addresses;
-  for (const raft::Member& other : member.membership.members) {
-    if (other.id != member.self) addresses.push_back(address_of(other));
-  }
-  ask_all(std::move(addresses), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
-    const auto rival = std::ranges::find_if(rows, [&member](const net::PeerStatus& row) {
-      return !row.leader.empty() && row.group_id != member.group_id &&
-             cluster_note_of(row).id == cluster_note_of(member).id;
+// The others may have been cut off while this node, or one of them, began the cluster again.
+void ClusterKeeper::compare(const net::PeerStatus& member) {
+  compared_at_ = loop_.now();
+  options_.announce(std::nullopt, [this, member](const Callers& callers) {
+    ask_all(addresses_around(member, callers.hosts), [this, member](const Rows& rows, const auto& /*silent*/) {
+      if (const auto rival = rival_of(member, rows); rival != rows.end()) {
+        options_.log(LogLevel::error, rival->peer +
+                                          " has this cluster's id, but other data and another leader. Stop the nodes "
+                                          "of the wrong one, delete their data, and start them with "
+                                          "--initial-cluster-state existing");
+      }
+      look_later(keeping_pause);
     });
+  });
+}
+
+// If another group of the same cluster has a leader, this one never gets its first.
+void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
+  ask_all(addresses_around(member, {}), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
+    const auto rival = rival_of(member, rows);
     if (rival == rows.end() && member.role == "incomplete") {
       return take(
           Wait{"it may have lost data, so it does not vote until the other members have elected a leader. If "

@@ -61,6 +61,7 @@ class ClusterKeeper {
 
   // With one.
   void keep(const net::PeerStatus& member);
+  void compare(const net::PeerStatus& member);
   void look_for_rivals(const net::PeerStatus& member);
   void introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then);
   void configure_store(const net::PeerStatus& member);
@@ -74,6 +75,7 @@ class ClusterKeeper {
   std::optional<Instant> could_found_;  // since when, without a break
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
+  Instant compared_at_;
   bool is_announced_ = true;  // perhaps by the owner of this object
   bool is_introduced_ = false;
   bool is_ready_ = false;
