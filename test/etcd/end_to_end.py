@@ -12,12 +12,14 @@ import re
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Callable
 
 from nodes import ALONE, BUILT, clusters, etcd_tools, link_etcd, need
 
 MODULE = "go.etcd.io/etcd/tests/v3"
 PLACE = BUILT / f"end-to-end-{clusters.ETCD}"
 LONGEST = 600  # seconds for a test
+IN_VAIN = 20  # for one that is known to wait for what never comes
 
 # The 45 of 316 tests that etcd itself does not pass in this way.
 NOT_RUN = {
@@ -81,7 +83,7 @@ class Package:
         listed = need([self.program, "-bin-dir", self.bin, "-test.list", pattern], cwd=self.sources / self.name)
         return [word for word in listed.split() if word.startswith("Test")]
 
-    def run(self, test: str, subtests: str) -> tuple[str, str]:
+    def run(self, test: str, subtests: str, seconds: int) -> tuple[str, str]:
         """Returns passed, skipped or failed, and a message. The log stays unless the test has passed."""
         log = self.logs / f"{test}.log"
         with tempfile.TemporaryDirectory() as scratch, open(log, "w") as out:
@@ -98,11 +100,11 @@ class Package:
                     stdin=subprocess.DEVNULL,
                     stdout=out,
                     stderr=out,
-                    timeout=LONGEST,
+                    timeout=seconds,
                     check=False,
                 ).returncode
             except subprocess.TimeoutExpired:
-                return "failed", f"did not end within {LONGEST} s; see {log}"
+                return "failed", f"did not end within {seconds} s; see {log}"
         ended = re.search(rf"^--- (PASS|SKIP): {test} ", log.read_text(errors="replace"), re.MULTILINE)
         if status != 0 or not ended:
             return "failed", f"see {log}"
@@ -112,7 +114,9 @@ class Package:
         return "passed", ""
 
 
-def run(name: str, system: str, logs: pathlib.Path, only: str | None, jobs: int) -> dict[str, tuple[str, str]]:
+def run(
+    name: str, system: str, logs: pathlib.Path, only: str | None, jobs: int, waits_in_vain: Callable[[str], bool]
+) -> dict[str, tuple[str, str]]:
     """Runs the tests of a package, or those that match `only`, a pattern of `go test -run`. Each result is added to
     the file `results` among the logs at once."""
     if not only:
@@ -124,7 +128,7 @@ def run(name: str, system: str, logs: pathlib.Path, only: str | None, jobs: int)
         tests = [test for test in package.tests(pattern) if only or is_run(test)]
 
         def run_one(test: str) -> tuple[str, str]:
-            result = package.run(test, slash + subtests)
+            result = package.run(test, slash + subtests, IN_VAIN if waits_in_vain(test) else LONGEST)
             with open(logs / "results", "a") as results:
                 print(test, result[0], file=results)
             return result

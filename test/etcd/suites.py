@@ -414,7 +414,11 @@ def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outc
 
     def run_them(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
         outcome = Outcome()
-        results = end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs)
+
+        def waits_in_vain(test: str) -> bool:
+            return arguments.system == "zraft" and (reason_of(f"etcd-{package}", test, 0) or "").startswith("waits")
+
+        results = end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs, waits_in_vain)
         for test, (result, message) in results.items():
             if result == "failed":
                 outcome.failed[test] = message
