@@ -69,6 +69,7 @@ class RevisionChecker {
   void on(const kv::EndLeases& ends, kv::Renewal, Instant now);
   void on(const kv::Compact& compact, kv::Renewal, Instant);
   void on(const kv::Configure& wanted, kv::Renewal, Instant);
+  void on(const kv::SetAlarm&, kv::Renewal, Instant) {}  // no client of the simulator sends one
   void on(const kv::Operations&, kv::Renewal, Instant) {}
   void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
   void end(std::int64_t lease);

@@ -58,6 +58,10 @@ TEST_F(ClusterCallsTest, ThereAreNoUsersAndNoRoles) {
   }
 }
 
+TEST_F(ClusterCallsTest, NoVersionIsATargetOfADowngrade) {
+  EXPECT_EQ(call("Maintenance/Downgrade")->end->text, "etcdserver: invalid downgrade target version");
+}
+
 // This node has the leader x, and the node b:1 has y.
 class TwoMembersTest : public ClusterCallsTest {
  protected:

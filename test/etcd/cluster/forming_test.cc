@@ -146,6 +146,16 @@ TEST(Forming, ALaterLogOfEtcdJoinsOnlyIfNothingAcknowledgedIsLost) {
   EXPECT_TRUE(std::holds_alternative<Join>(next_step(late, {elected(first)})));
 }
 
+TEST(Forming, AnUnusedMemberGivesWayOnlyToAGroupOfTheSameData) {
+  const net::PeerStatus imported = founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700));
+  net::PeerStatus twin = elected(founder(node_with_data(1, 5, 700), node_with_data(2, 5, 600)));
+  net::PeerStatus empty = elected(founder(empty_node(1), empty_node(2)));
+  twin.group_id = empty.group_id = {78};
+  EXPECT_TRUE(gives_way(imported, twin, {twin}));
+  EXPECT_FALSE(gives_way(imported, empty, {empty}));
+  EXPECT_FALSE(gives_way(imported, twin, {twin, elected(imported)}));
+}
+
 // Otherwise the group would replace the restored data by its own.
 TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
   Candidacy restored = node_with_data(2, 1, 3);

@@ -4,7 +4,6 @@
 #include "zraft/etcd/calls/cluster_calls.h"
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -29,7 +28,11 @@ constexpr Duration transfer_time = Duration::seconds(10);
 const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
 const Status no_role{Status::Code::failed_precondition, "etcdserver: role name not found"};
 
-constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON would leave out 0
+constexpr std::uint32_t hash_of_no_keys =
+    1'084'519'789;  // as in etcd; JSON would leave out 0const Status no_downgrade{Status::Code::failed_precondition,
+                    // "etcdserver: no inflight downgrade job"};
+const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
+
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
@@ -231,6 +234,11 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
   add_refused<pb::AuthRoleGetRequest, pb::AuthRoleGetResponse>(methods, "/etcdserverpb.Auth/RoleGet", no_role);
   add_refused<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>(methods, "/etcdserverpb.Auth/RoleDelete", no_role);
   add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
+  // No version of etcd reads the files of zraft. The way there is a snapshot.
+  add<pb::DowngradeRequest, pb::DowngradeResponse>(
+      methods, "/etcdserverpb.Maintenance/Downgrade", [](const auto& request, const auto& reply) {
+        reply.refuse(request.action() == pb::DowngradeRequest::CANCEL ? no_downgrade : no_target_version);
+      });
   // Memory of old revisions returns by itself.
   add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
                                                      [](const auto&, const auto& reply) { reply({}); });
@@ -246,13 +254,7 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
 }
 
 std::string instead_of(std::string_view method) {
-  static constexpr std::array<std::pair<std::string_view, std::string_view>, 2> commands{{
-      {"/etcdserverpb.Maintenance/Downgrade", "a group keeps its version until zraft upgrade"},
-      {"/etcdserverpb.Auth/", "use zraft role, and certificates for the clients"},
-  }};
-  const auto found =
-      std::ranges::find_if(commands, [method](const auto& one) { return method.starts_with(one.first); });
-  return found == commands.end() ? std::string() : std::string(found->second);
+  return method.starts_with("/etcdserverpb.Auth/") ? "use zraft role, and certificates for the clients" : "";
 }
 
 }  // namespace zraft::etcd

@@ -62,11 +62,13 @@ bool is_own_group(const Candidacy& own, const net::PeerStatus& row) {
 Step step_into(const Candidacy& own, const net::PeerStatus& row) {
   const ClusterNote note = cluster_note_of(row);
   if (own.has_data && note.first_index < own.committed) {
-    return Error{Code::conflict, "etcd has acknowledged writes up to index " + std::to_string(own.committed.value) +
-                                     " here, but the other nodes began with its data up to index " +
-                                     std::to_string(note.first_index.value) +
-                                     ". To begin again with all writes, stop all nodes and delete member/zraft on "
-                                     "each. To give these writes up, delete the folder member on this node"};
+    return Error{Code::conflict,
+                 "etcd has acknowledged writes up to index " + std::to_string(own.committed.value) +
+                     " here, but the other nodes began with its data up to index " +
+                     std::to_string(note.first_index.value) +
+                     ". To give these writes up, move the folder member of this node away. To keep them, and give up "
+                     "all writes since the swap, stop all nodes, move member/zraft away on each, and start this node "
+                     "before the others"};
   }
   const raft::Member* self = own_member(own, row.membership);
   if (self == nullptr) {
@@ -99,10 +101,12 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
                         .is_incomplete = is_incomplete}};
 }
 
-// Prefers a leader, then the longest log. A member that has just joined knows too little.
+// Prefers a group that counts on this node, then a leader, then the longest log. A member that has just joined knows
+// too little.
 Step join(const Candidacy& own, const Rows& rows) {
-  const net::PeerStatus& best = *std::ranges::max_element(rows, {}, [](const net::PeerStatus& row) {
-    return std::tuple(row.role == "leader", !row.leader.empty(), has_seen_election(row), row.last, ~row.group_id.value);
+  const net::PeerStatus& best = *std::ranges::max_element(rows, {}, [&own](const net::PeerStatus& row) {
+    return std::tuple(own_member(own, row.membership) != nullptr, row.role == "leader", !row.leader.empty(),
+                      has_seen_election(row), row.last, ~row.group_id.value);
   });
   if (best.last == raft::Index{}) return Wait{best.peer + " has joined the cluster, but has not received its data yet"};
   return step_into(own, best);
@@ -223,6 +227,18 @@ Step next_step(const Candidacy& own, const Rows& others) {
   if (is_expected) strangers += ". To join that cluster, start with --initial-cluster-state existing";
   if (auto* wait = std::get_if<Wait>(&step)) wait->why += strangers;
   return step;
+}
+
+// Two nodes have founded at the same time, or the member was waiting for a group that --force-new-cluster has ended.
+bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival, const Rows& others) {
+  const auto is_in_use = [&member](const net::PeerStatus& row) {
+    return row.group_id == member.group_id && has_seen_election(row);
+  };
+  if (is_in_use(member) || std::ranges::any_of(others, is_in_use)) return false;
+  const ClusterNote own = cluster_note_of(member);
+  const ClusterNote theirs = cluster_note_of(rival);
+  if (!own.is_imported) return !theirs.is_imported;
+  return has_same_origin({.last = {own.first_term, own.first_index}, .store_bytes = own.imported_bytes}, theirs);
 }
 
 // The term rises only when a majority has granted a pre-vote.

@@ -64,6 +64,11 @@ using Step = std::variant<Found, Join, Wait, Error>;
 // `others`: what the other nodes have answered, members and candidates.
 [[nodiscard]] Step next_step(const Candidacy& own, const std::vector<net::PeerStatus>& others);
 
+// Whether a member should be destroyed, so that its node can join the group of `rival`: another one of the same
+// cluster, which has a leader. `others`: what the nodes of its own group have answered.
+[[nodiscard]] bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival,
+                             const std::vector<net::PeerStatus>& others);
+
 // Whether the group of this member has had an election, as far as the member knows.
 [[nodiscard]] bool has_seen_election(const net::PeerStatus& member);
 

@@ -226,11 +226,11 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
                "too few of them have their data, restart one that has it with --force-new-cluster"});
     }
     if (rival == rows.end()) return look_later(is_ready_ ? keeping_pause : forming_pause);
-    if (has_seen_election(member)) {
-      return take(Wait{
-          rival->peer +
-          " has begun the cluster again, without the data of this node. To go on with this data, stop "
-          "the other nodes, delete theirs, and restart this one with --force-new-cluster. To give it up, delete it"});
+    if (!gives_way(member, *rival, rows)) {
+      return take(Wait{rival->peer +
+                       " has begun the cluster again, without the data of this node. To go on with this data, stop the "
+                       "nodes of that cluster and delete their data; if then no majority is left, restart this node "
+                       "with --force-new-cluster. To give it up, delete it"});
     }
     options_.own.joins_only = !options_.own.has_data;
     learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};

@@ -44,7 +44,9 @@ std::unexpected<Error> refusal_of_directory(const Error& error) {
   if (error.code != Code::corrupt && error.code != Code::not_found) return std::unexpected(error);
   return fail(Code::corrupt,
               error.text +
-                  ". Nothing was changed. Start etcd again and run `etcdctl snapshot save FILE` at a healthy member, "
+                  ". Nothing was changed. If a majority of the members has intact data, move the folder member of this "
+                  "node away: it then gets the data from them. Otherwise start etcd again and run `etcdctl snapshot "
+                  "save FILE`, "
                   "or take a backup. Then make new directories for all members with `etcdutl snapshot restore FILE`");
 }
 

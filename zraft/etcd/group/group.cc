@@ -353,7 +353,7 @@ void Group::learn_member(std::move_only_function<void()> then) {
     }
     member_ = there;
     cluster_id_ = cluster_note_of(there).id;
-    client_.learn(*status);
+    if (reply.leader.empty()) client_.learn(*status);  // otherwise the leader is not where the membership says
     learnt_ = loop_.now();
     return true;
   };
