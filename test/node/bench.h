@@ -141,11 +141,10 @@ class NodeBench : public ::testing::Test {
     options.core.group = raft::bench_group;
     options.core.self = {1};
     options.core.check_laws = true;
-    raft::Recovered recovered{.hard_state = setup.hard_state,
-                              .base = {},
-                              .entries = {},
-                              .snapshot = setup.snapshot,
-                              .applied = {setup.applied}};
+    raft::Recovered recovered;
+    recovered.hard_state = setup.hard_state;
+    recovered.snapshot = setup.snapshot;
+    recovered.applied = {setup.applied};
     for (const std::uint64_t term : setup.log) {
       const std::uint64_t index = recovered.entries.size() + 1;
       recovered.entries.push_back(index == 1 ? raft::membership_entry(term, 1, voters_up_to(setup.voters))

@@ -27,12 +27,10 @@ constexpr Duration transfer_time = Duration::seconds(10);
 
 const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
 const Status no_role{Status::Code::failed_precondition, "etcdserver: role name not found"};
-
-constexpr std::uint32_t hash_of_no_keys =
-    1'084'519'789;  // as in etcd; JSON would leave out 0const Status no_downgrade{Status::Code::failed_precondition,
-                    // "etcdserver: no inflight downgrade job"};
+const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
 
+constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON would leave out 0
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
