@@ -114,6 +114,7 @@ class Cluster {
   bool has(std::size_t n, const std::string& key) {
     const net::Reply reply =
         nodes[n].host->told(net::Query{"kv", net::Consistency::follower, encode(kv::Query(kv::Get{key}))});
+    EXPECT_EQ(reply.error.text, "") << status(n).role << " of " << status(n).leader;
     return reply.error.code == Code::ok &&
            std::holds_alternative<kv::Found>(*kv::decode_answer(std::get<net::Data>(reply.body).data));
   }
@@ -298,7 +299,7 @@ TEST(ClusterKeeper, OneClusterFormsAndKeepsItsWritesWhateverHappens) {
     }
     cluster.nodes[0].host->fabric.heal({});
     ASSERT_TRUE(cluster.becomes_ready());
-    cluster.run_ms(2'000);
+    cluster.run_ms(15'000);  // nodes that were ready before a partition connect again
     EXPECT_EQ(cluster.led.size(), 1U);
     for (const std::string& key : keys) EXPECT_TRUE(cluster.has(seed % cluster.nodes.size(), key)) << key;
   }
