@@ -203,8 +203,11 @@ TEST_F(InspectTest, ShowsPartialSnapshotsAndRemovesNothing) {
   {
     auto loop = std::move(*net::EventLoop::open());
     auto files = std::move(*storage::RealFiles::make(*loop, place_ / "data"));
-    const storage::SnapshotManifest manifest{
-        .group = group_id, .backend = "memory", .meta = {.last = {{2}, {9}}}, .files = {{"a", 5, {1}}}};
+    storage::SnapshotManifest manifest;
+    manifest.group = group_id;
+    manifest.backend = "memory";
+    manifest.meta.last = {{2}, {9}};
+    manifest.files = {{"a", 5, {1}}};
     ASSERT_TRUE(storage::IncomingSnapshot::begin(*files, "snapshots/0000000000000abc", manifest));
     ASSERT_TRUE(files->make_directory("snapshots/0000000000000abc/tmp-11-2"));
   }
