@@ -176,6 +176,7 @@ void ClusterKeeper::take(const Join& step) {
 }
 
 void ClusterKeeper::start(net::StartPeer peer) {
+  started_at_ = loop_.now();
   client_.ask(options_.own_address, std::move(peer), loop_.now() + start_time, [this](const net::Reply& reply) {
     const Code code = reply.error.code;
     if (code == Code::ok) return look_later({});
@@ -220,7 +221,7 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
 void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
   ask_all(addresses_around(member, {}), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
     const auto rival = rival_of(member, rows);
-    if (rival == rows.end() && member.role == "incomplete") {
+    if (rival == rows.end() && member.role == "incomplete" && loop_.now() - started_at_ > answer_time * 3) {
       return take(
           Wait{"it may have lost data, so it does not vote until the other members have elected a leader. If "
                "too few of them have their data, restart one that has it with --force-new-cluster"});

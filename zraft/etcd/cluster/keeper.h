@@ -76,7 +76,8 @@ class ClusterKeeper {
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
   Instant compared_at_;
-  bool is_announced_ = true;  // perhaps by the owner of this object
+  Instant started_at_ = loop_.now();  // of the member
+  bool is_announced_ = true;          // perhaps by the owner of this object
   bool is_introduced_ = false;
   bool is_ready_ = false;
   raft::Term configured_;  // the term in which this member, as the leader, has done so
