@@ -11,7 +11,7 @@ if ! git cat-file -e "$base^{commit}" 2>/dev/null; then
   exit 0
 fi
 tools/install_deps.sh build test clang lint
-added() { git diff --find-renames --diff-filter=A --name-only "$base" -- "$@"; }
+added() { git diff --find-renames=40% --diff-filter=A --name-only "$base" -- "$@"; }
 
 python3 -m venv build/lint
 build/lint/bin/pip --quiet install clang-tidy==23.1.7 ruff==0.17.8 mypy==2.5.0

@@ -165,8 +165,9 @@ void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
   if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
     body.consistency = net::Consistency::follower;
   }
-  group->node().query(std::move(body.data), mode_of(body.consistency), deadline, reply_later(*group, std::move(answer)),
-                      Duration::milliseconds(body.staleness_max_ms), body.after);
+  group->node().query(std::move(body.data), mode_of(body.consistency), deadline,
+                      reply_later(*group, std::move(answer)), Duration::milliseconds(body.staleness_max_ms),
+                      body.after);
 }
 
 void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
@@ -387,8 +388,9 @@ void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answ
                  const auto found = peers_.find(key);
                  net::Reply reply = reply_of(std::move(from.error));
                  if (reply.error.code == Code::ok) {
-                   reply.body = net::Watching{
-                       .data = std::move(from.data), .index = from.index, .watchable = std::move(from.watchable)};
+                   reply.body = net::Watching{.data = std::move(from.data),
+                                              .index = from.index,
+                                              .watchable = std::move(from.watchable)};
                  } else if (found != peers_.end()) {
                    reply.leader = found->second->hint_of(from.leader);
                  }

@@ -76,7 +76,7 @@ void ClusterKeeper::look() {
 }
 
 void ClusterKeeper::ask_all(std::vector<std::string> addresses,
-                            std::function<void(Rows, std::vector<std::string>)> then) {
+                            const std::function<void(Rows, std::vector<std::string>)>& then) {
   struct Round {
     std::size_t missing = 0;
     Rows rows;

@@ -49,7 +49,7 @@ class ClusterKeeper {
   void look();
   void look_later(Duration pause);
   // `then` gets the answers, and the nodes that gave none.
-  void ask_all(std::vector<std::string> addresses, std::function<void(Rows, std::vector<std::string>)> then);
+  void ask_all(std::vector<std::string> addresses, const std::function<void(Rows, std::vector<std::string>)>& then);
 
   // Without a member.
   void form(const Callers& callers);
