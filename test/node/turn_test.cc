@@ -187,8 +187,8 @@ TEST_F(NodeTurn, ClusterTimeNeverGoesBack) {
 // not block the loop.
 TEST_F(NodeTurn, AfterARestartTheStateMachineGetsTheWholeLogInSeveralTurns) {
   Setup setup{.voters = 1, .log = std::vector<std::uint64_t>(5000, 1), .hard_state = {{1}, raft::NodeId{1}}};
-  make(std::move(setup));
   log.is_prompt = false;
+  make(std::move(setup));
   loop.advance(Duration::milliseconds(1));
   log.complete();  // the vote for itself
   loop.run();

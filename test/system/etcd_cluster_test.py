@@ -79,7 +79,7 @@ class EtcdClusterTest(SystemTest):
         self.assertIn("in sync with leader", first.run("member", "promote", f"{added:x}").stderr)
         second.flags = [f"{first.flags[0]},second={second.peer_url}", "--initial-cluster-state=existing"]
         self.start_all([second])
-        first.ask("member", "promote", f"{added:x}")
+        self.assertIn("promoted", first.run("member", "promote", f"{added:x}", "-w", "simple").stdout)
         listed = {"ID": added, "name": "second", "peerURLs": [second.peer_url], "clientURLs": [second.url]}
         self.assertIn(listed, first.members())
 

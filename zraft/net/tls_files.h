@@ -32,8 +32,8 @@ struct TlsRules {
   // The versions of TLS.
   enum class Versions : std::uint8_t { only_1_3, from_1_2, only_1_2 };
 
-  Identity identity = Identity::node;
-  Versions versions = Versions::only_1_3;
+  Identity identity = Identity::node;           // of nodes
+  Versions versions = Versions::only_1_3;       // that are allowed
   std::vector<std::string> ciphers = {};        // of TLS 1.2, by their names at IANA; empty: those with ECDHE
   std::string connect_cert = {};                // replaces TlsFiles::cert when this side connects; empty: none
   std::string connect_key = {};                 // the private key of this certificate

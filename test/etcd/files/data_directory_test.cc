@@ -140,7 +140,7 @@ TEST_F(EtcdDirectory, TakesTheDatabaseThatTheLeaderHasSent) {
   wal_.commit(16);
   request("put { key: 'later' }");
   const Error lost = survey(saved(), nullptr).error();
-  EXPECT_NE(lost.text.find("it lacks the entry 1. Nothing was changed. Start etcd"), std::string::npos) << lost.text;
+  EXPECT_NE(lost.text.find("it lacks the entry 1. Nothing was changed. If"), std::string::npos) << lost.text;
   write("member/snap/0000000000000010.snap.db", sent.bytes());
   ASSERT_EQ(import(), Result<>());
   EXPECT_EQ(history(), "2+sent 3+later ");
