@@ -136,7 +136,7 @@ class EtcdClusterTest(SystemTest):
         members[0].stop()
         members[0].program = [REAL_ETCD]
         members[0].start()
-        members[0].says("listening for peers")
+        members[0].says("serving peer traffic")
         members[0].kill()
         members[0].program = ZRAFT
         members[0].start()
