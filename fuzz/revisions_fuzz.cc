@@ -24,7 +24,7 @@ void expect_one_form(BytesView input, Result<Value> (*decode)(BytesView)) {
   if (value) CHECK(decode(input) == value, "the same bytes are the same value");
 }
 
-void feed(machines::MemoryKv& store, std::uint64_t index, BytesView command) {
+void feed(machines::MemoryKv& store, std::uint16_t version, std::uint64_t index, BytesView command) {
   static_cast<void>(store.large_state()->is_long_command(command));
   const ClusterTime time{Duration::seconds(static_cast<std::int64_t>(index * index)).ns};
   const node::Applied applied = store.apply({.index = {index}, .time = time, .data = command});
@@ -37,19 +37,19 @@ void feed(machines::MemoryKv& store, std::uint64_t index, BytesView command) {
   const auto* refusal = std::get_if<kv::Refusal>(&*outcome);
   CHECK(refusal == nullptr || applied.changes.empty(), "a refused command has changed nothing");
   const bool is_understood = refusal == nullptr || refusal->why != kv::Refusal::Why::no_revisions;
-  const bool is_early = kv::is_configure(command) && !store.large_state()->usage().default_quota;
+  const bool is_early = store.version_needed(command) > version;
   CHECK(is_understood == (kv::decode_revision_command(command) && !is_early),
         "exactly the valid commands are understood");
 }
 
 // A key with a past, a deleted key, and a lease with a key.
-void feed_history(machines::MemoryKv& store) {
-  feed(store, 1, kv::encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 10})));
-  feed(store, 2, kv::encode(kv::Command(kv::Put{"k", "v1"})));
+void feed_history(machines::MemoryKv& store, std::uint16_t version) {
+  feed(store, version, 1, kv::encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 10})));
+  feed(store, version, 2, kv::encode(kv::Command(kv::Put{"k", "v1"})));
   const kv::Operation put{kv::PutOperation{.key = "k", .value = "v2", .lease = 7}};
-  feed(store, 3, kv::encode(kv::RevisionCommand(kv::Operations{.then = {put}})));
-  feed(store, 4, kv::encode(kv::Command(kv::Put{"gone", "v"})));
-  feed(store, 5, kv::encode(kv::Command(kv::Delete{"gone"})));
+  feed(store, version, 3, kv::encode(kv::RevisionCommand(kv::Operations{.then = {put}})));
+  feed(store, version, 4, kv::encode(kv::Command(kv::Put{"gone", "v"})));
+  feed(store, version, 5, kv::encode(kv::Command(kv::Delete{"gone"})));
 }
 
 void expect_same_after_a_snapshot(machines::MemoryKv& store) {
@@ -70,12 +70,12 @@ void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t ve
   machines::MemoryKv other({}, revisions);
   for (machines::MemoryKv* each : {&store, &other}) {
     each->begin_entry({.index = {1}, .time = {}, .version = version});
-    feed_history(*each);
-    feed(*each, 6, kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 800})));
+    feed_history(*each, version);
+    feed(*each, version, 6, kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 800})));
     // Whoever lets an invalid command into the log, all members do the same with it.
     static_cast<void>(each->admit(input));
-    feed(*each, 7, input);
-    feed(*each, 8, input);
+    feed(*each, version, 7, input);
+    feed(*each, version, 8, input);
   }
   CHECK(store.state_digest() == other.state_digest(), "the same commands make the same store");
   expect_same_after_a_snapshot(store);
@@ -99,7 +99,7 @@ void run(BytesView input) {
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
   run_stores(input, machines::Revisions::index, kv::version_of_restores);
   run_stores(input, machines::Revisions::index, kv::version_of_settings);
-  run_stores(input, machines::Revisions::counted, kv::version_of_settings);
+  run_stores(input, machines::Revisions::counted, kv::version_of_alarms);
 }
 
 }  // namespace
