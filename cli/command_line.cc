@@ -394,8 +394,13 @@ class Grammar {
     look->add_option(is_log ? "--log-dir" : "--snapshot-dir", words_.inspect.apart,
                      is_log ? "log_dir of that node, if set." : "snapshot_dir of that node, if set.")
         ->type_name("DIR");
+    if (what == Inspect::What::log_dump) {
+      look->add_flag("--payloads", words_.inspect.with_payloads, "Print the bytes of each entry too, in hexadecimal.");
+    }
     on(look, {.group = is_log ? Group::option_or_all : Group::option, .action = [what](const Words& words) {
-                return Inspect{.what = what, .data = words.inspect.data, .apart = words.inspect.apart};
+                Inspect inspect = words.inspect;
+                inspect.what = what;
+                return inspect;
               }});
   }
 

@@ -110,6 +110,7 @@ struct Inspect {
   What what = What::log_dump;
   std::string data;
   std::string apart;  // its log_dir or snapshot_dir; empty: the same as `data`
+  bool with_payloads = false;
 };
 
 // Writes a backup to a new file.

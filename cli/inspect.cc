@@ -213,8 +213,8 @@ Outcome run_on_log(const Command& command, const Inspect& inspect) {
     return failed(command, {Code::not_found, inspect.data + ": no group " + command.group});
   }
   const bool is_json = command.format == Format::json;
-  return told(command, is_json ? "" : dump_text(*found, command.group), is_json ? dump_json(*found, command.group) : "",
-              damages);
+  const DumpOptions options{.group = command.group, .with_payloads = inspect.with_payloads};
+  return told(command, is_json ? "" : dump_text(*found, options), is_json ? dump_json(*found, options) : "", damages);
 }
 
 }  // namespace

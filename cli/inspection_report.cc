@@ -4,6 +4,7 @@
 #include "cli/inspection_report.h"
 
 #include <algorithm>
+#include <string_view>
 #include <tuple>
 
 #include "zraft/client/json.h"
@@ -74,7 +75,17 @@ std::uint64_t batches_in(const LogReport& found) {
   return found.log.segments.empty() ? 0 : found.log.segments.back().sequence;
 }
 
-std::string log_text(const LogReport& found, const std::string& wanted) {
+std::string payload_text(const raft::Record& entry) {
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text;
+  for (const char byte : entry.payload()) {
+    text += digits[static_cast<std::uint8_t>(byte) >> 4];
+    text += digits[static_cast<std::uint8_t>(byte) & 15];
+  }
+  return text;
+}
+
+std::string log_text(const LogReport& found, const DumpOptions& options) {
   Rows segments{{"SEGMENT", "BYTES", "END", "LAST_BATCH"}};
   for (const auto& segment : found.log.segments) {
     segments.push_back({std::to_string(segment.number), std::to_string(segment.size), std::to_string(segment.end),
@@ -82,7 +93,8 @@ std::string log_text(const LogReport& found, const std::string& wanted) {
   }
   Rows groups{{"GROUP", "PEER", "LOG", "TERM", "VOTE", "BASE", "LAST", "ENTRIES"}};
   Rows entries{{"GROUP", "INDEX", "TERM", "TYPE", "BYTES", "TIME"}};
-  for (const Group& group : groups_of(found, wanted)) {
+  if (options.with_payloads) entries.back().emplace_back("PAYLOAD");
+  for (const Group& group : groups_of(found, options.group)) {
     const raft::HardState& hard = group.state->hard_state;
     groups.push_back({group.name, group.peer, storage::hex(group.log.value), std::to_string(hard.term.value),
                       hard.vote ? std::to_string(hard.vote->value) : "", text_of(group.state->base.last),
@@ -90,6 +102,7 @@ std::string log_text(const LogReport& found, const std::string& wanted) {
     for (const raft::Record& entry : group.state->entries) {
       entries.push_back({group.name, std::to_string(entry.index().value), std::to_string(entry.term().value),
                          name_of(entry.type()), std::to_string(entry.payload().size()), text_of(entry.time())});
+      if (options.with_payloads) entries.back().push_back(payload_text(entry));
     }
   }
   std::string text = found.directory + "\n\n" + table(segments) + "\n" + table(groups) + "\n" + table(entries) + "\n";
@@ -125,7 +138,7 @@ Json json_of(const Group& group, const raft::Record& entry) {
           {"time_ns", entry.time().ns}};
 }
 
-std::string json_of(const LogReport& found, const std::string& wanted) {
+std::string json_of(const LogReport& found, const DumpOptions& options) {
   std::string text;
   for (const auto& segment : found.log.segments) {
     text += line_of({{"kind", "segment"},
@@ -135,9 +148,13 @@ std::string json_of(const LogReport& found, const std::string& wanted) {
                      {"end", segment.end},
                      {"last_batch", segment.sequence}});
   }
-  for (const Group& group : groups_of(found, wanted)) {
+  for (const Group& group : groups_of(found, options.group)) {
     text += line_of(json_of(found, group));
-    for (const raft::Record& entry : group.state->entries) text += line_of(json_of(group, entry));
+    for (const raft::Record& entry : group.state->entries) {
+      Json json = json_of(group, entry);
+      if (options.with_payloads) json["payload"] = payload_text(entry);
+      text += line_of(json);
+    }
   }
   const auto add = [&](const char* kind, const std::vector<std::string>& lines) {
     for (const std::string& line : lines) {
@@ -173,15 +190,15 @@ Json json_of(const SnapshotReport& found) {
 
 }  // namespace
 
-std::string dump_text(const std::vector<LogReport>& found, const std::string& group) {
+std::string dump_text(const std::vector<LogReport>& found, const DumpOptions& options) {
   std::string text;
-  for (const LogReport& one : found) text += log_text(one, group);
+  for (const LogReport& one : found) text += log_text(one, options);
   return text;
 }
 
-std::string dump_json(const std::vector<LogReport>& found, const std::string& group) {
+std::string dump_json(const std::vector<LogReport>& found, const DumpOptions& options) {
   std::string text;
-  for (const LogReport& one : found) text += json_of(one, group);
+  for (const LogReport& one : found) text += json_of(one, options);
   return text;
 }
 

@@ -32,9 +32,14 @@ struct SnapshotReport {
   std::string damage;                                 // one sentence; empty: no damage
 };
 
-// Prints segments, groups and entries. `group` selects one group; empty: all groups. JSON: one line for each.
-[[nodiscard]] std::string dump_text(const std::vector<LogReport>& found, const std::string& group);
-[[nodiscard]] std::string dump_json(const std::vector<LogReport>& found, const std::string& group);
+struct DumpOptions {
+  std::string group;  // empty: all groups
+  bool with_payloads = false;
+};
+
+// Prints segments, groups and entries. JSON: one line for each.
+[[nodiscard]] std::string dump_text(const std::vector<LogReport>& found, const DumpOptions& options);
+[[nodiscard]] std::string dump_json(const std::vector<LogReport>& found, const DumpOptions& options);
 // Prints a summary for each log, as a table or as one line of JSON.
 [[nodiscard]] std::string logs_text(const std::vector<LogReport>& found);
 [[nodiscard]] std::string logs_json(const std::vector<LogReport>& found);

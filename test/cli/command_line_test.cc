@@ -296,6 +296,8 @@ TEST_F(CommandLineTest, ParsesTheInspectionOfAStoppedNodeWhichNeedsNoNode) {
   EXPECT_EQ(dump.what, Inspect::What::log_dump);
   EXPECT_EQ(dump.data, "d");
   EXPECT_EQ(dump.apart, "l");
+  EXPECT_FALSE(dump.with_payloads);
+  EXPECT_TRUE(action<Inspect>({"log", "dump", "d", "--payloads"}).with_payloads);
   EXPECT_EQ(action<Inspect>({"log", "verify", "d"}).what, Inspect::What::log_verify);
   EXPECT_EQ(action<Inspect>({"snapshot", "ls", "d"}).what, Inspect::What::snapshot_ls);
   const auto verify = action<Inspect>({"snapshot", "verify", "--snapshot-dir", "s", "d"});

@@ -135,6 +135,15 @@ TEST_F(InspectTest, ShowsTheContentsOfTheLog) {
   EXPECT_EQ(ask(What::log_dump, Format::table, "other").status, Exit::refused);
 }
 
+TEST_F(InspectTest, ShowsPayloadsOnlyOnRequest) {
+  EXPECT_EQ(ask(What::log_dump).out.find("68656c6c6f"), std::string::npos);
+  const Inspect inspect{.what = What::log_dump, .data = place_ / "data", .apart = {}, .with_payloads = true};
+  Command command;
+  has(run_inspect(command, inspect).out, "1.234s  68656c6c6f\n");
+  command.format = Format::json;
+  has(run_inspect(command, inspect).out, R"("bytes":5,"time_ns":1234567890,"payload":"68656c6c6f"})");
+}
+
 TEST_F(InspectTest, ReportsNoDamageInIntactFilesAndChangesNothing) {
   const auto before = everything();
   const Outcome log = ask(What::log_verify);
