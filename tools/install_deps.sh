@@ -5,7 +5,7 @@
 # nothing and needs neither root nor a network.
 #
 #   tools/install_deps.sh [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [etcd_test] [aarch64]      (no group: build)
+#     [package_test] [etcd_test] [go] [aarch64]      (no group: build)
 set -euo pipefail
 
 build=(g++ cmake ninja-build ccache libssl-dev liburing-dev libcli11-dev libbrotli-dev
@@ -22,6 +22,7 @@ etcd_test=(iproute2 python3-yaml)
 bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
+go=(golang-go ca-certificates)
 aarch64=(cmake ninja-build g++-aarch64-linux-gnu googletest qemu-user)
 
 wanted=()
@@ -35,6 +36,7 @@ for group in "${@:-build}"; do
     bench) wanted+=("${bench[@]}") ;;
     micro) wanted+=("${micro[@]}") ;;
     profile) wanted+=("${profile[@]}") ;;
+    go) wanted+=("${go[@]}") ;;
     aarch64) wanted+=("${aarch64[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
