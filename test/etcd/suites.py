@@ -5,7 +5,7 @@
 # from the package registries into build/etcd, which stays for the next run.
 #
 #   test/etcd/suites.py [--system etcd] [--kill SECONDS] [SUITE...]        (make test-etcd LEADER_KILLS=10)
-#   test/etcd/suites.py etcd-common --run '^TestKVPut$/NoTLS'              (one of etcd's own tests)
+#   test/etcd/suites.py etcd-common --run '^TestKVPut$/NoTLS'              (make test-etcd SUITE=etcd-common RUN=...)
 #
 # --system etcd runs them on a real etcd: what fails there too is no fault of zraft. --kill kills the leader every
 # SECONDS, and restarts it. Prints each test that failed, with the reason if known_failures.toml has one. The exit
@@ -31,7 +31,9 @@ from dataclasses import dataclass, field
 
 import end_to_end
 import kubernetes
+import kubernetes_storage
 import patroni
+import robustness
 from nodes import ALONE, BUILT, Cluster, LeaderKiller, clusters, etcd_tools, need, start_restarter
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -409,24 +411,34 @@ SUITES: dict[str, Callable[[Cluster, pathlib.Path], Outcome]] = {
 KILL_THEMSELVES = ("postgresql", "kube-apiserver")  # the leader, with or without --kill
 
 
+def outcome_of(results: dict[str, tuple[str, str]]) -> Outcome:
+    """Each result is passed, skipped or failed, with a message."""
+    outcome = Outcome()
+    for test, (result, message) in results.items():
+        if result == "failed":
+            outcome.failed[test] = message
+        else:
+            (outcome.passed if result == "passed" else outcome.skipped).append(test)
+    return outcome
+
+
 def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
     """The end-to-end tests in one package of etcd."""
 
     def run_them(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
-        outcome = Outcome()
-
         def waits_in_vain(test: str) -> bool:
             return arguments.system == "zraft" and (reason_of(f"etcd-{package}", test, 0) or "").startswith("waits")
 
-        results = end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs, waits_in_vain)
-        for test, (result, message) in results.items():
-            if result == "failed":
-                outcome.failed[test] = message
-            else:
-                (outcome.passed if result == "passed" else outcome.skipped).append(test)
-        return outcome
+        return outcome_of(end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs, waits_in_vain))
 
     return run_them
+
+
+def storage_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
+    """The tests in one package of Kubernetes' storage layer."""
+    return lambda arguments, logs: outcome_of(
+        kubernetes_storage.run(package, arguments.system, logs, arguments.run, arguments.jobs)
+    )
 
 
 def deployments(*tests: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
@@ -461,13 +473,25 @@ def swap_under_patroni(arguments: argparse.Namespace, logs: pathlib.Path) -> Out
     return outcome
 
 
+def robustness_rounds(arguments: argparse.Namespace, logs: pathlib.Path) -> Outcome:
+    passed, failed = robustness.run(arguments.system, logs)
+    return Outcome(passed, [], failed)
+
+
+# --run and --jobs apply to these.
+SELECTABLE_SUITES = {
+    "etcd-common": own_tests("common"),
+    "etcd-e2e": own_tests("e2e"),
+    "kubernetes-etcd3": storage_tests("etcd3"),
+    "kubernetes-cacher": storage_tests("cacher"),
+}
 # These start the program `etcd` themselves, so --kill does not apply.
 STARTING_SUITES: dict[str, Callable[[argparse.Namespace, pathlib.Path], Outcome]] = {
     "deployments": deployments("kubeadm", "kubeadm_join", "compose", "stateful_set"),
     "swap-kubernetes": deployments("swap_all_at_once", "swap_one_then_the_rest", "swap_one_by_one"),
     "swap-patroni": swap_under_patroni,
-    "etcd-common": own_tests("common"),
-    "etcd-e2e": own_tests("e2e"),
+    **SELECTABLE_SUITES,
+    "robustness": robustness_rounds,
 }
 
 
@@ -493,16 +517,18 @@ def report(suite: str, outcome: Outcome, seconds: float, killed: int) -> bool:
 
 
 def main() -> None:
-    names = [*SUITES, *STARTING_SUITES]
+    names, selectable = [*SUITES, *STARTING_SUITES], ", ".join(SELECTABLE_SUITES)
     parser = argparse.ArgumentParser(description="Run the tests of etcd and of its client libraries on zraft.")
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"default: all of {', '.join(names)}")
     parser.add_argument("--system", choices=("zraft", "etcd"), default="zraft")
     parser.add_argument("--kill", type=float, default=0, metavar="SECONDS", help="kill the leader every SECONDS")
-    parser.add_argument("--run", metavar="PATTERN", help="only these of etcd's own tests, as for `go test -run`")
-    parser.add_argument("--jobs", type=int, default=4, help="how many of etcd's own tests run at once (default: 4)")
+    parser.add_argument("--run", metavar="PATTERN", help=f"run only these tests of {selectable}, as `go test -run`")
+    parser.add_argument("--jobs", type=int, default=4, help="run so many tests of these suites at once (default: 4)")
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(names):
         parser.error(f"there is no suite {', '.join(unknown)}")
+    if arguments.run and set(arguments.suites) - set(SELECTABLE_SUITES):
+        parser.error(f"--run applies only to {selectable}")
     BUILT.mkdir(parents=True, exist_ok=True)
     is_unknown, count = False, 0
     for suite in arguments.suites or (["etcd-common", "etcd-e2e"] if arguments.run else names):
