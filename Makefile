@@ -8,6 +8,8 @@ MINUTES ?= 2
 SECONDS_EACH ?= 10
 FROM ?=
 LEADER_KILLS ?=
+SUITE ?=
+RUN ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
@@ -22,6 +24,7 @@ help:
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
+	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
 	@echo "make test-aarch64  cross-compile the tests of base and storage, and run them under qemu-user"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
@@ -78,16 +81,23 @@ test-upgrade:
 		cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/upgrade_test.py build/upgrade/build/release/bin build/release/bin
 
-# The tests come from the registries of their languages, into build/etcd.
+# The tests come from the registries of their languages, into build/etcd. RUN is a regular expression, so it reaches
+# the script without expansion by make or the shell.
+unexport RUN
+WITH_GO = PATH=$$(tools/install_go.sh):$$PATH
+test-etcd: export TEST_PATTERN := $(value RUN)
 test-etcd:
 	@tools/install_deps.sh build test etcd_test
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
-	@test/etcd/beside.py
-	@test/etcd/restore.py
-	@test/etcd/move_in.py
+ifeq ($(SUITE)$(value RUN),)
+	@$(WITH_GO) test/etcd/beside.py
+	@$(WITH_GO) test/etcd/restore.py
+	@$(WITH_GO) test/etcd/move_in.py
 	@REAL_ETCD=$$(echo build/etcd/programs-*/etcd) python3 test/system/etcd_cluster_test.py
-	@test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS))
+endif
+	@$(WITH_GO) test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS)) \
+		$(if $(value RUN),--run "$$TEST_PATTERN") $(SUITE)
 
 test-aarch64:
 	@tools/install_deps.sh aarch64
