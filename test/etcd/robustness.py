@@ -37,7 +37,7 @@ MUTANTS = {
     "reads_a_follower_does_not_wait_for_the_index": "linearizability",
     "P74_a_retry_is_applied_again": "linearizability",
 }
-MUTANT_SECONDS = 600
+MUTANT_SECONDS = 1200  # about one round in ten shows the stale read
 
 
 @dataclass
