@@ -225,6 +225,20 @@ TEST(Pitfall, P39_ALeaseBeginsWhenTheHeartbeatWasSent) {
   EXPECT_FALSE(bench->has_lease(sent + Duration::milliseconds(270)));
 }
 
+TEST(Reads, AFollowerCommitsTheReadIndexIfItHasThatEntryOfTheLeader) {
+  OneCore bench({.log = {1, 1, 1}, .hard_state = {{1}, {}}});
+  bench.append(2, 2, at(1, 1), {});
+  const auto read_at = [&bench](std::uint64_t index) {
+    bench.give(ReadBarrier{{index}, ReadFrom::anywhere});
+    bench.receive(2, 2, ReadIndex{bench.sent_to<RequestReadIndex>(2)->attempt, {index}});
+    return bench->commit();
+  };
+  EXPECT_LT(read_at(2), Index{2}) << "its entry 2 is of another leader";
+  bench.append(2, 2, at(1, 1), {entry(2, 2), entry(2, 3)});
+  EXPECT_EQ(read_at(3), Index{3});
+  EXPECT_EQ(read_at(4), Index{3});
+}
+
 TEST(Pitfall, P38_ALaterReadAtAFollowerWaitsForTheNextAnswer) {
   OneCore bench = following();
   bench.give(ReadBarrier{{1}, ReadFrom::anywhere});
