@@ -158,6 +158,10 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
                                                      "upgrade all its nodes, then run zraft upgrade " + command.group});
     }
     const Result<Bytes> done = client.propose(kv::encode(kv::RevisionCommand(store.wanted)), command.timeout);
+    const auto outcome = kv::decode_revision_outcome(done.value_or(""));
+    if (const auto* denied = outcome ? std::get_if<kv::Denied>(&*outcome) : nullptr) {
+      return failed(command, kv::error_of(denied->why));
+    }
     status = done ? read_store(command, client) : fail(done);
   }
   if (!status) return failed(command, status.error());

@@ -2,7 +2,8 @@
 //
 // The messages about revisions and leases. All four decoders get the same bytes. Two stores also get them as a command
 // and as a query, and must return the same valid answers. The snapshot of one must make the same store again.
-// The stores are of both kinds, before version 7, and with a quota that is nearly used up.
+// The stores are of both kinds, before version 7, and with a quota that is nearly used up. Another one has
+// users.
 #include "fuzz/fuzzer.h"
 #include "test/machines/memory_snapshot.h"
 #include "zraft/kv/messages.h"
@@ -90,6 +91,37 @@ void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t ve
   CHECK(kv::decode_revision_answer(queried->result).has_value(), "the store's answers are of the language");
 }
 
+// Alice may read and write the key `j` only, so nothing that she sends may change or tell the key `k`.
+void run_with_users(BytesView input) {
+  machines::MemoryKv store({}, machines::Revisions::counted);
+  store.begin_entry({.index = {1}, .time = {}, .version = kv::version_of_accounts});
+  feed_history(store, kv::version_of_accounts);
+  const Bytes secret = "a secret that no input guesses, \x8f\x31\xc7";
+  const kv::Operation put{kv::PutOperation{.key = "k", .value = secret, .lease = 7}};
+  std::uint64_t index = 5;
+  const auto apply = [&](BytesView command) { return store.apply({.index = {++index}, .time = {}, .data = command}); };
+  apply(kv::encode(kv::RevisionCommand(kv::Operations{.then = {put}})));
+  for (const kv::ChangeAccounts& change : std::initializer_list<kv::ChangeAccounts>{
+           {kv::AddUser{"root", secret}},
+           {kv::GrantRole{"root", "root"}},
+           {kv::AddUser{"alice", "h"}},
+           {kv::AddRole{"app"}},
+           {kv::GrantRole{"alice", "app"}},
+           {kv::GrantPermission{"app", {kv::Permission::Type::read_write, {.key = "j"}}}},
+           {kv::SetAuthentication{true}}}) {
+    apply(kv::encode(kv::RevisionCommand(change)));
+  }
+  const Bytes sent = kv::signed_by({.kind = kv::Caller::Kind::user, .name = "alice"}, input);
+  const node::Applied applied = apply(sent);
+  for (const node::Change& change : applied.changes) CHECK(change.key == "j", "a user changes only her keys");
+  const auto queried = store.query(sent);
+  const bool is_told = applied.result.contains(secret) || (queried && queried->result.contains(secret));
+  CHECK(!is_told || input.contains(secret), "a user reads only her keys");
+  CHECK(store.large_state()->usage().account_changes == 7, "only root changes the accounts");
+  apply(kv::signed_by({.kind = kv::Caller::Kind::node}, input));
+  expect_same_after_a_snapshot(store);
+}
+
 void run(BytesView input) {
   expect_one_form(input, kv::decode_revision_command);
   expect_one_form(input, kv::decode_revision_outcome);
@@ -99,7 +131,8 @@ void run(BytesView input) {
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
   run_stores(input, machines::Revisions::index, kv::version_of_restores);
   run_stores(input, machines::Revisions::index, kv::version_of_settings);
-  run_stores(input, machines::Revisions::counted, kv::version_of_alarms);
+  run_stores(input, machines::Revisions::counted, kv::version_of_accounts);
+  run_with_users(input);
 }
 
 }  // namespace

@@ -94,6 +94,7 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
     return {};
   };
   const auto open_etcd = [&, settings]() -> Result<> {
+    const LogSink header_log = settings.logs_etcd_headers ? server::log_to_stderr(server::LogFormat::text) : nullptr;
     auto front_end = etcd::FrontEnd::start({.listen = settings.etcd_listen,
                                             .directory = settings.host.data_dir,
                                             .limits = settings.etcd,
@@ -101,7 +102,9 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::
                                             .metrics_listen = settings.etcd_metrics_listen,
                                             .has_json = settings.has_etcd_json,
                                             .cluster = settings.cluster,
-                                            .tls = ends.etcd_tls},
+                                            .tls = ends.etcd_tls,
+                                            .auth = settings.auth,
+                                            .header_log = header_log},
                                            host);
     if (!front_end) return fail(front_end);
     const std::lock_guard lock(ends.opening);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "zraft/etcd/auth_settings.h"
 #include "zraft/etcd/cluster_settings.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
@@ -23,6 +24,7 @@ struct Settings {
   host::EmbedOptions host;
   machines::KvLimits kv;
   etcd::ClusterSettings cluster;
+  etcd::AuthSettings auth;
   etcd::PortLimits etcd;
   // Together the address for snapshots. in_force() copies it to EmbedOptions::host.snapshot_listen.
   std::string snapshot_listener_addr;        // without a port; empty: the host of `listen`
@@ -35,6 +37,7 @@ struct Settings {
   net::TlsRules etcd_tls_rules = {.identity = net::TlsRules::Identity::server_address};
   int tls_auto_days = 365;
   bool has_etcd_json = true;
+  bool logs_etcd_headers = false;
   bool are_ports_required = false;
   bool insecure = false;     // listen on other addresses than loopback without TLS
   LogLevel log_level = LogLevel::info;

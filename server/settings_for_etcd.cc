@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings with which a node takes the place of an etcd: how it finds its cluster, and the data that it begins
-// with. See settings_table.cc for their form.
+// The settings with which a node takes the place of an etcd: how it finds its cluster, the data that it begins
+// with, and how users log in. See settings_table.cc for their form.
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "server/setting_kinds.h"
+#include "zraft/etcd/auth/passwords.h"
 
 namespace zraft::server {
 namespace {
@@ -40,6 +41,35 @@ Setting retention(const Words& words) {
   made.show = [](const Settings& settings) {
     const std::optional<kv::Retention>& chosen = settings.cluster.retention;
     return toml_string(chosen ? std::to_string(chosen->amount) + (chosen->by == By::age ? "s" : "") : "");
+  };
+  return made;
+}
+
+Setting tokens(const Words& words) {
+  Setting made = text(words, [](Settings& s) -> auto& { return s.auth.tokens; });
+  made.set = [](Settings& settings, std::string_view value) -> Result<> {
+    const auto is_one_of = [](std::string_view word, std::initializer_list<std::string_view> all) {
+      return std::ranges::find(all, word) != all.end();
+    };
+    const bool has_size = is_one_of(value.substr(0, 2), {"HS", "RS", "PS", "ES"});
+    if (has_size ? !is_one_of(value.substr(2), {"256", "384", "512"})
+                 : !is_one_of(value, {"simple", "none", "EdDSA"})) {
+      return fail(Code::bad_request, "invalid value \"" + std::string(value) +
+                                         "\": use simple, none, EdDSA, or HS, RS, PS or ES with 256, 384 or 512");
+    }
+    settings.auth.tokens = value;
+    return {};
+  };
+  return made;
+}
+
+Setting bcrypt_cost(const Words& words) {
+  Setting made = count(words, etcd::bcrypt_cost_max, [](Settings& s) -> auto& { return s.auth.bcrypt_cost; });
+  made.set = [](Settings& settings, std::string_view value) -> Result<> {
+    const auto cost = parse_number(value, etcd::bcrypt_cost_min, etcd::bcrypt_cost_max);
+    if (!cost) return fail(cost);
+    settings.auth.bcrypt_cost = static_cast<std::size_t>(*cost);
+    return {};
   };
   return made;
 }
@@ -84,6 +114,26 @@ std::vector<Setting> settings_for_etcd() {
             [](Settings& s) -> auto& { return s.cluster.quota_bytes; }),
       retention({"retention", "AMOUNT", "History that the group kv keeps: a number of revisions, or an age such as 8h.",
                  "It needs initial_cluster. Empty: the retention stays as it is."}),
+      boolean({"etcd_log_headers", "", "Write the header fields of HTTP/2 on the etcd port to stderr, without secrets.",
+               ""},
+              [](Settings& s) -> auto& { return s.logs_etcd_headers; }),
+      boolean({"peers_only", "", "Serve only other nodes on listen.",
+               "Clients of zraft can then read the status and upgrade a group, and nothing else."},
+              [](Settings& s) -> auto& { return s.host.host.serves_only_peers; }),
+      tokens({"etcd_tokens", "KIND",
+              "Tokens for the users of etcd: simple, none, or an algorithm of JWT such as RS256.", ""}),
+      count({"etcd_token_seconds", "N", "Lifetime of a token. That of a simple token begins again with each use.", ""},
+            1'000'000'000, [](Settings& s) -> auto& { return s.auth.token_seconds; }),
+      text({"etcd_jwt_private_key", "FILE", "Key that signs a JWT, in PEM. For HS256 and the like, the secret.", ""},
+           [](Settings& s) -> auto& { return s.auth.private_key; }),
+      text({"etcd_jwt_public_key", "FILE", "Key that verifies a JWT, in PEM. Empty: it follows from the private key.",
+            ""},
+           [](Settings& s) -> auto& { return s.auth.public_key; }),
+      bcrypt_cost(
+          {"etcd_bcrypt_cost", "N", "Cost of the hash of a new password, 4 to 31. Each step doubles the time.", ""}),
+      boolean(
+          {"etcd_certificate_users", "", "Take a client of etcd without a token for the user in its common name.", ""},
+          [](Settings& s) -> auto& { return s.auth.has_certificate_users; }),
   };
 }
 

@@ -72,7 +72,7 @@ void Lockers::unlock() {
   is_unlocking_ = true;
   calls_.clear();
   const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
-  group_.write_patiently(etcd::if_created(held_->key, held_->created, deletion), [this](const auto& outcome) {
+  group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->created, deletion), [this](const auto& outcome) {
     if (!outcome) return;  // then this user stops, because the write may still be applied
     held_.reset();
     is_unlocking_ = false;

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "sim/by_index.h"
+#include "zraft/base/fields.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/node/machine.h"
 #include "zraft/raft/record.h"
@@ -69,7 +70,8 @@ class RevisionChecker {
   void on(const kv::EndLeases& ends, kv::Renewal, Instant now);
   void on(const kv::Compact& compact, kv::Renewal, Instant);
   void on(const kv::Configure& wanted, kv::Renewal, Instant);
-  void on(const kv::SetAlarm&, kv::Renewal, Instant) {}  // no client of the simulator sends one
+  // No client of the simulator sends these.
+  void on(const Is<kv::SetAlarm, kv::ChangeAccounts, kv::LogIn, kv::RenewTokens> auto&, kv::Renewal, Instant) {}
   void on(const kv::Operations&, kv::Renewal, Instant) {}
   void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
   void end(std::int64_t lease);

@@ -10,7 +10,7 @@ set -euo pipefail
 
 build=(g++ cmake ninja-build ccache libssl-dev liburing-dev libcli11-dev libbrotli-dev
   libtomlplusplus-dev nlohmann-json3-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
-  libprotobuf-dev protobuf-compiler libyaml-dev)
+  libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
 test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
 lint=(clang-format-19 python3-venv)

@@ -114,6 +114,7 @@ void translate_addresses(Translator& to) {
   translate_peer_urls(to);
   translate_client_urls(to);
   to.set("admin_listen", "none");
+  to.set("peers_only", "true");
   to.set("ports_required", "true");
   to.set("insecure", "true");  // the scheme of each URL says whether it has TLS
 }

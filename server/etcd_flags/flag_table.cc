@@ -32,7 +32,7 @@ std::vector<FlagGroup> flags_of_member() {
       becomes("member_name name", {word("name", "default")}),
       becomes("data etcd_data", {word("data-dir")}),
       becomes("log_dir etcd_wal", {word("wal-dir")}),
-      becomes("listen listen_also unix_sockets", {word("listen-peer-urls", "http://localhost:2380")}),
+      becomes("listen listen_also unix_sockets peers_only", {word("listen-peer-urls", "http://localhost:2380")}),
       becomes("etcd_listen", {word("listen-client-urls", "http://localhost:2379"), word("listen-client-http-urls")}),
       becomes("etcd_metrics_listen", {word("listen-metrics-urls")}),
       becomes("advertise_peer_urls", {word("initial-advertise-peer-urls", "http://localhost:2380")}),
@@ -63,8 +63,11 @@ std::vector<FlagGroup> flags_of_member() {
 
 std::vector<FlagGroup> flags_of_tls() {
   return {
+      becomes("etcd_tokens etcd_token_seconds etcd_jwt_private_key etcd_jwt_public_key",
+              {word("auth-token", "simple"), amount("auth-token-ttl", "300")}),
+      becomes("etcd_bcrypt_cost", {amount("bcrypt-cost", "10")}),
       becomes("etcd_tls_cert etcd_tls_key", {word("cert-file"), word("key-file"), toggle("auto-tls")}),
-      becomes("etcd_tls_ca", {word("trusted-ca-file"), toggle("client-cert-auth")}),
+      becomes("etcd_tls_ca etcd_certificate_users", {word("trusted-ca-file"), toggle("client-cert-auth")}),
       becomes("etcd_tls_crl", {word("client-crl-file")}),
       becomes("etcd_tls_allowed_hosts", {word("client-cert-allowed-hostname")}),
       becomes("etcd_tls_allowed_names", {word("client-cert-allowed-cn")}),
@@ -100,8 +103,6 @@ std::vector<FlagGroup> needless_flags() {
                 period("raft-read-timeout"), period("raft-write-timeout"), toggle("socket-reuse-address"),
                 toggle("socket-reuse-port")}),
       needless("the JSON gateway needs no certificate of its own", {word("client-cert-file"), word("client-key-file")}),
-      needless("zraft has no users, and refuses `auth enable`",
-               {word("auth-token"), amount("auth-token-ttl"), amount("bcrypt-cost")}),
       needless("zraft has neither profiles nor traces, and one set of metrics and log lines",
                {toggle("enable-pprof"), word("metrics"), once_experimental(toggle("enable-distributed-tracing")),
                 once_experimental(word("distributed-tracing-address")),

@@ -192,10 +192,14 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
   translate_directories(to);
   translate_addresses(to);
   translate_tls(to);
+  translate_logins(to);
   translate_cluster(to);
   translate_raft(to);
   translate_limits(to);
   translate_log(to);
+  for (const std::string& variable : environment) {
+    if (variable.starts_with("GODEBUG=") && variable.contains("http2debug=2")) to.set("etcd_log_headers", "true");
+  }
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
   return asked;
 }

@@ -39,5 +39,7 @@ void check_url_flags(Translator& to);
 void translate_addresses(Translator& to);
 // In security.cc.
 void translate_tls(Translator& to);
+// In logins.cc.
+void translate_logins(Translator& to);
 
 }  // namespace zraft::server::etcd_flags

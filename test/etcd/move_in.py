@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import urllib.error
 import urllib.request
 from collections.abc import Iterator
 from typing import Any
@@ -41,6 +42,12 @@ class Member:
         flags = ["--data-dir", str(self.place / data), "--initial-cluster", f"default=http://{self.peer}"]
         return [*flags, "--initial-advertise-peer-urls", f"http://{self.peer}"]
 
+    def is_ready(self) -> bool:
+        try:
+            return "header" in call(self.client, "kv/range", key=encoded("a"))
+        except OSError as problem:
+            return isinstance(problem, urllib.error.HTTPError) and b"user name is empty" in problem.read()
+
     @contextlib.contextmanager
     def running(self, program: list[str], data: str) -> Iterator[subprocess.Popen[bytes]]:
         flags = ["--listen-peer-urls", f"http://{self.peer}", "--heartbeat-interval", "20", "--election-timeout", "200"]
@@ -48,7 +55,7 @@ class Member:
         log = self.place / "log"
         with open(log, "wb") as out, subprocess.Popen([*program, *self.identity(data), *flags], stderr=out) as process:
             try:
-                wait.until(f"{program[0]} answers", lambda: count(self.client) is not None)
+                wait.until(f"{program[0]} answers", self.is_ready)
                 yield process
             except BaseException:
                 print(log.read_text()[-3000:])
@@ -179,11 +186,56 @@ def check_version(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None
         check_directory(f"{data} {version}", member, str(etcdutl.with_name("etcd")), data)
 
 
+def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
+    """The users and their writes are only in the WAL of a killed etcd. They move to zraft, and back with a snapshot."""
+    member = Member(place)
+
+    def ctl(user: str, *words: str) -> str:
+        command = ["etcdctl", "--endpoints", member.client, *(["--user", user] if user else []), *words]
+        ran = subprocess.run(command, check=False, capture_output=True, text=True, timeout=wait.PATIENCE)
+        return ran.stdout if ran.returncode == 0 else "refused"
+
+    def state() -> list[str]:
+        asked = ("user list", "role list", "user get alice --detail", "user get nopass", "get --from-key a")
+        of_root = [ctl("root:r", *words.split()) for words in asked]
+        return [*of_root, ctl("alice:ä", "get", "app/1"), ctl("", "get", "a")]
+
+    with member.running([etcd, "--backend-batch-interval", "60s"], "users"):
+        for words in ("user add root:r", "auth enable"):
+            ctl("", *words.split())
+        for words in ("user add alice:a", "user add nopass --no-password", "role add app", "user grant-role alice app"):
+            ctl("root:r", *words.split())
+        ctl("alice:a", "put", "app/0", "too early")
+        ctl("root:r", "role", "grant-permission", "app", "readwrite", "app/", "--prefix")
+        ctl("root:r", "user", "delete", "alice")
+        ctl("root:r", "user", "add", "alice:ä")
+        ctl("root:r", "user", "grant-role", "alice", "app")
+        for key in ("app/1", "other"):
+            ctl("alice:ä", "put", key, "1")
+        expected = state()
+    if expected[-3:] != ["app/1\n1\n", "app/1\n1\n", "refused"]:
+        sys.exit(f"move_in: etcd has {expected}")
+    with member.running([str(processes.BIN / "zraftd"), "etcd"], "users"):
+        imported = state()
+        ctl("root:r", "user", "add", "new:n")
+        ctl("root:r", "user", "grant-role", "new", "app")
+        before = state()
+        ctl("root:r", "snapshot", "save", str(place / "users.db"))
+    restore = [str(etcdutl), "snapshot", "restore", str(place / "users.db"), *member.identity("back")]
+    subprocess.run(restore, check=True, capture_output=True)
+    with member.running([str(etcdutl.with_name("etcd"))], "back"):
+        back = [*state(), ctl("new:n", "get", "app/1")]
+    if imported != expected or back != [*before, "app/1\n1\n"]:
+        sys.exit(f"move_in: users:\n etcd  {expected}\n zraft {imported}\n back  {back}")
+    print("move_in: users, roles and passwords are the same, there and back", flush=True)
+
+
 def main() -> None:
     programs = pathlib.Path(sys.argv[1]) if sys.argv[1:] else build_programs()
     for etcd in (str(programs / "etcd"), *sys.argv[2:]):
         with tempfile.TemporaryDirectory() as place:
             check_version(etcd, programs / "etcdutl", pathlib.Path(place))
+            check_users(etcd, programs / "etcdutl", pathlib.Path(place))
 
 
 if __name__ == "__main__":

@@ -43,12 +43,17 @@ std::vector<std::pair<std::string, RevisionCommand>> revision_commands() {
           {"compact", Compact{4}},
           {"keep_history", KeepHistory{}},
           {"set_alarm", SetAlarm{.member = 7, .is_raised = true}},
+          {"change_accounts", ChangeAccounts{GrantPermission{"app", {Permission::Type::read, folder}}}},
+          {"log_in", LogIn{.user = "alice", .hash = "h", .token = Bytes(32, 't'), .lifetime = Duration::seconds(5)}},
+          {"renew_tokens", RenewTokens{{Bytes(32, 't')}, Duration::seconds(5)}},
           {"configure", Configure{.chosen_quota = 600, .retention = Retention{Retention::By::revisions, 1}}}};
 }
 
 std::vector<std::pair<std::string, RevisionOutcome>> revision_outcomes() {
   return {{"refusal", Refusal{.why = Refusal::Why::compacted, .revision = 12}},
           {"transaction", transaction_result()},
+          {"denied", Denied{.revision = 12, .why = Denial::user_exists}},
+          {"admitted", Admitted{.revision = 12, .user = "alice", .is_on = true}},
           {"granted", Granted{.revision = 12, .lease = 8, .seconds = 5}},
           {"renewed", Renewed{.revision = 12, .seconds = {5, 0}}},
           {"applied", Applied{12}}};
@@ -62,6 +67,8 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"overview", ReadOverview{}},
           {"lease_start", ReadLeaseStart{7}},
           {"alarms", ReadAlarms{}},
+          {"accounts", ReadAccounts{ReadAccounts::Part::user, "alice"}},
+          {"needs", Needs{.rank = Needs::Rank::user, .keys = {{.keys = folder}}, .leases = {{7, true}}}},
           {"store_status", ReadStoreStatus{}}};
 }
 
@@ -73,6 +80,9 @@ std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
            Leases{.revision = 12, .count = 1, .leases = {{.lease = 7, .seconds = 5, .renewed = 2}}, .keys = {"k"}}},
           {"overview", Overview{.revision = 12, .compacted = 4, .keys = 1, .has_history = true}},
           {"lease_start", LeaseStart{.revision = 12, .time = {3'000}}},
+          {"denied", Denied{.revision = 12, .why = Denial::no_permission}},
+          {"admitted", Admitted{.revision = 12, .user = "alice", .is_on = true}},
+          {"accounts", AccountsRead{12, {.users = {{"alice", "h", {"app"}}}, .roles = {{"app", {{.keys = folder}}}}}}},
           {"alarms", Alarms{.revision = 12, .members = {7}}},
           {"store_status", StoreStatus{.revision = 12, .is_counted = true, .settings = {.default_quota = 600}}}};
 }
@@ -91,6 +101,14 @@ void check(const std::vector<std::pair<std::string, Value>>& samples, Result<Val
     kinds.insert(value.index());
   }
   EXPECT_EQ(kinds.size(), std::variant_size_v<Value>) << "a sample of each kind";
+}
+
+TEST(RevisionMessages, TheNumbersAtTheEndOfChangesHaveOneForm) {
+  const Bytes none = encode(RevisionAnswer(Changes{}));
+  for (const Changes& changes : {Changes{.passed = 2}, Changes{.account_changes = 3}}) {
+    EXPECT_EQ(decode_revision_answer(encode(RevisionAnswer(changes))).value(), RevisionAnswer(changes));
+  }
+  for (const std::size_t zeros : {8U, 16U}) EXPECT_FALSE(decode_revision_answer(none + Bytes(zeros, '\0')));
 }
 
 TEST(RevisionMessages, DecodeToTheSameValueAndOnlyIfTheyAreComplete) {

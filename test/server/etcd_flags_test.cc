@@ -55,6 +55,20 @@ class EtcdFlags : public testing::Test {
   const std::string place_ = testing::TempDir() + "etcd_flags_" + std::to_string(::getpid());
 };
 
+TEST_F(EtcdFlags, TokensAndPasswords) {
+  const std::string settings = "etcd_tokens etcd_token_seconds etcd_bcrypt_cost etcd_certificate_users peers_only";
+  EXPECT_EQ(shown(start(""), settings), "simple 300 10 false true");
+  EXPECT_EQ(shown(start("--auth-token-ttl 2 --bcrypt-cost 99 --client-cert-auth"), settings), "simple 2 10 true true");
+  EXPECT_EQ(shown(start("--auth-token= --bcrypt-cost 4"), settings), "none 300 4 false true");
+  EXPECT_EQ(shown(start("--auth-token-ttl 2 --auth-token jwt,priv-key=a,pub-key=b,sign-method=RS256,ttl=10m"),
+                  "etcd_tokens etcd_token_seconds etcd_jwt_private_key etcd_jwt_public_key"),
+            "RS256 600 a b");
+  for (const char* invalid : {"other", "jwt", "jwt,sign-method=none", "jwt,sign-method=RS1", "jwt,sign-method",
+                              "jwt,sign-method=RS256,ttl=soon"}) {
+    EXPECT_FALSE(start(std::string("--auth-token ") + invalid).problems.empty()) << invalid;
+  }
+}
+
 TEST_F(EtcdFlags, WithoutAnyItIsOneNodeOnLocalhost) {
   const CommandLine asked = start("");
   EXPECT_EQ(shown(asked, "name data etcd_data listen etcd_listen admin_listen"),

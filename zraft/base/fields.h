@@ -66,6 +66,11 @@ class FieldWriter {
   void ending(const Field& field, IsThere is_there) {
     if (is_there(field)) put(field);
   }
+  // The same for two numbers. Those at the end that are 0 are left out.
+  void endings(std::uint64_t first, std::uint64_t second) {
+    if (first != 0 || second != 0) put(first);
+    if (second != 0) put(second);
+  }
   // Bytes without a length, at the end of a message.
   void rest(BytesView bytes) { out_.raw(bytes); }
   // A rule for the fields before it.
@@ -130,6 +135,10 @@ class FieldReader {
     if (in_.left() == 0) return;
     take(field);
     check(is_there(field));
+  }
+  void endings(std::uint64_t& first, std::uint64_t& second) {
+    ending(first, [this](std::uint64_t number) { return number != 0 || in_.left() != 0; });
+    ending(second, [](std::uint64_t number) { return number != 0; });
   }
   // The bytes are a view of the input.
   void rest(BytesView& bytes) { bytes = in_.raw(in_.left()); }

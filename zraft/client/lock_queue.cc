@@ -77,6 +77,9 @@ Result<bool> Candidates::add_scanned(BytesView answer) {
 
 Result<bool> Candidates::add_with_creations(BytesView answer) {
   auto decoded = kv::decode_revision_answer(answer);
+  if (const auto* denied = decoded ? std::get_if<kv::Denied>(&*decoded) : nullptr) {
+    return std::unexpected(kv::error_of(denied->why));
+  }
   auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
   const bool has_one = result != nullptr && result->results.size() == 1;
   auto* page = has_one ? std::get_if<kv::RangeResult>(&result->results.front().what) : nullptr;

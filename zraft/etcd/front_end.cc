@@ -5,14 +5,18 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <fstream>
 #include <future>
 #include <optional>
+#include <thread>
 #include <utility>
 
+#include "zraft/etcd/calls/auth_calls.h"
 #include "zraft/etcd/calls/cluster_calls.h"
+#include "zraft/etcd/calls/gates.h"
 #include "zraft/etcd/calls/health_calls.h"
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
@@ -32,6 +36,7 @@
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/wire.h"
+#include "zraft/net/worker_pool.h"
 
 namespace zraft::etcd {
 namespace {
@@ -86,11 +91,15 @@ std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
 struct FrontEnd::World {
   [[nodiscard]] Result<> open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                     Methods methods);
+  [[nodiscard]] Result<> prepare_logins(const AuthSettings& settings);
 
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<host::EmbeddedNetwork> network;
   std::unique_ptr<host::EmbeddedAccess> access;
   std::unique_ptr<Group> group;
+  std::unique_ptr<Credentials> credentials;
+  std::unique_ptr<net::WorkerPool> hashers;
+  std::unique_ptr<HashQueue> hashes;
   std::unique_ptr<PagedReads> reads;
   std::unique_ptr<WatchHub> watches;
   std::unique_ptr<LeaseClock> leases;
@@ -128,6 +137,19 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   opened = http::Port::open(wanted, *loop, std::make_unique<Service>(*loop, std::move(service), Methods()));
   if (!opened) return fail(opened);
   metrics_port = std::move(*opened);
+  return {};
+}
+
+// Logins get at most a quarter of the processors.
+Result<> FrontEnd::World::prepare_logins(const AuthSettings& settings) {
+  auto jwt = Credentials::load_jwt(settings);
+  if (!jwt) return fail(jwt);
+  credentials = std::make_unique<Credentials>(*group, settings, std::move(*jwt));
+  const std::size_t threads = std::clamp(std::thread::hardware_concurrency() / 4, 1U, 8U);
+  auto pool = net::WorkerPool::start(*loop, threads);
+  if (!pool) return fail(pool);
+  hashers = std::move(*pool);
+  hashes = std::make_unique<HashQueue>(*hashers, threads);
   return {};
 }
 
@@ -179,17 +201,20 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                    then(may ? Result<Group::Audited>(std::move(may->audited)) : fail(may));
                  });
   };
+  const auto identify = [&all = *world](const Answers& call) { return all.credentials->caller_of(call); };
   world->group = std::make_unique<Group>(*world->loop, *world->network,
                                          Group::Options{.own_address = host.address(),
                                                         .name = options.group,
                                                         .tls = host.tls(),
                                                         .raises_alarm = options.cluster.quota_bytes != 0,
                                                         .needs_own_member = !options.cluster.initial_cluster.empty(),
-                                                        .authorise = authorise},
+                                                        .authorise = authorise,
+                                                        .identify = identify},
                                          Random(net::seed_of_the_system()));
   world->network->set_own([&group = *world->group](const std::string& address) {
     return group.has_member() && group.member().peer.ends_with("@" + address);
   });
+  if (const Result<> prepared = world->prepare_logins(options.auth); !prepared) return fail(prepared);
   world->reads = std::make_unique<PagedReads>(*world->group);
   world->watches = std::make_unique<WatchHub>(*world->group, WatchHubOptions{.log = options.log});
   world->leases = std::make_unique<LeaseClock>(*world->group);
@@ -206,16 +231,18 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_cluster_calls(methods, *world->group, *world->reads);
   add_member_calls(methods, *world->group, *world->urls, options.cluster);
   add_snapshot_calls(methods, *world->group);
+  add_auth_calls(methods, *world->group, *world->credentials, *world->hashes, options.log);
+  add_gates(methods, *world->group);
   const auto problem = [&group = *world->group] { return group.leader_problem(); };
   const auto health = [&node = *world->health] { return node.now(); };
   add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
   ServiceOptions service{.limits = limits_of_transport(options.limits),
                          .version = etcd_version,
                          .own_names = own_names_of(*listen),
-                         .instead = instead_of,
                          .problem = problem,
                          .health = health,
-                         .has_json = options.has_json};
+                         .has_json = options.has_json,
+                         .header_log = options.header_log};
   world->metrics = std::make_unique<NodeMetrics>(*world->access, *world->group, *world->health, methods);
   world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {

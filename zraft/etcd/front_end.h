@@ -11,6 +11,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
+#include "zraft/etcd/auth_settings.h"
 #include "zraft/etcd/cluster_settings.h"
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
@@ -30,6 +31,8 @@ class FrontEnd {
     bool has_json = true;             // false: calls need gRPC
     ClusterSettings cluster = {};
     std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
+    AuthSettings auth = {};
+    LogSink header_log = {};  // gets each header field of HTTP/2; may be null
   };
 
   // Serves until it is destroyed. Requires: the host outlives it. Errors: bad_request, io (it cannot listen there).

@@ -71,6 +71,8 @@ std::vector<net::FollowerStatus> followers_of(const raft::Core& core, Instant no
   return out;
 }
 
+Error rights_have_changed() { return {Code::leader_changed, "the rights of users have changed; set the watch again"}; }
+
 }  // namespace
 
 net::SnapshotProgress fetching_of(const std::optional<snapshots::SnapshotFetcher::Progress>& progress) {
@@ -285,6 +287,7 @@ void Group::on_event(const raft::Event& event) {
 void Group::on_applied(const raft::Record& record, node::Outcome effects) {
   if (watcher_ != nullptr) watcher_->on_applied(entry_, record, effects);
   if (role_reader_ != nullptr) role_reader_->on_changed();
+  end_watches_of_former_rights();
   const bool has_changed = !effects.changes.empty();
   watches_.on_applied(record.index(), std::move(effects.changes));
   if (has_changed) {
@@ -304,6 +307,15 @@ void Group::on_applied(const raft::Record& record, node::Outcome effects) {
   }
 }
 
+// The usage is that after the whole batch, so no event of a later entry slips through. The clients set their watches
+// again, and are checked again. Queries that wait for a change tell the front ends of etcd.
+void Group::end_watches_of_former_rights() {
+  const std::uint64_t now = node_.runner().usage().account_changes;
+  if (std::exchange(account_changes_, now) == now || now == 0) return;
+  watches_.end_all(rights_have_changed());
+  if (!waiting_.empty()) answer_waiting();
+}
+
 void Group::on_batch_applied(Duration took) {
   measurements_.of(monitoring::Measurements::Span::apply).observe(took);
   store_keeper_.on_applied();
@@ -320,6 +332,7 @@ void Group::on_ended(const node::RequestTimes& times) {
 
 void Group::on_installed(const raft::SnapshotMeta& snapshot) {
   on_members_may_differ();
+  end_watches_of_former_rights();
   watches_.on_installed(snapshot.last.index);
   answer_waiting();
   comparison_.on_installed();
@@ -415,7 +428,8 @@ void Group::add_watch(session::WatchId watch, session::Wanted wanted, const std:
   keeper_.keep_alive(
       {session, 0}, std::move(*limit), deadline,
       [this, life = lifetime_.watch(), watch, wanted = std::move(wanted), reply = std::move(reply),
-       answer = std::move(answer)](node::Reply alive) mutable {
+       answer = std::move(answer), before = account_changes_](node::Reply alive) mutable {
+        if (!life.is_over() && before != account_changes_) alive.error = rights_have_changed();
         if (life.is_over() || alive.error.code != Code::ok) return answer(std::move(alive));
         add_watch(watch, std::move(wanted), std::move(reply), std::move(answer));
       },

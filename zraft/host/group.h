@@ -148,6 +148,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer);
 
   void answer_waiting();
+  void end_watches_of_former_rights();
   void on_members_may_differ();
 
   [[nodiscard]] const std::string& current_peer() const;
@@ -182,6 +183,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     node::Done done;
   };
   std::vector<Waiting> waiting_;  // for the next change
+  std::uint64_t account_changes_ = node_.runner().usage().account_changes;
   raft::Index changed_;           // index of the last change
   node::Lifetime lifetime_;
 };

@@ -122,8 +122,10 @@ class Host {
   [[nodiscard]] Result<> admit(std::uint64_t inbound, net::Hello::Role role);
   void drop(std::uint64_t inbound);
   void route(net::PeerFrame frame, std::uint64_t link, const Shard::Sender& sender);
-  void open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found);
-  void restore(net::RestorePeer body, std::uint64_t link, Answer answer);
+  void open_snapshot(const net::FetchSnapshot& asked, std::shared_ptr<const node::Principal> outsider,
+                     snapshots::SnapshotSender::Found found);
+  void restore(net::RestorePeer body, std::uint64_t link, std::shared_ptr<const node::Principal> outsider,
+               Answer answer);
   void fetch_over(std::uint64_t link, std::size_t shard, snapshots::SnapshotFetcher::Wanted wanted,
                   Shard::Fetched fetched);
   void add_transfers(net::Reply& reply) const;

@@ -88,10 +88,12 @@ void Host::set_roles(roles::KnownRoles roles) {
 }
 
 // With several shards, the answer is posted back to this loop, which owns the connection.
-void Host::open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
+void Host::open_snapshot(const net::FetchSnapshot& asked, std::shared_ptr<const node::Principal> outsider,
+                         snapshots::SnapshotSender::Found found) {
   const std::size_t number = shard_of(asked.group);
-  at(number, [this, number, asked, life = lifetime_.watch(), found = std::move(found)](Shard& shard) mutable {
-    shard.open_snapshot(asked, [this, number, life, found = std::move(found)](auto opened) mutable {
+  at(number, [this, number, asked, outsider = std::move(outsider), life = lifetime_.watch(),
+              found = std::move(found)](Shard& shard) mutable {
+    shard.open_snapshot(asked, outsider.get(), [this, number, life, found = std::move(found)](auto opened) mutable {
       at_home(number, life, [found = std::move(found), opened = std::move(opened)]() mutable {
         found(std::move(opened));
       });
@@ -100,7 +102,8 @@ void Host::open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSen
 }
 
 // The connection and the transfer belong to this loop. The new member belongs to the loop of its shard.
-void Host::restore(net::RestorePeer body, std::uint64_t link, Answer answer) {
+void Host::restore(net::RestorePeer body, std::uint64_t link, std::shared_ptr<const node::Principal> outsider,
+                   Answer answer) {
   if (is_loading()) return answer(still_loading());
   const std::size_t number = claim(body.group, body.group_id);
   snapshots::SnapshotFetcher::Wanted wanted{
@@ -114,8 +117,9 @@ void Host::restore(net::RestorePeer body, std::uint64_t link, Answer answer) {
   };
   const std::string group = body.group;
   change(number, group,
-         [body = std::move(body), fetch = std::move(fetch)](Shard& shard, Answer done) mutable {
-           shard.restore(std::move(body), std::move(fetch), std::move(done));
+         [body = std::move(body), outsider = std::move(outsider), fetch = std::move(fetch)](Shard& shard,
+                                                                                            Answer done) mutable {
+           shard.restore(std::move(body), outsider.get(), std::move(fetch), std::move(done));
          },
          std::move(answer));
 }

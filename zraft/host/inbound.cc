@@ -7,6 +7,7 @@
 #include <limits>
 #include <utility>
 
+#include "zraft/host/account_door.h"
 #include "zraft/host/moved_link.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
@@ -68,7 +69,7 @@ void Host::Inbound::close() {
   snapshots_.reset();
   link_.reset();
   // The client that requested a restore cannot learn the result any more, so the restore is undone.
-  if (restoring_) host_.serve({.id = 0, .timeout_ms = 0, .body = *std::exchange(restoring_, {})}, [](net::Reply) {});
+  if (restoring_) host_.serve({.body = *std::exchange(restoring_, {}), .outsider = outsider_}, [](net::Reply) {});
   host_.drop(id_);
 }
 
@@ -117,6 +118,7 @@ void Host::Inbound::move_to(std::size_t shard) {
                          .is_front_end = is_front_end(),
                          .version = version_,
                          .rights = rights_,
+                         .outsider = outsider_,
                          .sender = sender_,
                          .load = load_};
   if (MovedLink::move(host_, shard, link_, std::move(known))) shard_ = shard;
@@ -142,6 +144,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
              .bulk_address = reachable_at(theirs->bulk_address, remote_)};
   theirs_ = std::move(*theirs);
   rights_ = present_rights();
+  outsider_ = as_outsider();
   if (!sender_.address.empty()) host_.heard_at(sender_);
   return {};
 }
@@ -163,11 +166,14 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
     cancel_watch(cancel->watch, id);
     return {};
   }
-  if (const Result<> allowed = host_.check(rights_, link_->principal(), remote_, request->body); !allowed) {
+  Result<> allowed = is_open_to_all(request->body) ? Result<>() : check_peers_only();
+  if (allowed) allowed = host_.check(rights_, link_->principal(), remote_, request->body);
+  if (!allowed) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return {};
   }
   roles::sign(rights_, link_->principal(), request->body);
+  request->outsider = outsider_;
   const bool is_watch = std::holds_alternative<net::Watch>(request->body);
   if (!is_placed_ && (is_watch || is_for_member(request->body))) place(host_.shard_of(roles::group_of(request->body)));
   ++load_->requests;
@@ -199,6 +205,23 @@ bool Host::Inbound::is_front_end() const {
   const node::Principal* principal = link_->principal();
   return principal != nullptr && principal->may_be_host &&
          std::ranges::find(net::front_ends, theirs_->name) != net::front_ends.end();
+}
+
+// Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front
+// end has the certificate of its node, which says nothing about its clients.
+std::shared_ptr<const node::Principal> Host::Inbound::as_outsider() const {
+  const bool speaks_as_node = theirs_->role == net::Hello::Role::host || theirs_->name == net::etcd_front_end;
+  if (link_->principal() == nullptr) return speaks_as_node ? nullptr : std::make_shared<node::Principal>();
+  node::Principal client = *link_->principal();
+  if (is_front_end()) client.common_name.clear();
+  client.may_be_host = client.may_be_host && speaks_as_node;
+  return std::make_shared<node::Principal>(std::move(client));
+}
+
+Result<> Host::Inbound::check_peers_only() const {
+  if (!host_.options_.serves_only_peers || outsider_ == nullptr || outsider_->may_be_host) return {};
+  return fail(Code::denied, "this port of node " + host_.options_.name +
+                                " serves only other nodes (peers_only); use etcdctl with a client URL");
 }
 
 roles::Rights Host::Inbound::present_rights() const {
@@ -249,7 +272,7 @@ void Host::Inbound::restore(net::RestorePeer body, Answer answer) {
                    .body = {}});
   }
   restoring_ = net::UndoPeer{.group = body.group, .group_id = body.group_id, .self = body.self};
-  host_.restore(std::move(body), id_,
+  host_.restore(std::move(body), id_, outsider_,
                 [this, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
                   if (!life.is_over()) restoring_.reset();
                   answer(std::move(reply));
@@ -273,8 +296,9 @@ Result<> Host::Inbound::serve_bulk(const SharedBytes& body) {
   if (fetch_ != nullptr) return fetch_->on_message(body);
   if (snapshots_ == nullptr) {
     const auto lookup = [this](const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
-      const Result<> allowed = roles::check_snapshot_access(rights_, link_->principal());
-      if (allowed) return host_.open_snapshot(asked, std::move(found));
+      Result<> allowed = check_peers_only();
+      if (allowed) allowed = roles::check_snapshot_access(rights_, link_->principal());
+      if (allowed) return host_.open_snapshot(asked, outsider_, std::move(found));
       host_.audit_.add_refusal(remote_, allowed.error());
       found(fail(allowed));
     };

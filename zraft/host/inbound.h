@@ -52,6 +52,8 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
+  [[nodiscard]] std::shared_ptr<const node::Principal> as_outsider() const;
+  [[nodiscard]] Result<> check_peers_only() const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
   void move_to(std::size_t shard);
@@ -71,6 +73,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   std::optional<net::Hello> theirs_;
   std::uint16_t version_ = net::wire_version;  // the version that both sides use
   roles::Rights rights_;                       // of a client
+  std::shared_ptr<const node::Principal> outsider_;  // see net::Request
   Shard::Sender sender_;  // the addresses of the other side, if it is a host
   std::unique_ptr<snapshots::SnapshotSender> snapshots_;  // null: no snapshot was requested
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer

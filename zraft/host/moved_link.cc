@@ -130,6 +130,7 @@ bool Host::MovedLink::serve(const SharedBytes& body) {
   auto request = net::decode_request(*body);
   if (!request || !may_serve(request->body)) return false;
   roles::sign(known_.rights, link_->principal(), request->body);
+  request->outsider = known_.outsider;
   ++known_.load->requests;
   Answer done = [this, id = request->id, life = lifetime_.watch()](net::Reply reply) {
     if (life.is_over()) return;

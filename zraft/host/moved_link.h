@@ -32,6 +32,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
     bool is_front_end = false;
     std::uint16_t version = 0;
     roles::Rights rights;
+    std::shared_ptr<const node::Principal> outsider;  // see net::Request
     Shard::Sender sender;
     std::shared_ptr<LinkLoad> load;
   };

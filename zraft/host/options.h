@@ -149,6 +149,8 @@ struct Options {
 
   // The "host:port" at which hosts that do not know this one yet answer it. Empty: the address of `listen`.
   std::string advertised = {};
+  // true: `listen` serves only other hosts. Clients can read the status and upgrade a group, and nothing else.
+  bool serves_only_peers = false;
 };
 
 // Returns all problems of the options. A host with any of them does not start.

@@ -117,9 +117,10 @@ class Shard {
   using Fetched = snapshots::SnapshotFetcher::Done;
   using Fetch = std::move_only_function<void(std::string directory, Fetched)>;
   // Starts a member from the snapshot that `fetch` supplies. Requires: the shard is loaded.
-  void restore(const net::RestorePeer& body, Fetch fetch, Answer answer);
+  void restore(const net::RestorePeer& body, const node::Principal* outsider, Fetch fetch, Answer answer);
   // Opens a snapshot for sending. Calls `found` on this loop.
-  void open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found);
+  void open_snapshot(const net::FetchSnapshot& asked, const node::Principal* outsider,  // see net::Request
+                     snapshots::SnapshotSender::Found found);
   void heard_beat(const net::Beat& beat);
   // Another host has connected to this host from `address`.
   void heard_at(const Sender& sender);
@@ -198,6 +199,9 @@ class Shard {
   void watch(net::Watch&& body, session::WatchId id, Instant deadline, Answer answer);
   void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer);
   [[nodiscard]] Group* find(const std::string& group);
+  [[nodiscard]] Group* member_for(const net::RequestBody& request);
+  // Calls `then` once the store of the group, which may be null, has said whether the client may do everything.
+  void await_root(Group* group, const node::Principal* outsider, std::move_only_function<void(Result<>)> then);
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group) const;
   [[nodiscard]] net::Reply refusal(const std::string& group);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/host/account_door.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_mesh.h"
@@ -63,8 +64,25 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
       std::move(found), random_.fork(), tell);
 }
 
-void Shard::open_snapshot(const net::FetchSnapshot& asked, snapshots::SnapshotSender::Found found) {
+void Shard::await_root(Group* group, const node::Principal* outsider, std::move_only_function<void(Result<>)> then) {
+  const bool is_free = group == nullptr || outsider == nullptr || group->node().runner().usage().account_changes == 0 ||
+                       is_trusted(group->node(), *outsider, options_.name);
+  if (is_free) return then({});
+  ask_store(group->node(), *outsider, {.rank = kv::Needs::Rank::root}, seams_.loop.now() + options_.request_timeout,
+            [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {
+              if (!life.is_over()) then(std::move(may));
+            });
+}
+
+void Shard::open_snapshot(const net::FetchSnapshot& asked, const node::Principal* outsider,
+                          snapshots::SnapshotSender::Found found) {
   const auto peer = peers_.find({asked.group, asked.from});
+  if (peer != peers_.end() && outsider != nullptr) {
+    return await_root(peer->second.get(), outsider,
+                      [this, asked, found = std::move(found)](const Result<>& may) mutable {
+                        may ? open_snapshot(asked, nullptr, std::move(found)) : found(fail(may));
+                      });
+  }
   if (peer != peers_.end()) {
     if (asked.partial && asked.partial->term == raft::Term{}) peer->second->node().need_snapshot(asked.partial->index);
     return peer->second->snapshots().open(asked, std::move(found));

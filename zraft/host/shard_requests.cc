@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/host/account_door.h"
 #include "zraft/host/creations.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/peer_mesh.h"
@@ -73,6 +74,20 @@ void Shard::serve(net::Request request, Answer answer, std::uint64_t link) {
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
   const Instant deadline = seams_.loop.now() + timeout;
+  const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
+  Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
+  if (group != nullptr && !is_trusted(group->node(), *outsider, options_.name)) {
+    const auto needs = sign_for_store(group->node().runner().usage(), *outsider, request.body);
+    if (!needs) return answer(reply_of(needs.error()));
+    if (*needs) {
+      return ask_store(group->node(), *outsider, **needs, deadline,
+                       [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
+                        link](const Result<>& may) mutable {
+                         if (life.is_over()) return;
+                         may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
+                       });
+    }
+  }
   std::visit(
       [&](auto& body) {
         if constexpr (std::is_same_v<std::decay_t<decltype(body)>, net::Watch>) {
@@ -96,6 +111,19 @@ Group* Shard::find(const std::string& group) {
     const raft::Core& core = peer->node().core();
     return std::tuple(core.is_leader(), core.term(), core.leader().has_value(), core.commit());
   });
+}
+
+// The ids in a request count, whichever name it has.
+Group* Shard::member_for(const net::RequestBody& request) {
+  const auto by_id = [this](const auto& body) -> Group* {
+    if constexpr (requires { body.group_id; }) {
+      const auto next = peers_.lower_bound({body.group_id, {}});
+      if (next != peers_.end() && next->second->entry().group_id == body.group_id) return next->second.get();
+    }
+    return nullptr;
+  };
+  Group* const group = std::visit(by_id, static_cast<const net::AnyRequest&>(request));
+  return group != nullptr ? group : find(roles::group_of(request));
 }
 
 std::optional<KeyFinder> Shard::keys_of(const std::string& group) {
@@ -411,8 +439,11 @@ void Shard::unwatch(const std::string& group, session::WatchId watch) {
 
 // --- creations ---
 
-void Shard::restore(const net::RestorePeer& body, Fetch fetch, Answer answer) {
-  creations_->restore(body, std::move(fetch), std::move(answer));
+void Shard::restore(const net::RestorePeer& body, const node::Principal* outsider, Fetch fetch, Answer answer) {
+  await_root(member_for(body), outsider,
+             [this, body, fetch = std::move(fetch), answer = std::move(answer)](const Result<>& may) mutable {
+               may ? creations_->restore(body, std::move(fetch), std::move(answer)) : answer(reply_of(may.error()));
+             });
 }
 
 std::set<raft::GroupId> Shard::ids_of(const std::string& group) const {

@@ -117,7 +117,9 @@ void StoreKeeper::tend() {
 // Posted, because the node makes the call that leads here.
 void StoreKeeper::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
-  loop_.post([this, life = lifetime_.watch(), data = encode(command)]() mutable {
+  Bytes message = encode(command);
+  if (node_.runner().usage().account_changes != 0) message = kv::signed_by({kv::Caller::Kind::node}, message);
+  loop_.post([this, life = lifetime_.watch(), data = std::move(message)]() mutable {
     if (life.is_over()) return;
     node_.propose(std::move(data), loop_.now() + proposal_timeout, [this, life](const node::Reply& reply) {
       if (life.is_over()) return;

@@ -51,6 +51,7 @@ struct HttpRequest {
   std::string accepted = {};  // Accept-Encoding
   Bytes body = {};
   bool requires_leader = false;  // the header Grpc-Metadata-hasleader
+  std::string token = {};        // Grpc-Metadata-token, or else Authorization
 };
 
 // Why a request is refused that cannot be read.

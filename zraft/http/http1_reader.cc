@@ -180,6 +180,9 @@ Http1Reader::Taken Http1Reader::parse_field(std::string_view name, std::string_v
     request_.host = value;
   }
   if (is_same(name, "grpc-metadata-hasleader")) request_.requires_leader = value == "true";
+  if (is_same(name, "grpc-metadata-token") || (is_same(name, "authorization") && request_.token.empty())) {
+    request_.token = value;
+  }
   if (is_same(name, "origin")) return set_once(request_.origin);
   if (is_same(name, "grpc-timeout")) return set_once(request_.timeout);
   if (is_same(name, "content-length")) return !value.empty() && value == length_ ? Taken() : set_once(length_);

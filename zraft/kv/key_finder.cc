@@ -3,87 +3,32 @@
 // See key_finder.h.
 #include "zraft/kv/key_finder.h"
 
-#include "zraft/kv/messages.h"
-#include "zraft/kv/revisions.h"
+#include "zraft/kv/needs.h"
 
 namespace zraft::kv {
 namespace {
 
-void add_accesses(const Operations& operations, std::vector<KeyAccess>& to);
-
-void add_access(const RangeOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({Bytes(one.keys.common_start()), false});
-}
-void add_access(const PutOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({one.key, true});
-  if (one.wants_previous) to.push_back({one.key, false});
-}
-void add_access(const DeleteOperation& one, std::vector<KeyAccess>& to) {
-  to.push_back({Bytes(one.keys.common_start()), true});
-  if (one.wants_previous) to.push_back({Bytes(one.keys.common_start()), false});
-}
-void add_access(const Operations& inner, std::vector<KeyAccess>& to) { add_accesses(inner, to); }
-
-void add_accesses(const Operations& operations, std::vector<KeyAccess>& to) {
-  for (const Comparison& one : operations.comparisons) to.push_back({Bytes(one.keys.common_start()), false});
-  for (const auto* branch : {&operations.then, &operations.otherwise}) {
-    for (const Operation& one : *branch) {
-      std::visit([&to](const auto& any) { add_access(any, to); }, one.what);
-    }
-  }
-}
-
 // A lease can own any key, so revoking one is a write of the whole store.
-std::vector<KeyAccess> accesses_of(const RevisionCommand& command) {
-  std::vector<KeyAccess> accesses;
-  if (const auto* operations = std::get_if<Operations>(&command)) {
-    add_accesses(*operations, accesses);
-  } else if (std::holds_alternative<RevokeLease>(command) || std::holds_alternative<EndLeases>(command) ||
-             std::holds_alternative<Compact>(command) || std::holds_alternative<Configure>(command) ||
-             std::holds_alternative<SetAlarm>(command)) {
-    accesses.push_back({{}, true});
-  }
-  return accesses;
+bool is_of_all_keys(const RevisionCommand& command, const Needs& needs) {
+  return needs.rank == Needs::Rank::root || std::holds_alternative<RevokeLease>(command);
 }
-
-std::vector<KeyAccess> accesses_of(const RevisionQuery& query) {
-  std::vector<KeyAccess> accesses;
-  if (const auto* operations = std::get_if<Operations>(&query)) {
-    add_accesses(*operations, accesses);
-  } else if (const auto* changes = std::get_if<ReadChanges>(&query)) {
-    accesses.push_back({Bytes(changes->keys.common_start()), false});
-  } else if (const auto* lease = std::get_if<ReadLease>(&query); lease != nullptr && lease->wants_keys) {
-    accesses.push_back({{}, false});
-  }
-  return accesses;
+bool is_of_all_keys(const RevisionQuery& query, const Needs& needs) {
+  const auto* accounts = std::get_if<ReadAccounts>(&query);
+  if (accounts == nullptr) return !needs.leases.empty();
+  return accounts->part == ReadAccounts::Part::all || accounts->part == ReadAccounts::Part::password;
 }
-
-std::vector<KeyAccess> accesses_of(const Command& command) {
-  std::vector<KeyAccess> accesses;
-  std::visit(
-      [&accesses](const auto& any) {
-        if constexpr (requires { any.key; }) {
-          accesses.push_back({any.key, true});
-        } else {
-          for (const Condition& condition : any.conditions) accesses.push_back({condition.key, false});
-          for (const Write& write : any.writes) accesses.push_back({write.key, true});
-        }
-      },
-      command);
-  return accesses;
-}
-
-// No key is empty. Clients read the empty key to check that a group is a key-value store.
-std::vector<KeyAccess> accesses_of(const Query& query) {
-  if (const auto* scan = std::get_if<Scan>(&query)) return {{scan->prefix, false}};
-  if (const auto* count = std::get_if<Count>(&query)) return {{count->prefix, false}};
-  if (const Bytes& key = std::get<Get>(query).key; !key.empty()) return {{key, false}};
-  return {};
-}
+bool is_of_all_keys(const Command&, const Needs&) { return false; }
+bool is_of_all_keys(const Query&, const Needs&) { return false; }
 
 template <class Message>
 std::vector<KeyAccess> keys_in(const Result<Message>& message, bool is_write) {
-  return message ? accesses_of(*message) : std::vector<KeyAccess>{{.is_write = is_write}};
+  const Needs needs = message ? needs_of(*message) : Needs();
+  if (!message || is_of_all_keys(*message, needs)) return {{.is_write = is_write}};
+  std::vector<KeyAccess> accesses;
+  for (const KeyUse& use : needs.keys) {
+    accesses.push_back({use.is_prefix ? use.keys.key : Bytes(use.keys.common_start()), use.is_write});
+  }
+  return accesses;
 }
 
 std::vector<KeyAccess> keys_of_command(BytesView bytes) {
@@ -97,6 +42,9 @@ std::vector<KeyAccess> keys_of_query(BytesView bytes) {
 
 }  // namespace
 
-KeyFinder key_finder() { return {.of_command = keys_of_command, .of_query = keys_of_query}; }
+KeyFinder key_finder() {
+  return {.of_command = [](BytesView bytes) { return keys_of_command(split_signed(bytes).message); },
+          .of_query = [](BytesView bytes) { return keys_of_query(split_signed(bytes).message); }};
+}
 
 }  // namespace zraft::kv

@@ -99,6 +99,13 @@ bool is_set_alarm(BytesView bytes) {
   return is_revision_command(bytes) && bytes.substr(1).starts_with(alarm_number);
 }
 
+bool is_account_command(BytesView bytes) {
+  constexpr char first_number = 10;
+  static_assert(is_alternative<first_number, RevisionCommand, ChangeAccounts> &&
+                is_alternative<first_number + 2, RevisionCommand, RenewTokens>);
+  return is_revision_command(bytes) && bytes.size() > 1 && bytes[1] >= first_number && bytes[1] <= first_number + 2;
+}
+
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 

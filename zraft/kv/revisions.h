@@ -28,6 +28,8 @@
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/kv/accounts.h"
+#include "zraft/kv/key_range.h"
 #include "zraft/kv/store_settings.h"
 
 namespace zraft::kv {
@@ -57,23 +59,6 @@ constexpr std::uint16_t version_of_own_leases = 6;  // a negative id owns other 
 constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
 constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and a retention
 constexpr std::uint16_t version_of_alarms = 8;      // SetAlarm
-
-constexpr BytesView no_end{"\0", 1};
-
-// The keys from `key` on and before `end`. An empty `end`: only `key`. `no_end`: all keys from `key` on.
-struct KeyRange {
-  Bytes key = {};
-  Bytes end = {};
-
-  [[nodiscard]] static KeyRange of_prefix(BytesView prefix);
-  [[nodiscard]] bool contains(BytesView any) const {
-    return end.empty() ? any == key : any >= key && (end == no_end || any < end);
-  }
-  // All keys of the range begin with these bytes.
-  [[nodiscard]] BytesView common_start() const;
-  static void list(auto& self, auto& fields) { fields(self.key, self.end); }
-  friend bool operator==(const KeyRange&, const KeyRange&) = default;
-};
 
 // A key as it was at some revision.
 struct Stored {
@@ -296,7 +281,7 @@ struct SetAlarm {
 };
 
 using RevisionCommand = std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory,
-                                     Configure, SetAlarm>;
+                                     Configure, SetAlarm, ChangeAccounts, LogIn, RenewTokens>;
 
 // Why a command changed nothing, or a query has no answer.
 struct Refusal {
@@ -337,7 +322,25 @@ struct Applied {
   static void list(auto& self, auto& fields) { fields(self.revision); }
   friend bool operator==(const Applied&, const Applied&) = default;
 };
-using RevisionOutcome = std::variant<Refusal, OperationsResult, Granted, Renewed, Applied>;
+struct Denied {
+  Revision revision = 0;
+  Denial why = Denial::no_user;
+  static void list(auto& self, auto& fields) { fields(self.revision, self.why); }
+  friend bool operator==(const Denied&, const Denied&) = default;
+};
+// Answers ChangeAccounts, LogIn and Needs.
+struct Admitted {
+  Revision revision = 0;
+  Bytes user = {};
+  bool is_on = false;  // this and the next two are the numbers of Accounts
+  std::uint64_t rights_revision = 1;
+  std::uint64_t account_changes = 0;
+  static void list(auto& self, auto& fields) {
+    fields(self.revision, self.user, self.is_on, self.rights_revision, self.account_changes);
+  }
+  friend bool operator==(const Admitted&, const Admitted&) = default;
+};
+using RevisionOutcome = std::variant<Refusal, OperationsResult, Granted, Renewed, Applied, Denied, Admitted>;
 
 // --- queries ---
 
@@ -391,7 +394,7 @@ struct ReadAlarms {
 };
 // Operations must not write.
 using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
-                                   ReadStoreStatus, ReadAlarms>;
+                                   ReadStoreStatus, ReadAlarms, ReadAccounts, Needs>;
 
 struct ChangeOfKey {
   Stored now = {};  // of a deleted key: only the key and `changed`
@@ -406,9 +409,10 @@ struct Changes {
   std::vector<ChangeOfKey> changes = {};
   // For ReadChanges::passed: so many changes of the revision `next` were read too, those of other keys included.
   std::uint64_t passed = 0;
+  std::uint64_t account_changes = 0;  // Accounts::changes; 0: authentication is off
   static void list(auto& self, auto& fields) {
     fields(self.revision, self.next, self.changes);
-    fields.ending(self.passed, [](std::uint64_t passed) { return passed != 0; });
+    fields.endings(self.passed, self.account_changes);
   }
   friend bool operator==(const Changes&, const Changes&) = default;
 };
@@ -468,8 +472,14 @@ struct Alarms {
   static void list(auto& self, auto& fields) { fields(self.revision, self.members); }
   friend bool operator==(const Alarms&, const Alarms&) = default;
 };
-using RevisionAnswer =
-    std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus, Alarms>;
+struct AccountsRead {
+  Revision revision = 0;
+  Accounts accounts = {};  // with only the part that was wanted
+  static void list(auto& self, auto& fields) { fields(self.revision, self.accounts); }
+  friend bool operator==(const AccountsRead&, const AccountsRead&) = default;
+};
+using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus,
+                                    Alarms, Denied, Admitted, AccountsRead>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);
@@ -481,6 +491,7 @@ using RevisionAnswer =
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
+[[nodiscard]] bool is_account_command(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

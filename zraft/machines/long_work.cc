@@ -9,6 +9,7 @@
 
 #include "zraft/kv/messages.h"
 #include "zraft/kv/put_view.h"
+#include "zraft/machines/account_rules.h"
 #include "zraft/machines/ranges.h"
 #include "zraft/machines/revision_rules.h"
 
@@ -67,6 +68,7 @@ bool LongWork::is_long_native(BytesView command) const {
 }
 
 bool LongWork::is_long_command(BytesView command) const {
+  if (kv::is_signed(command)) command = kv::split_signed(command).message;
   if (kv::view_put(command)) return false;
   if (!kv::is_revision_command(command)) return is_long_native(command);
   const auto decoded = kv::decode_revision_command(command);
@@ -85,6 +87,7 @@ bool LongWork::is_long_expiry(node::SessionId session) const {
 }
 
 bool LongWork::is_long_query(BytesView query) const {
+  if (kv::is_signed(query)) query = kv::split_signed(query).message;
   if (!kv::is_revision_query(query)) return false;
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded) return false;
@@ -92,10 +95,16 @@ bool LongWork::is_long_query(BytesView query) const {
   if (const auto* operations = std::get_if<kv::Operations>(&*decoded)) add_steps(*operations, steps);
   const auto* lease = std::get_if<kv::ReadLease>(&*decoded);
   if (lease != nullptr && lease->wants_keys) steps = keys_of(lease->lease);
+  const auto* accounts = std::get_if<kv::ReadAccounts>(&*decoded);
+  if (accounts != nullptr && accounts->name.empty()) steps = store_.accounts().accounts().users.size();
   return steps > steps_max_;
 }
 
+// The copy has no accounts, so the caller is checked here.
 node::FrozenQuery LongWork::freeze(BytesView query) {
+  const kv::Signed parts = kv::split_signed(query);
+  if (!check_query(store_, parts)) return nullptr;
+  query = parts.message;
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded || !std::holds_alternative<kv::Operations>(*decoded)) return nullptr;
   return [frozen = store_.frozen(), query = Bytes(query)]() mutable {

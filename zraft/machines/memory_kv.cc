@@ -6,7 +6,9 @@
 
 #include <utility>
 
+#include "zraft/base/digest.h"
 #include "zraft/kv/key_finder.h"
+#include "zraft/machines/account_rules.h"
 #include "zraft/machines/kv_rules.h"
 #include "zraft/machines/long_work.h"
 #include "zraft/machines/memory_store.h"
@@ -29,14 +31,23 @@ MemoryKv::~MemoryKv() = default;
 
 KeyFinder MemoryKv::key_finder() const noexcept { return kv::key_finder(); }
 
-Result<> MemoryKv::admit(BytesView command) const { return admit_command(command, limits_); }
+Result<> MemoryKv::admit(BytesView command) const { return admit_command(kv::split_signed(command).message, limits_); }
 
 void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
 
 node::Applied MemoryKv::apply(const node::Command& command) {
   store_->forget(command.time, freed_by_command + command.data.size() / bytes_of_freed_change);
-  return kv::is_revision_command(command.data) ? apply_revision_command(*store_, command)
-                                               : apply_command(*store_, command).value();
+  const kv::Signed parts = kv::split_signed(command.data);
+  const Admission may = check_command(*store_, parts);
+  if (!may) return denied_command(*store_, parts.message, may.error());
+  const auto run = [this](const node::Command& bare) {
+    return kv::is_revision_command(bare.data) ? apply_revision_command(*store_, bare)
+                                              : apply_command(*store_, bare).value();
+  };
+  if (!kv::is_signed(command.data)) return run(command);
+  node::Command bare = command;
+  bare.data = parts.message;
+  return run(bare);
 }
 
 node::Applied MemoryKv::expire(raft::Index index, node::SessionId session) {
@@ -45,7 +56,11 @@ node::Applied MemoryKv::expire(raft::Index index, node::SessionId session) {
 }
 
 Result<node::Queried> MemoryKv::query(BytesView query) const {
-  return kv::is_revision_query(query) ? answer_revision_query(*store_, query) : answer_query(*store_, query, limits_);
+  const kv::Signed parts = kv::split_signed(query);
+  const Admission user = check_query(*store_, parts);
+  if (!user) return denied_query(*store_, parts.message, user.error());
+  return kv::is_revision_query(parts.message) ? answer_revision_query(*store_, parts.message, *user)
+                                              : answer_query(*store_, parts.message, limits_);
 }
 
 Result<node::SnapshotTask> MemoryKv::snapshot() { return store_->snapshot(); }
@@ -58,12 +73,16 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
 }
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
+  if (kv::is_signed(command) || kv::is_account_command(command)) return kv::version_of_accounts;
   if (kv::is_set_alarm(command)) return kv::version_of_alarms;
   if (kv::is_configure(command)) return kv::version_of_settings;
   return kv::is_revision_command(command) ? kv::version_of_revisions : std::uint16_t{0};
 }
 
-std::uint64_t MemoryKv::state_digest() const { return store_->values().digest(); }
+std::uint64_t MemoryKv::state_digest() const {
+  const std::uint64_t account_changes = store_->accounts().accounts().changes;
+  return account_changes == 0 ? store_->values().digest() : mix(store_->values().digest(), account_changes);
+}
 
 std::size_t MemoryKv::size() const { return store_->values().now().size(); }
 

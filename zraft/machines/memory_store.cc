@@ -17,8 +17,17 @@ namespace {
 
 constexpr std::uint16_t settings_file_version = 1;
 constexpr std::size_t settings_file_bytes_max = 1024;
-constexpr std::size_t leases_copied_quickly = 10'000;
+constexpr std::uint16_t accounts_file_version = 1;
+constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;  // above the limits of accounts and tokens
+constexpr std::size_t leases_copied_quickly = 10'000;                    // or tokens
+constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
+
+Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, BytesView bytes) {
+  if (bytes.empty()) return {};
+  const Result<> begun = writer.begin(file);
+  return begun ? writer.append(bytes) : begun;
+}
 
 }  // namespace
 
@@ -79,6 +88,7 @@ std::uint64_t MemoryStore::version_after(raft::Index entry) const {
 
 void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
   last_command_ = time;
+  tokens_.end_until(time);
   quota_.forget(values_, time);
   values_.free_compacted(changes_max);
 }
@@ -96,6 +106,13 @@ node::StateUsage MemoryStore::usage() const {
   if (is_counted_) usage.revision = kv::version_of(revision());
   usage.upkeep_at = values_.has_compacted_changes() ? ClusterTime{last_command_.ns + free_interval.ns}
                                                     : quota_.next_forget(values_, last_command_);
+  if (const std::optional<ClusterTime> end = tokens_.first_end()) {
+    const ClusterTime due = std::max(*end, ClusterTime{last_command_.ns + free_interval.ns});
+    usage.upkeep_at = std::min(usage.upkeep_at.value_or(due), due);
+  }
+  usage.is_slow_to_copy |= tokens_.size() > leases_copied_quickly || accounts_.bytes() > account_bytes_copied_quickly;
+  usage.has_accounts = true;
+  usage.account_changes = account_changes();
   return usage;
 }
 
@@ -151,6 +168,33 @@ std::size_t MemoryStore::count_owned_by(std::uint64_t owner) const {
   return keys == owned_.end() ? 0 : keys->second.size();
 }
 
+std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView from) const {
+  const auto keys = owned_.find(owner);
+  if (keys == owned_.end()) return std::nullopt;
+  const auto key = keys->second.lower_bound(from);
+  return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
+}
+
+// The keys that a negative id got before version 6 have the number of its twin. If the twin exists, they stay with it.
+std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
+  const std::uint64_t own = kv::owner_of_lease(lease, version);
+  const std::uint64_t earlier = kv::owner_of_lease(lease, kv::version_of_revisions);
+  if (own == earlier || !values_.has_history() || values_.leases().find(kv::id_of_owner(earlier))) return {own};
+  return {earlier, own};
+}
+
+std::vector<kv::LeaseState> MemoryStore::page_of_leases(kv::Renewal after) const {
+  std::vector<kv::LeaseState> page;
+  if (!values_.has_history()) return page;
+  values_.leases().visit_after(after, [&page](const kv::LeaseState& lease) {
+    // Leases with the same index stay together, because the next query continues after it.
+    if (page.size() >= kv::ReadLeases::page_size && lease.renewed != page.back().renewed) return false;
+    page.push_back(lease);
+    return true;
+  });
+  return page;
+}
+
 std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
   if (!values_.has_history() || !values_.leases().find(lease)) return std::nullopt;
   return kv::owner_of_lease(lease, entry_.version);
@@ -164,22 +208,52 @@ MemoryStore MemoryStore::frozen() {
   return copy;
 }
 
+// An import needs the files in the order of their names.
 node::SnapshotTask MemoryStore::snapshot() {
   Bytes settings;
   if (quota_.has_begun()) settings = encode_fields<OwnFields>(settings_file_version, is_counted_, entry_.index, quota_);
-  return [values = values_.copy(), settings = std::move(settings)](node::SnapshotWriter& writer) mutable -> Result<> {
+  Bytes accounts;
+  if (accounts_.accounts().changes != 0) {
+    accounts = encode_fields<OwnFields>(accounts_file_version, accounts_.accounts(), tokens_.all());
+  }
+  return [values = values_.copy(), settings = std::move(settings),
+          accounts = std::move(accounts)](node::SnapshotWriter& writer) mutable -> Result<> {
     // Frees the memory here, and not on the thread that destroys the task.
     const VersionedMap here = std::move(values);
-    Result<> ok = here.has_history() ? write_history_file(here, writer) : write_kv_file(here.now(), writer);
-    if (!ok || settings.empty()) return ok;
-    ok = writer.begin(settings_file_name);
-    return ok ? writer.append(settings) : ok;
+    Result<> ok = write_unless_empty(writer, accounts_file_name, accounts);
+    if (ok) ok = here.has_history() ? write_history_file(here, writer) : write_kv_file(here.now(), writer);
+    return ok ? write_unless_empty(writer, settings_file_name, settings) : ok;
   };
+}
+
+Result<> MemoryStore::read_accounts_file(node::SnapshotReader& reader) {
+  const Result<std::uint64_t> size = reader.size(accounts_file_name);
+  if (!size) return fail(size);
+  const Result<Bytes> bytes = reader.read(accounts_file_name, 0, std::min<std::size_t>(*size, accounts_file_bytes_max));
+  if (!bytes) return fail(bytes);
+  std::uint16_t version = 0;
+  kv::Accounts accounts;
+  std::vector<TokenTable::Token> tokens;
+  const bool is_valid = decode_fields<OwnFields>(*bytes, version, accounts, tokens) && accounts.changes != 0;
+  if (version > accounts_file_version) {
+    return fail(Code::unsupported,
+                "the file accounts of the snapshot has version " + std::to_string(version) + ": run a newer build");
+  }
+  std::optional<kv::AccountTable> table = is_valid ? kv::AccountTable::of(std::move(accounts)) : std::nullopt;
+  if (!table) {
+    return fail(Code::corrupt, "the file accounts of the snapshot is invalid: fetch or take another snapshot");
+  }
+  accounts_ = std::move(*table);
+  for (TokenTable::Token& token : tokens) tokens_.add(std::move(token));
+  return {};
 }
 
 Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
   MemoryStore store;
   std::vector<std::string> files = reader.files();
+  if (std::erase(files, accounts_file_name) != 0) {
+    if (const Result<> read = store.read_accounts_file(reader); !read) return fail(read);
+  }
   if (std::erase(files, settings_file_name) != 0) {
     const Result<Bytes> bytes = reader.read(settings_file_name, 0, settings_file_bytes_max);
     if (!bytes) return fail(bytes);

@@ -7,6 +7,10 @@
 // second file, `settings`, with these fields (base/fields.h):
 //
 //   u16 1 (the format's version), boolean: revisions are counted, u64 index of the last entry, the fields of Quota
+//
+// Once it has had a user or a role, it also has the file `accounts`:
+//
+//   u16 1 (the format's version), the fields of kv::Accounts, a list of TokenTable::Token
 #pragma once
 
 #include <cstdint>
@@ -16,14 +20,17 @@
 #include <set>
 #include <vector>
 
+#include "zraft/kv/account_table.h"
 #include "zraft/machines/kv_store.h"
 #include "zraft/machines/quota.h"
+#include "zraft/machines/token_table.h"
 #include "zraft/machines/versioned_map.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines {
 
 constexpr const char* settings_file_name = "settings";
+constexpr const char* accounts_file_name = "accounts";
 
 // Of a version that only stands for one that an import did not have (store_import.h). No lease has the id 0.
 constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
@@ -49,13 +56,18 @@ class MemoryStore final : public KvStore {
 
   // See node::StateMachine::begin_entry().
   void begin_entry(const node::LogEntry& entry);
-  // Compacts the history as the retention says, and frees at most so many old versions.
+  // Ends old tokens, compacts the history as the retention says, and frees at most so many old versions.
   void forget(ClusterTime time, std::size_t changes_max);
   void begin_history(raft::Index entry);  // does nothing if there is one
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
   [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
   [[nodiscard]] bool is_counted() const { return is_counted_; }
   [[nodiscard]] std::size_t count_owned_by(std::uint64_t owner) const;
+  // The first key of this owner that is not before `from`.
+  [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner, BytesView from) const;
+  // The numbers under which a lease owns keys, in a group of this version.
+  [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
+  [[nodiscard]] std::vector<kv::LeaseState> page_of_leases(kv::Renewal after) const;  // see kv::ReadLeases
   [[nodiscard]] node::StateUsage usage() const;
 
   [[nodiscard]] VersionedMap& values() { return values_; }
@@ -63,6 +75,14 @@ class MemoryStore final : public KvStore {
   void set_values(VersionedMap values);  // requires: the store has no keys
   [[nodiscard]] Quota& quota() { return quota_; }
   [[nodiscard]] const Quota& quota() const { return quota_; }
+  [[nodiscard]] kv::AccountTable& accounts() { return accounts_; }
+  [[nodiscard]] const kv::AccountTable& accounts() const { return accounts_; }
+  [[nodiscard]] TokenTable& tokens() { return tokens_; }
+  [[nodiscard]] const TokenTable& tokens() const { return tokens_; }
+  // See kv::Changes::account_changes.
+  [[nodiscard]] std::uint64_t account_changes() const {
+    return accounts_.accounts().is_on ? accounts_.accounts().changes : 0;
+  }
 
   // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
   [[nodiscard]] MemoryStore frozen();
@@ -72,11 +92,14 @@ class MemoryStore final : public KvStore {
 
  private:
   void compact_if_restored(std::uint64_t entry);
+  [[nodiscard]] Result<> read_accounts_file(node::SnapshotReader& reader);
   void gain(std::uint64_t owner, BytesView key);
   void lose(std::uint64_t owner, BytesView key);
 
   VersionedMap values_;
   Quota quota_;
+  kv::AccountTable accounts_;
+  TokenTable tokens_;
   bool is_counted_;
   node::LogEntry entry_;
   ClusterTime term_began_;

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "zraft/base/digest.h"
+#include "zraft/base/fields.h"
+#include "zraft/machines/account_rules.h"
 #include "zraft/machines/evaluator.h"
 #include "zraft/machines/ranges.h"
 
@@ -68,18 +70,10 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
 }
 
-// The keys that a negative id got before version 6 have the number of its twin. If the twin exists, they stay with it.
-std::vector<std::uint64_t> owners_of(const VersionedMap& values, std::int64_t lease, std::uint16_t version) {
-  const std::uint64_t own = owner_of_lease(lease, version);
-  const std::uint64_t earlier = owner_of_lease(lease, version_of_revisions);
-  if (own == earlier || values.leases().find(id_of_owner(earlier))) return {own};
-  return {earlier, own};
-}
-
 // The keys of each lease are deleted in a revision of their own, if revisions are counted.
 bool end(Entry& entry, std::int64_t lease) {
   if (!entry.store.values().leases().end(lease)) return false;
-  entry.evaluator.erase_keys_of(owners_of(entry.store.values(), lease, entry.store.entry().version));
+  entry.evaluator.erase_keys_of(entry.store.owners_of(lease, entry.store.entry().version));
   return true;
 }
 
@@ -135,6 +129,13 @@ RevisionOutcome carry_out(Entry& entry, const SetAlarm& wanted) {
   return kv::Applied{entry.store.revision()};
 }
 
+RevisionOutcome carry_out(Entry& entry, const Is<ChangeAccounts, LogIn, RenewTokens> auto& wanted) {
+  if (entry.store.entry().version < version_of_accounts) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
+  return apply_to_accounts(entry.store, wanted);
+}
+
 RevisionOutcome carry_out(Entry& entry) {
   if (const auto put = view_put(entry.command.data)) return carry_out(entry, *put);
   const auto decoded = decode_revision_command(entry.command.data);
@@ -155,6 +156,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
   const VersionedMap& values = store.values();
   if (query.from < values.compacted()) return refusal_of(Refusal::Why::compacted, values);
   Changes result{.revision = values.revision(), .next = std::max(values.revision() + 1, query.from)};
+  result.account_changes = store.account_changes();
   const std::size_t bytes_max = query.page_bytes == 0 ? page_bytes_usual : query.page_bytes;
   std::size_t bytes = 0;
   std::size_t read = 0;
@@ -195,7 +197,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
   Leases result{
       .revision = values.revision(), .count = static_cast<std::int64_t>(values.leases().size()), .leases = {*state}};
   if (!query.wants_keys) return result;
-  for (const std::uint64_t owner : owners_of(values, query.lease, version_of_own_leases)) {
+  for (const std::uint64_t owner : store.owners_of(query.lease, version_of_own_leases)) {
     std::vector<Bytes> keys = store.owned_by(owner).value();
     std::ranges::move(keys, std::back_inserter(result.keys));
   }
@@ -216,12 +218,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {
   Leases result{.revision = values.revision()};
   if (!values.has_history()) return result;
   result.count = static_cast<std::int64_t>(values.leases().size());
-  values.leases().visit_after(query.after, [&](const LeaseState& lease) {
-    // Leases with the same index stay together, because the next query continues after it.
-    if (!result.is_last_page() && lease.renewed != result.leases.back().renewed) return false;
-    result.leases.push_back(lease);
-    return true;
-  });
+  result.leases = store.page_of_leases(query.after);
   return result;
 }
 
@@ -251,6 +248,9 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
   return Alarms{.revision = store.revision(), .members = store.quota().alarms()};
 }
 
+RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
+RevisionAnswer answer(const MemoryStore& store, const Needs&) { return admitted_as(store, {}); }
+
 }  // namespace
 
 node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
@@ -264,9 +264,10 @@ node::Applied apply_revision_command(MemoryStore& store, const node::Command& co
   return entry.evaluator.finish(encode(outcome)).value();
 }
 
-Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query) {
+Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {
   const auto decoded = decode_revision_query(query);
   if (!decoded) return fail(decoded);
+  if (std::holds_alternative<Needs>(*decoded)) return node::Queried{encode(RevisionAnswer(admitted_as(store, user)))};
   const auto* operations = std::get_if<Operations>(&*decoded);
   if (operations != nullptr && !is_read_only(*operations)) {
     return fail(Code::bad_request, "a query must not write: send the operations as a command");

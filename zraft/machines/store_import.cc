@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/machines/account_rules.h"
 #include "zraft/machines/evaluator.h"
 #include "zraft/machines/revision_rules.h"
 #include "zraft/raft/record.h"
@@ -120,7 +121,8 @@ bool StoreImport::record(const kv::ChangeOfKey& change) {
   return now->created() == kv::version_of(item.created) && std::cmp_equal(now->writes(), item.writes);
 }
 
-Result<> StoreImport::apply(kv::RevisionCommand command) {
+Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& caller) {
+  if (store_->account_changes() != 0 && !check_command(*store_, {caller, encode(command)})) return {};
   begin_entry();
   store_->forget({}, SIZE_MAX);
   if (auto* operations = std::get_if<kv::Operations>(&command)) {
@@ -137,7 +139,11 @@ Result<> StoreImport::apply(kv::RevisionCommand command) {
     grant->seconds = std::min(grant->seconds, lease_seconds_max);
   }
   const Bytes data = encode(command);
-  static_cast<void>(apply_revision_command(*store_, {.index = index_, .time = {}, .data = data}));
+  const node::Applied applied = apply_revision_command(*store_, {.index = index_, .time = {}, .data = data});
+  if (kv::decode_revision_outcome(applied.result) ==
+      kv::RevisionOutcome(kv::Denied{store_->revision(), kv::Denial::too_large})) {
+    return cannot_take("names of more than 1,000 bytes, or more than 16 MiB of users and roles", "delete some");
+  }
   return {};
 }
 
@@ -151,6 +157,10 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
                         std::to_string(values.revision().value) + ", with the history since revision " +
                         std::to_string(std::max<kv::Revision>(values.compacted(), 1).value) + " (" +
                         mebibytes_of(history) + ")";
+  if (const kv::Accounts& accounts = store->accounts().accounts(); accounts.changes != 0) {
+    summary += ", " + std::to_string(accounts.users.size()) + " users and " + std::to_string(accounts.roles.size()) +
+               " roles, with authentication " + (accounts.is_on ? "on" : "off");
+  }
   // The leader names its quota with a command, before which the store would keep only history_bytes_max.
   kv::Configure settings{.chosen_quota = 0, .default_quota = quota};
   const std::uint64_t wanted = history + history / 4;

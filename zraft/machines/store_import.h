@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "zraft/machines/memory_store.h"
@@ -29,8 +30,9 @@ class StoreImport {
   // Both return false if a change is impossible; the import is useless then.
   [[nodiscard]] bool add(const kv::ChangeOfKey& change);
   [[nodiscard]] bool end_history();
+  void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
   // Runs the command without a quota. It is no error if the store refuses it as etcd does. Errors: unsupported.
-  [[nodiscard]] Result<> apply(kv::RevisionCommand command);
+  [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
 

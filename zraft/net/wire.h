@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,7 +29,8 @@ constexpr std::uint16_t wire_version_oldest = 4;  // the oldest version that thi
 
 constexpr std::size_t cluster_name_max = 8;
 // The names of clients that run in a node, and send what their own clients want.
-constexpr std::array<std::string_view, 2> front_ends{"http", "etcd"};
+constexpr const char* etcd_front_end = "etcd";
+constexpr std::array<std::string_view, 2> front_ends{"http", etcd_front_end};
 
 // The first frame of each side of a link. Both sides use the smaller of their versions. If one side no longer
 // supports it, the link is closed with an error.
@@ -228,6 +230,9 @@ struct Request {
   std::uint64_t id = 0;          // unique for the link; repeated in the reply
   std::uint32_t timeout_ms = 0;  // remaining time of the caller
   RequestBody body;
+  // Not on the wire: the host notes here who has sent the request. Null: this process, or a node without a name in a
+  // certificate. `may_be_host`: it also speaks as a node.
+  std::shared_ptr<const node::Principal> outsider = {};
 };
 
 struct Status {

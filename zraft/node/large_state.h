@@ -27,6 +27,8 @@ struct StateUsage {
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // of single keys, since this process has started the state or restored it
   std::uint64_t deletions = 0;
+  bool has_accounts = false;          // the state understands signed messages (kv/accounts.h)
+  std::uint64_t account_changes = 0;  // 0: authentication is off
 };
 
 // Answers a query from a copy of the state, on any thread, while the state machine goes on.

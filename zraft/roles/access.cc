@@ -118,6 +118,10 @@ Result<> check_new_roles(const KnownRoles& known, const node::Principal* client,
                                      " admin, or use the certificate of another admin");
 }
 
+std::string owner_name_of(const node::Principal& client) {
+  return client.names.empty() ? text_of(client) : client.names.front();
+}
+
 std::string verb_of(const net::RequestBody& request) {
   return std::visit(
       []<class Body>(const Body& body) -> std::string {
@@ -221,7 +225,7 @@ Error has_no_roles(const raft::Member& member) {
 void sign(const Rights& rights, const node::Principal* client, net::RequestBody& request) {
   std::string name;
   if (client != nullptr && (!is_admin(rights) || std::holds_alternative<net::OpenSession>(request))) {
-    name = client->names.empty() ? text_of(*client) : client->names.front();
+    name = owner_name_of(*client);
   }
   const bool may_name_another = client != nullptr && client->may_be_host && is_admin(rights);
   std::visit(
@@ -229,6 +233,14 @@ void sign(const Rights& rights, const node::Principal* client, net::RequestBody&
         if constexpr (requires { body.client; }) {
           if (!may_name_another || body.client.empty()) body.client = name;
         }
+      },
+      static_cast<net::AnyRequest&>(request));
+}
+
+void limit_to_own_sessions(const node::Principal& client, net::RequestBody& request) {
+  std::visit(
+      [&client](auto& body) {
+        if constexpr (requires { body.client; }) body.client = owner_name_of(client);
       },
       static_cast<net::AnyRequest&>(request));
 }

@@ -46,6 +46,8 @@ namespace zraft::roles {
 // Limits the request to the sessions of this client, unless it is an admin. Opened sessions belong to the client. A
 // host may have set another client, for which it sends the request. `client` null: there is no TLS.
 void sign(const Rights& rights, const node::Principal* client, net::RequestBody& request);
+// The same whatever the roles are.
+void limit_to_own_sessions(const node::Principal& client, net::RequestBody& request);
 
 // The name of the group that the request is about; empty: none.
 [[nodiscard]] const std::string& group_of(const net::RequestBody& request);

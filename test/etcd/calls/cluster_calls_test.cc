@@ -44,20 +44,6 @@ class ClusterCallsTest : public test::OneNode {
 };
 
 // Keyv, a cache for Node.js, reads the roles to see whether the server answers.
-TEST_F(ClusterCallsTest, ThereAreNoUsersAndNoRoles) {
-  const auto revision = apply(kv::KeepHistory{});
-  const auto roles = call("Auth/RoleList")->last<pb::AuthRoleListResponse>();
-  EXPECT_EQ(roles.roles_size(), 0);
-  EXPECT_EQ(roles.header().revision(), std::get<kv::Applied>(revision).revision);
-  EXPECT_EQ(call("Auth/UserList")->last<pb::AuthUserListResponse>().users_size(), 0);
-  for (const char* method : {"Auth/UserGet", "Auth/UserDelete"}) {
-    EXPECT_EQ(call(method)->end->text, "etcdserver: user name not found");
-  }
-  for (const char* method : {"Auth/RoleGet", "Auth/RoleDelete"}) {
-    EXPECT_EQ(call(method)->end->text, "etcdserver: role name not found");
-  }
-}
-
 TEST_F(ClusterCallsTest, NoVersionIsATargetOfADowngrade) {
   EXPECT_EQ(call("Maintenance/Downgrade")->end->text, "etcdserver: invalid downgrade target version");
 }

@@ -80,7 +80,11 @@ class OneNode : public client::test::LongBench {
     here.membership = raft::membership_of({{{1}, "x@a:1"}});
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
   }
-  Bytes applied(BytesView command) { return store_.apply({.index = {++index_}, .data = command}).result; }
+  Bytes applied(BytesView command) {
+    ++index_;
+    if (version_ != 0) store_.begin_entry({.index = {index_}, .time = {loop_.now().ns}, .version = version_});
+    return store_.apply({.index = {index_}, .time = {version_ == 0 ? 0 : loop_.now().ns}, .data = command}).result;
+  }
   kv::RevisionOutcome apply(const kv::RevisionCommand& command) {
     return *kv::decode_revision_outcome(applied(encode(command)));
   }
@@ -97,7 +101,10 @@ class OneNode : public client::test::LongBench {
       if (ask.is<net::OpenSession>()) {
         reply(ask, net::SessionOpened{{9}});
       } else if (ask.is<net::SessionWrite>()) {
-        reply(ask, net::Data{applied(ask.body<net::SessionWrite>().data)});
+        const Bytes& command = ask.body<net::SessionWrite>().data;
+        const bool is_too_new = version_ != 0 && store_.version_needed(command) > version_;
+        is_too_new ? reply(ask, Error{Code::unsupported, "upgrade"}, {}, net::Data{})
+                   : reply(ask, net::Data{applied(command)});
       } else if (ask.is<net::Query>()) {
         query_ = ask.body<net::Query>().data;
         if (before_each_read_) before_each_read_();
@@ -126,6 +133,7 @@ class OneNode : public client::test::LongBench {
   std::function<void()> before_each_read_;  // what other clients do meanwhile
   Bytes query_;                             // of that read
   std::function<Error(const kv::RevisionQuery&)> refuse_read_;
+  std::uint16_t version_ = 0;  // of the group, which its status does not tell. 0: the store knows none
   std::size_t bytes_read_ = 0;
   std::uint64_t index_ = 1;
   std::uint64_t further_entries_ = 0;  // of the log, that have made no revision

@@ -94,6 +94,20 @@ class WatchCalls : public test::OneNode {
   std::vector<std::string> logged_;
 };
 
+TEST_F(WatchCalls, OneThatBeginsAtTheCompactedRevisionGetsNoPreviousValueForIt) {
+  put("a");
+  const Running earlier = watch_with(with_previous(creation({.key = "a"})));
+  const kv::Revision compacted = put("a");
+  apply(kv::Compact{compacted});
+  put("a");
+  const Running later = watch_with(with_previous(creation({.key = "a"}, compacted)));
+  const auto response = later.heard->last<WatchResponse>();
+  ASSERT_EQ(response.events_size(), 2);
+  EXPECT_FALSE(response.events(0).has_prev_kv());
+  EXPECT_TRUE(response.events(1).has_prev_kv());
+  EXPECT_TRUE(earlier.heard->last<WatchResponse>().events(0).has_prev_kv());
+}
+
 TEST_F(WatchCalls, EachWatchHearsOfItsKeysOnly) {
   const std::vector<Bytes> keys = {"a", "a/", "a/1", "a/1/x", "a/2", "a0", "a\xff", "a\xff\xff", "ab", "b", "b/1"};
   std::vector<std::pair<kv::KeyRange, Running>> all;

@@ -291,8 +291,8 @@ func (s *session) compareEvents(one *watch, etcd, tested []*mvccpb.Event) {
 		if !s.isAlone {
 			s.revisions.learn(pair{etcd[at].Kv.ModRevision, tested[at].Kv.ModRevision})
 		}
-		if etcd[at].PrevKv == nil && etcd[at].Kv.ModRevision == s.revisions.compacted.etcd {
-			tested[at].PrevKv = nil // The tested server may still know what was before the compacted revision.
+		if etcd[at].Kv.ModRevision <= s.revisions.compacted.etcd && (etcd[at].PrevKv == nil || tested[at].PrevKv == nil) {
+			etcd[at].PrevKv, tested[at].PrevKv = nil, nil // One server may have read the event before the compaction.
 		}
 		if !proto.Equal(s.comparable(etcd[at], false), s.comparable(tested[at], true)) {
 			s.fail("event %d of the watch %s\netcd:   %s\ntested: %s\nwith etcd's revisions: %s", at, text(one.request),

@@ -2,6 +2,8 @@
 //
 // Directories and snapshot files of etcd on the disk, and their import into a real host.
 #include "zraft/etcd/files/data_directory.h"
+#include "zraft/etcd/auth/passwords.h"
+#include "zraft/etcd/files/account_records.h"
 
 #include <fcntl.h>
 #include <google/protobuf/text_format.h>
@@ -179,15 +181,38 @@ TEST_F(EtcdDirectory, Before36TheMembersAreThoseOfTheV2Store) {
             (std::vector<Member>{{.id = 0xb2, .name = "old", .peer_urls = {"http://p"}, .client_urls = {"http://c"}}}));
 }
 
-TEST_F(EtcdDirectory, RefusesDataThatAuthenticationProtects) {
-  request("user_add {}");
-  request("auth_enable {}");
-  const Error refused = survey(saved(), nullptr).error();
-  EXPECT_NE(refused.text.find("auth disable"), std::string::npos) << refused.text;
-  request("auth_disable {}");
-  std::string said;
-  EXPECT_TRUE(survey(saved(), [&said](LogLevel, std::string_view text) { said += text; }));
-  EXPECT_EQ(said, "the users and roles of etcd are left behind; its authentication was off");
+TEST_F(EtcdDirectory, AWriteInTheWalCountsOnlyIfItsUserHadTheRight) {
+  const kv::Accounts stored{.is_on = true,
+                            .revision = 7,
+                            .changes = 1,
+                            .users = {{.name = "alice", .hash = "hash"}, {.name = "root", .roles = {"root"}}},
+                            .roles = {{.name = "app", .permissions = {{kv::Permission::Type::write, {.key = "a"}}}}}};
+  for (const auto& [bucket, items] : records_of(stored)) {
+    for (const bolt::Item& item : items) database_.buckets[bucket][item.key] = item.value;
+  }
+  const auto as = [this](const std::string& user, int revision, const std::string& text) {
+    request("header { user: '" + user + "' rights_revision: " + std::to_string(revision) + " } " + text);
+  };
+  as("alice", 7, "put { key: 'a' }");
+  as("alice", 7, "grant_role { user: 'alice' role: 'app' }");
+  as("root", 7, "grant_role { user: 'alice' role: 'app' }");
+  as("alice", 7, "put { key: 'a' }");  // her rights have changed since
+  as("alice", 8, "put { key: 'a' }");
+  as("alice", 8, "put { key: 'b' }");
+  request("put { key: 'c' }");
+  as("root", 8, "user_add { name: 'old' password: 'in clear' }");
+  as("root", 9, "auth_disable {}");
+  request("put { key: 'd' }");
+  ASSERT_TRUE(import());
+  EXPECT_EQ(history(), "2+a 3+d ");
+  const Bytes read = host_->query("kv", encode(kv::RevisionQuery(kv::ReadAccounts{})), Duration::seconds(20)).value();
+  const kv::Accounts found = std::get<kv::AccountsRead>(kv::decode_revision_answer(read).value()).accounts;
+  EXPECT_EQ(found.revision, 10U);
+  EXPECT_EQ(found.roles, stored.roles);
+  ASSERT_EQ(found.users.size(), 3U);
+  EXPECT_EQ(found.users[0], (kv::User{.name = "alice", .hash = "hash", .roles = {"app"}}));
+  EXPECT_TRUE(is_password_of("in clear", found.users[1].hash.value()));
+  EXPECT_EQ(found.users[2], stored.users[1]);
 }
 
 TEST_F(EtcdDirectory, HasAFingerprintUnlessEtcdRunsOrNeverCameUp) {

@@ -25,8 +25,6 @@ namespace pb = ::etcdserverpb;
 
 constexpr Duration transfer_time = Duration::seconds(10);
 
-const Status no_user{Status::Code::failed_precondition, "etcdserver: user name not found"};
-const Status no_role{Status::Code::failed_precondition, "etcdserver: role name not found"};
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
 
@@ -81,20 +79,6 @@ void status(Group& group, const pb::StatusRequest& /*request*/, const Reply<pb::
     const auto* overview = std::get_if<kv::Overview>(&*read);
     group.learn_member([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
       tell_status(group, revision, reply);
-    });
-  });
-}
-
-// A list of what zraft does not have. Some programs ask for one only to see whether the group answers.
-template <class Request, class Answer>
-void add_empty_list(Methods& methods, const std::string& name, Group& group) {
-  add<Request, Answer>(methods, name, [&group](const Request& /*request*/, const Reply<Answer>& reply) {
-    group.read(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
-      if (!read) return reply.refuse(read.error());
-      Answer answer;
-      answer.mutable_header()->set_revision(std::get<kv::Overview>(*read).revision.value);
-      group.complete(*answer.mutable_header());
-      reply(answer);
     });
   });
 }
@@ -197,11 +181,6 @@ void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<An
   });
 }
 
-template <class Request, class Answer>
-void add_refused(Methods& methods, const std::string& name, const Status& why) {
-  add<Request, Answer>(methods, name, [why](const auto&, const auto& reply) { reply.refuse(why); });
-}
-
 // For calls that show members: an operator looks whether a change has worked.
 template <class Request, class Answer, class Serve>
 void add_with_new_member(Methods& methods, const std::string& name, Group& group, Serve serve) {
@@ -216,21 +195,6 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
   add<pb::StatusRequest, pb::StatusResponse>(
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });
-  // There are no passwords. Programs that have one learn this, and go on without it.
-  add<pb::AuthStatusRequest, pb::AuthStatusResponse>(methods, "/etcdserverpb.Auth/AuthStatus",
-                                                     [&group](const auto&, const auto& reply) {
-                                                       pb::AuthStatusResponse answer;
-                                                       group.complete(*answer.mutable_header());
-                                                       reply(answer);
-                                                     });
-  add_refused<pb::AuthenticateRequest, pb::AuthenticateResponse>(methods, "/etcdserverpb.Auth/Authenticate",
-                                                                 statuses::no_authentication);
-  add_empty_list<pb::AuthUserListRequest, pb::AuthUserListResponse>(methods, "/etcdserverpb.Auth/UserList", group);
-  add_empty_list<pb::AuthRoleListRequest, pb::AuthRoleListResponse>(methods, "/etcdserverpb.Auth/RoleList", group);
-  add_refused<pb::AuthUserGetRequest, pb::AuthUserGetResponse>(methods, "/etcdserverpb.Auth/UserGet", no_user);
-  add_refused<pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse>(methods, "/etcdserverpb.Auth/UserDelete", no_user);
-  add_refused<pb::AuthRoleGetRequest, pb::AuthRoleGetResponse>(methods, "/etcdserverpb.Auth/RoleGet", no_role);
-  add_refused<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>(methods, "/etcdserverpb.Auth/RoleDelete", no_role);
   add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
   // No version of etcd reads the files of zraft. The way there is a snapshot.
   add<pb::DowngradeRequest, pb::DowngradeResponse>(
@@ -249,10 +213,6 @@ void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
                                              [&group, &reads](const auto& request, const auto& reply) {
                                                hash<pb::HashKVResponse>(group, reads, request.revision(), reply);
                                              });
-}
-
-std::string instead_of(std::string_view method) {
-  return method.starts_with("/etcdserverpb.Auth/") ? "use zraft role, and certificates for the clients" : "";
 }
 
 }  // namespace zraft::etcd

@@ -3,7 +3,9 @@
 // See lease_calls.h.
 #include "zraft/etcd/calls/lease_calls.h"
 
+#include <deque>
 #include <memory>
+#include <ranges>
 #include <set>
 #include <utility>
 #include <variant>
@@ -13,6 +15,7 @@
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/kv/needs.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
@@ -21,6 +24,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
+constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals
 const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
@@ -93,7 +97,8 @@ void tell_time_to_live(Group& group, pb::LeaseTimeToLiveResponse answer,
 void time_to_live(Group& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const std::int64_t id = request.id();
-  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = request.keys()}, [&group, &clock, id, reply](auto read) {
+  const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
+  group.read_allowed(reply.caller(), query, [&group, &clock, id, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     pb::LeaseTimeToLiveResponse answer;
     answer.set_id(id);
@@ -144,13 +149,9 @@ class KeepAliveCall final : public Call {
       return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
     }
     ++under_way_;
-    if (answers_->client() == nullptr) return renew(id, share);
-    const kv::RevisionCommand wanted = kv::RenewLeases{{id}};
-    group_.check(answers_.get(), net::Propose{group_.options().name, encode(wanted)},
-                 [this, life = lifetime_.watch(), id, share](const Result<Group::Audited>& may) {
-                   if (life.is_over()) return;
-                   may ? renew(id, share) : answers_->finish(status_of(may.error()));
-                 });
+    if (is_open_ && !group_.may_have_authentication() && unchecked_.empty()) return renew(id, share);
+    unchecked_.push_back({id, share});
+    if (unchecked_.size() == 1) check_waiting();
   }
   void on_last_message() override {
     is_last_ = true;
@@ -158,6 +159,38 @@ class KeepAliveCall final : public Call {
   }
 
  private:
+  struct Renewal {
+    std::int64_t lease = 0;
+    Allowance::Share share;
+  };
+  using Renewals = std::vector<Renewal>;
+
+  static kv::RevisionCommand command_of(const Renewals& renewals) {
+    kv::RenewLeases command;
+    for (const Renewal& one : renewals) command.leases.push_back(one.lease);
+    return command;
+  }
+  // The node renews the leases of all clients in one write of its own, so their rights are checked before.
+  void check_waiting() {
+    const auto next = unchecked_ | std::views::take(checked_at_once);
+    const Renewals renewals(next.begin(), next.end());
+    group_.check(answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
+                 [this, life = lifetime_.watch(), renewals](const Result<Group::Audited>& may) {
+                   if (life.is_over()) return;
+                   may ? admit(renewals) : answers_->finish(status_of(may.error()));
+                 });
+  }
+  void admit(const Renewals& renewals) {
+    group_.admit(*answers_, kv::needs_of(command_of(renewals)),
+                 [this, life = lifetime_.watch(), renewals](const auto& admitted) {
+                   if (life.is_over()) return;
+                   if (!admitted) return answers_->finish(admitted.error());
+                   is_open_ = !admitted->is_on && answers_->client() == nullptr;
+                   for (const Renewal& one : renewals) renew(one.lease, one.share);
+                   unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
+                   if (!unchecked_.empty()) check_waiting();
+                 });
+  }
   void renew(std::int64_t id, const Allowance::Share& share) {
     clock_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
       if (life.is_over()) return;
@@ -178,6 +211,8 @@ class KeepAliveCall final : public Call {
   const Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
   std::size_t under_way_ = 0;
+  std::deque<Renewal> unchecked_;  // the first ones are being checked
+  bool is_open_ = false;           // the last check has found neither users nor a certificate
   bool is_last_ = false;
   node::Lifetime lifetime_;
 };

@@ -45,6 +45,18 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
+// A call that waits may outlast its token. Its user needs the right all the time.
+void prove_user(Group& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call, node::Task then) {
+  if (answers->token().empty()) return then();
+  group.admit(*answers, {.rank = kv::Needs::Rank::current_user},
+              [answers, life = call.watch(), then = std::move(then)](const auto& admitted) mutable {
+                if (life.is_over()) return;
+                if (!admitted) return answers->finish(admitted.error());
+                if (admitted->is_on) answers->set_proved_user(admitted->user);
+                then();
+              });
+}
+
 // Answered when the client holds the lock, or leads. If the client gives up before, it leaves the queue.
 template <class Request, class Answer>
 class QueueCall final : public Call {
@@ -53,7 +65,11 @@ class QueueCall final : public Call {
       : group_(group), hub_(hub), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& message) override {
-    const auto& request = static_cast<const Request&>(message);
+    prove_user(group_, answers_, lifetime_, [this, request = static_cast<const Request&>(message)] { queue(request); });
+  }
+
+ private:
+  void queue(const Request& request) {
     candidate_.emplace(group_, hub_, answers_,
                        Candidate::Wanted{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
                        [this, name = request.name()](std::expected<Candidate::Won, Status> won) {
@@ -66,11 +82,11 @@ class QueueCall final : public Call {
                        });
   }
 
- private:
   Group& group_;
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
   std::optional<Candidate> candidate_;
+  node::Lifetime lifetime_;
 };
 
 // Writes the operations. `refusal`: the answer if their condition does not hold; ok: it does not matter.
@@ -142,7 +158,7 @@ class ObserveCall final : public Call {
 
   void on_message(const google::protobuf::Message& message) override {
     name_ = static_cast<const elections::LeaderRequest&>(message).name();
-    look();
+    prove_user(group_, answers_, lifetime_, [this] { look(); });
   }
   void on_drained() override {
     if (std::exchange(is_paused_, false)) look();

@@ -16,6 +16,7 @@
 #include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/group/operations.h"
@@ -39,19 +40,14 @@ constexpr Duration time_for_leader = Duration::seconds(2);  // then this member 
 // Of a lease in the file that the group does not have. Nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
-// etcd's numbers have the highest byte first.
-void append_number(Bytes& to, std::uint64_t number) {
-  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
-}
-
 constexpr std::size_t change_key_size = 17;
 
 // A revision, and the number of the change in it.
 Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
   Bytes key;
-  append_number(key, kv::version_of(revision));
+  bolt::append_number(key, kv::version_of(revision));
   key += '_';
-  append_number(key, number);
+  bolt::append_number(key, number);
   return key;
 }
 
@@ -97,7 +93,8 @@ class SnapshotCall final : public Call {
   const std::shared_ptr<Answers> answers_;
   const Allowance snapshots_;
   Allowance::Share share_;
-  kv::Revision revision_ = 0;                       // of the snapshot
+  kv::Revision revision_ = 0;  // of the snapshot
+  kv::Accounts accounts_;
   std::map<std::uint64_t, std::int64_t> leases_;    // their seconds
   std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that stands for each
   std::vector<Place> places_;                       // first by key, then in the order of the file
@@ -161,7 +158,13 @@ void SnapshotCall::ask_member() {
 
 void SnapshotCall::begin_at(kv::Revision revision) {
   revision_ = revision;
-  read_leases(-1);
+  group_.read_here(answers_.get(), kv::ReadAccounts{}, [this, life = lifetime_.watch()](auto answer) {
+    if (life.is_over()) return;
+    if (!answer && !group_.lacks_accounts(answer.error())) return answers_->finish(answer.error());
+    if (auto* found = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr)
+      accounts_ = std::move(found->accounts);
+    read_leases(-1);
+  });
 }
 
 // etcd never deletes a key whose lease is not in the file. So the first reading of a key adds a lease if its owner is
@@ -213,37 +216,34 @@ void SnapshotCall::plan() {
   for (std::size_t at = 1; at < places_.size(); ++at) {
     if (places_[at].changed == places_[at - 1].changed) places_[at].number = places_[at - 1].number + 1;
   }
-  std::vector<bolt::Item> leases;
+  bolt::Buckets small = records_of(accounts_);
   for (const auto& [lease, seconds] : leases_) {
     pb::StoredLease stored;
     stored.set_id(static_cast<std::int64_t>(lease));
     stored.set_ttl(seconds);
-    leases.push_back({.key = {}, .value = stored.SerializeAsString()});
-    append_number(leases.back().key, lease);
+    small["lease"].push_back({.key = {}, .value = stored.SerializeAsString()});
+    bolt::append_number(small["lease"].back().key, lease);
   }
   // So the revisions of the restored cluster begin after this one, also if the newest key was deleted since.
-  const std::vector<bolt::Item> meta{{.key = "finishedCompactRev", .value = key_of_change(revision_, 0)}};
-  const bolt::Bucket lease_bucket = bolt::bucket_of(bolt::first_page, leases);
-  const std::uint64_t after_leases = bolt::first_page + lease_bucket.pages.size() / bolt::page_size;
-  const bolt::Bucket meta_bucket = bolt::bucket_of(after_leases, meta);
+  small["meta"] = {{.key = "finishedCompactRev", .value = key_of_change(revision_, 0)}};
+  std::map<std::string, std::uint64_t> roots;
+  Bytes pages;
+  for (const char* name :
+       {"alarm", "auth", "authRoles", "authUsers", "cluster", "lease", "members", "members_removed", "meta"}) {
+    roots[name] = 0;
+    if (small[name].empty()) continue;
+    const bolt::Bucket bucket = bolt::bucket_of(bolt::first_page + pages.size() / bolt::page_size, small[name]);
+    roots[name] = bucket.root;
+    pages += bucket.pages;
+  }
   keys_ = std::make_unique<bolt::Tree>(
-      after_leases + meta_bucket.pages.size() / bolt::page_size, places_.size(),
+      bolt::first_page + pages.size() / bolt::page_size, places_.size(),
       [this](std::size_t at) { return key_of_change(places_[at].changed, places_[at].number); },
       [this](std::size_t at) { return change_key_size + places_[at].size; });
   left_ = keys_->end() * bolt::page_size;
-  send(bolt::head_pages({{"alarm", 0},
-                         {"auth", 0},
-                         {"authRoles", 0},
-                         {"authUsers", 0},
-                         {"cluster", 0},
-                         {"key", keys_->root()},
-                         {"lease", lease_bucket.root},
-                         {"members", 0},
-                         {"members_removed", 0},
-                         {"meta", meta_bucket.root}},
-                        keys_->end()));
-  send_in_parts(lease_bucket.pages);
-  send_in_parts(meta_bucket.pages);
+  roots["key"] = keys_->root();
+  send(bolt::head_pages(roots, keys_->end()));
+  send_in_parts(pages);
   send_more();
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The method Snapshot of etcd's service Maintenance. The client gets a file with all keys and leases, as etcd itself
-// would write it, so etcd's tools can check it, and restore it to a cluster of etcd.
+// The method Snapshot of etcd's service Maintenance. The client gets a file with all keys, leases and users, as etcd
+// itself would write it, so etcd's tools can check it, and restore it to a cluster of etcd.
 #pragma once
 
 #include "zraft/etcd/group/group.h"

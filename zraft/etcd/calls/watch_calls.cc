@@ -43,6 +43,18 @@ kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
   return range_of(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
 }
 
+// A client with a password logs in when it opens the stream again, and its watches go on.
+const Status needs_user{Status::Code::unavailable, "authentication was turned on; log in, and watch again"};
+
+// etcd gives a denial in the form in which Go prints a status. Go's client compares it, to log in again.
+std::string reason_of(const Status& why) {
+  if (!why.denial) return why.text;
+  const char* const code = why.code == Status::Code::unauthenticated     ? "Unauthenticated"
+                           : why.code == Status::Code::permission_denied ? "PermissionDenied"
+                                                                         : "InvalidArgument";
+  return std::string("rpc error: code = ") + code + " desc = " + why.text;
+}
+
 class WatchCall;
 
 class OneWatch final : public WatchHub::Watcher {
@@ -59,9 +71,10 @@ class OneWatch final : public WatchHub::Watcher {
   // it has asked for.
   [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
-  std::uint64_t number = 0;  // in the hub
-  kv::Revision first = 0;    // that it reports
-  kv::Revision told = 0;     // of its last event or progress
+  std::uint64_t number = 0;             // in the hub
+  kv::Revision first = 0;               // that it reports
+  kv::Revision told = 0;                // of its last event or progress
+  kv::Revision compacted_at_start = 0;  // as in etcd, its events have no previous values
   Allowance::Share share;
   bool wants_progress = false;
   bool was_told = false;  // something since the last progress
@@ -81,14 +94,16 @@ class OneWatch final : public WatchHub::Watcher {
   kv::Revision last_kept_ = 0;     // of its last event
 };
 
-class WatchCall final : public Call {
+class WatchCall final : public Call, private Group::AccountReader {
  public:
   WatchCall(Group& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
+    group_.add_reader(*this);
     if (answers_->client() != nullptr) arm_check();
   }
   ~WatchCall() override {
+    group_.remove_reader(*this);
     group_.loop().cancel(progress_timer_);
     group_.loop().cancel(stall_timer_);
     for (const auto& [id, watch] : watches_) hub_.remove(watch->number);
@@ -152,6 +167,9 @@ class WatchCall final : public Call {
   [[nodiscard]] bool only_cancels() const;
   void serve_batch();
   void read_revision();
+  void identify(kv::Revision revision);
+  [[nodiscard]] bool may_watch(const kv::KeyRange& keys) const;
+  void on_accounts_changed() override;
   void serve_batch_at(kv::Revision revision);
   void serve(const Waiting& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
@@ -176,6 +194,9 @@ class WatchCall final : public Call {
   node::TimerId progress_timer_;
   node::TimerId stall_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
+  std::optional<Bytes> user_;     // of the watches. None: authentication was off
+  kv::Revision compacted_ = 0;    // when the batch began
+  std::optional<Status> denial_;  // for the new watches of the batch
   std::int64_t last_id_ = 0;
   node::Lifetime lifetime_;
 };
@@ -223,8 +244,46 @@ void WatchCall::read_revision() {
     if (!answer) return only_cancels() ? serve_batch_at(group_.told()) : answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);
     if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
-    serve_batch_at(overview->revision);
+    compacted_ = overview->compacted;
+    identify(overview->revision);
   });
+}
+
+// A watch outlasts its token, as in etcd. It ends when its user loses the right.
+void WatchCall::identify(kv::Revision revision) {
+  const auto creates = [](const Waiting& waiting) { return waiting.request.has_create_request(); };
+  if (std::ranges::none_of(batch_, creates)) return serve_batch_at(revision);
+  const kv::Needs needs{.rank = kv::Needs::Rank::current_user};
+  group_.admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
+    if (life.is_over()) return;
+    if (!admitted && !admitted.error().denial) return answers_->finish(admitted.error());
+    denial_ = admitted ? std::nullopt : std::optional(admitted.error());
+    if (denial_) return serve_batch_at(revision);
+    const bool is_needed = admitted->is_on || group_.accounts().accounts().is_on;
+    group_.await_accounts(is_needed ? admitted->account_changes : 0,
+                          [this, life, revision, caller = *admitted](const auto& known) {
+                            if (life.is_over()) return;
+                            if (!known) return answers_->finish(known.error());
+                            if (!caller.is_on && group_.accounts().accounts().is_on) return finish(needs_user);
+                            if (caller.is_on) user_ = caller.user;
+                            serve_batch_at(revision);
+                          });
+  });
+}
+
+bool WatchCall::may_watch(const kv::KeyRange& keys) const {
+  return !group_.accounts().accounts().is_on || (user_ && group_.accounts().allows(*user_, {.keys = keys}));
+}
+
+void WatchCall::on_accounts_changed() {
+  std::vector<std::shared_ptr<OneWatch>> lost;
+  for (const auto& [id, watch] : watches_) {
+    if (!may_watch(watch->keys())) lost.push_back(watch);
+  }
+  for (const std::shared_ptr<OneWatch>& watch : lost) {
+    hub_.remove(watch->number);
+    watch->on_failed(user_ ? status_of(kv::Denial::no_permission) : needs_user);
+  }
 }
 
 void WatchCall::serve_batch_at(kv::Revision revision) {
@@ -276,6 +335,8 @@ void WatchCall::arm_check() {
 void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revision) {
   const kv::KeyRange keys = keys_of(request);
   if (request.start_revision() < 0) return refuse(statuses::compacted.text, revision);
+  if (denial_) return refuse(reason_of(*denial_), revision);
+  if (!may_watch(keys)) return refuse(reason_of(status_of(kv::Denial::no_permission)), revision);
   if (!keys.end.empty() && keys.end != kv::no_end && keys.key >= keys.end) {
     return refuse("mvcc: watcher range is empty", revision);
   }
@@ -293,6 +354,7 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   send(response, revision);
   const auto watch = std::make_shared<OneWatch>(*this, request, id);
   watch->share = std::move(share);
+  watch->compacted_at_start = compacted_;
   watch->first = request.start_revision() == 0 ? revision + 1 : request.start_revision();
   watch->number = hub_.add({.keys = keys, .next = watch->first, .wants_previous = request.prev_kv()}, *watch);
   watches_.emplace(id, watch);
@@ -403,7 +465,8 @@ OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::
 
 bool OneWatch::on_changes(const WatchHub::Part& part) {
   for (const WatchHub::Run& run : part.runs) {
-    if (!without_puts_ && !without_deletions_ && !is_fragmented_) {
+    const bool is_of_compacted = part.page.changes[run.begin].now.changed == compacted_at_start;
+    if (!without_puts_ && !without_deletions_ && !is_fragmented_ && !is_of_compacted) {
       keep(part.page, run);
       continue;
     }
@@ -427,7 +490,8 @@ bool OneWatch::on_changes(const WatchHub::Part& part) {
 
 // Adds the events to the last response, or begins the next fragment with them.
 void OneWatch::keep(const WatchHub::Page& page, WatchHub::Run run) {
-  const auto events = EncodedEvents::of(page, wants_previous_);
+  const bool has_previous = wants_previous_ && page.changes[run.begin].now.changed != compacted_at_start;
+  const auto events = EncodedEvents::of(page, has_previous);
   const BytesView bytes = events->bytes(run);
   last_kept_ = page.changes[run.end - 1].now.changed;
   if (responses_.empty() || (is_fragmented_ && bytes_ + bytes.size() > fragment_bytes_max)) {
@@ -458,7 +522,7 @@ void OneWatch::on_failed(const Status& why) {
   pb::WatchResponse response;
   response.set_watch_id(id_);
   response.set_canceled(true);
-  response.set_cancel_reason(why.text);
+  response.set_cancel_reason(reason_of(why));
   call_.send(response, 0);
   call_.end(id_);
 }

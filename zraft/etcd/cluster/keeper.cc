@@ -45,7 +45,7 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
     : loop_(loop),
       options_(std::move(options)),
       random_(random.fork()),
-      client_(loop, network, {.hosts = {options_.own_address}, .group = options_.group, .name = "etcd"},
+      client_(loop, network, {.hosts = {options_.own_address}, .group = options_.group, .name = net::etcd_front_end},
               random.fork()) {
   look_later({});
 }
@@ -255,12 +255,18 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
     configured_ = member.term;
     return look_later({});
   }
-  client_.ask(options_.own_address, net::Propose{options_.group, encode(kv::RevisionCommand(options_.store))},
-              loop_.now() + answer_time * 3, [this, term = member.term](const net::Reply& reply) {
+  Bytes command = encode(kv::RevisionCommand(options_.store));
+  if (member.version >= kv::version_of_accounts) command = kv::signed_by({kv::Caller::Kind::node}, command);
+  client_.ask(options_.own_address, net::Propose{options_.group, std::move(command)}, loop_.now() + answer_time * 3,
+              [this, term = member.term](const net::Reply& reply) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
-                if (code == Code::ok || is_final) configured_ = term;
+                // A new leader may have reported an older version.
+                const auto* data = std::get_if<net::Data>(&reply.body);
+                const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
+                const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);
+                if ((code == Code::ok && !is_denied) || is_final) configured_ = term;
                 look_later(quick_pause);
               });
 }

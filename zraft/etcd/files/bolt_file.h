@@ -30,6 +30,17 @@ struct Item {
   Bytes key;
   Bytes value;
 };
+using Buckets = std::map<std::string, std::vector<Item>>;  // by name
+
+// etcd's numbers have the highest byte first.
+inline void append_number(Bytes& to, std::uint64_t number) {
+  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
+}
+[[nodiscard]] inline std::uint64_t number_at(BytesView bytes) {
+  std::uint64_t number = 0;
+  for (const char each : bytes.substr(0, 8)) number = number << 8 | static_cast<unsigned char>(each);
+  return number;
+}
 
 // Where the items of one bucket are.
 class Tree {

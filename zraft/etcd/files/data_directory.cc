@@ -171,12 +171,12 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
   Result<std::uint64_t> bytes = files->database.store_bytes();
   if (!bytes) return fail(bytes);
   const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members),
-                                      [&bytes](const kv::RevisionCommand& command) -> Result<> {
+                                      [&bytes](const kv::RevisionCommand& command, const kv::Caller&) -> Result<> {
                                         *bytes += growth_of(command);
                                         return {};
                                       });
   if (!end) return fail(end);
-  if (Result<> allowed = end->guards.check(log); !allowed) return fail(allowed);
+  end->guards.warn(log);
   if (end->members.all().empty()) return damaged(directory.member, "it names no members");
   if (log && end->members.has_v2_keys()) log(LogLevel::warning, "the keys of etcd's v2 API are left behind");
   // etcd may apply an entry before its own copy is in the WAL.
@@ -196,11 +196,11 @@ Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::T
   term = last_term_of(files->wal);
   Result<machines::StoreImport> store = files->database.load();
   if (!store) return store;
-  const Result<Replayed> end =
-      replay(files->wal, files->database, files->applied, std::move(files->members),
-             [&store](kv::RevisionCommand command) { return store->apply(std::move(command)); });
+  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members),
+                                      [&store](kv::RevisionCommand command, const kv::Caller& caller) {
+                                        return store->apply(std::move(command), caller);
+                                      });
   if (!end) return fail(end);
-  if (Result<> allowed = end->guards.check(nullptr); !allowed) return fail(allowed);
   return store;
 }
 
@@ -245,10 +245,13 @@ Result<> hand_to_host(backup::ImportedState state, host::EmbeddedHost& host, con
   const auto tell = [&](const client::Waiting& waiting) {
     if (Result<> goes_on = progress.step([&waiting] { return waiting.what; }); !goes_on) end(std::move(goes_on));
   };
-  const backup::SnapshotUpload upload(
-      **loop, network,
-      {.peer = peer, .snapshot = backup::snapshot_for(peer, *source), .progress = tell, .address = host.address()},
-      end);
+  const backup::SnapshotUpload upload(**loop, network,
+                                      {.peer = peer,
+                                       .snapshot = backup::snapshot_for(peer, *source),
+                                       .progress = tell,
+                                       .address = host.address(),
+                                       .name = net::etcd_front_end},
+                                      end);
   (*loop)->run();
   return result;
 }

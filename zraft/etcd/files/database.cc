@@ -6,18 +6,13 @@
 #include <algorithm>
 #include <map>
 
+#include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/messages/kv.pb.h"
 
 namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t revision_key_size = 17;
-
-std::uint64_t big_endian_at(BytesView bytes) {
-  std::uint64_t number = 0;
-  for (const char each : bytes.substr(0, 8)) number = number << 8 | static_cast<unsigned char>(each);
-  return number;
-}
 
 bool parse_into(google::protobuf::MessageLite& message, BytesView bytes) {
   return bytes.size() <= INT32_MAX && message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
@@ -57,46 +52,32 @@ class HistorySize {
 
 }  // namespace
 
-std::unexpected<Error> authentication_refused() {
-  return fail(Code::unsupported,
-              "the data of etcd is protected by authentication, and zraft cannot take its users and roles. Start etcd, "
-              "run `etcdctl --user root auth disable`, and then stop etcd or save a new snapshot. Protect zraft with "
-              "client certificates");
-}
-
 bool Guards::has(etcdserverpb::AlarmType alarm) const {
   const auto next = alarms.lower_bound({alarm, 0});
   return next != alarms.end() && next->first == alarm;
 }
 
-Result<> Guards::check(const LogSink& log) const {
-  if (has_authentication) return authentication_refused();
-  if (!log) return {};
-  if (has_users) log(LogLevel::warning, "the users and roles of etcd are left behind; its authentication was off");
+void Guards::warn(const LogSink& log) const {
+  if (!log) return;
   if (has(etcdserverpb::NOSPACE)) log(LogLevel::warning, "the alarm NOSPACE of etcd is left behind");
   if (has(etcdserverpb::CORRUPT)) {
     log(LogLevel::warning, "etcd had the alarm CORRUPT: the data of its members differed. Check the imported keys");
   }
-  return {};
 }
 
 Result<Database> Database::open(Input file) {
   Result<bolt::Reader> bolt = bolt::Reader::open(std::move(file));
   if (!bolt) return fail(bolt);
   Database it(std::move(*bolt));
-  const auto note_user = [&it](BytesView, BytesView) { return it.guards_.has_users = true; };
-  const auto note_auth = [&it](BytesView key, BytesView value) {
-    if (key == "authEnabled") it.guards_.has_authentication = value == "\1";
-    return true;
-  };
+  kv::Accounts accounts;
   const std::pair<std::string, std::function<bool(BytesView, BytesView)>> buckets[] = {
       {"meta", [&it](BytesView key, BytesView value) { return it.take_meta(key, value); }},
       {"alarm", [&it](BytesView key, BytesView) { return it.take_alarm(key); }},
       {"members", [&it](BytesView, BytesView value) { return it.members_.add_stored(value); }},
       {"members_removed", [&it](BytesView key, BytesView) { return it.members_.add_removed(key); }},
-      {"auth", note_auth},
-      {"authUsers", note_user},
-      {"authRoles", note_user}};
+      {"auth", [&accounts](BytesView key, BytesView value) { return take_auth_record(accounts, key, value); }},
+      {"authUsers", [&accounts](BytesView, BytesView value) { return take_user_record(accounts, value); }},
+      {"authRoles", [&accounts](BytesView, BytesView value) { return take_role_record(accounts, value); }}};
   for (const auto& bucket : buckets) {
     const Result<> read = it.bolt_.visit(bucket.first, [&](BytesView key, BytesView value) -> Result<> {
       if (bucket.second(key, value)) return {};
@@ -104,6 +85,13 @@ Result<Database> Database::open(Input file) {
     });
     if (!read) return fail(read);
   }
+  accounts.changes = accounts == kv::Accounts() ? 0 : 1;
+  std::optional<kv::AccountTable> table = kv::AccountTable::of(std::move(accounts));
+  if (!table) {
+    return fail(Code::unsupported, it.name() + " has a user or role whose name is longer than 1,000 bytes or occurs " +
+                                       "twice, or more than 16 MiB of them. Start etcd, delete those, and try again");
+  }
+  it.accounts_ = std::move(*table);
   return it;
 }
 
@@ -111,11 +99,11 @@ Result<Database> Database::open(Input file) {
 bool Database::take_meta(BytesView key, BytesView value) {
   has_storage_version_ = has_storage_version_ || key == "storageVersion";
   if (key == "consistent_index") {
-    applied_ = {big_endian_at(value)};
+    applied_ = {bolt::number_at(value)};
     return value.size() == 8;
   }
   if (key != "scheduledCompactRev" && key != "finishedCompactRev") return true;
-  const kv::Revision revision = kv::revision_of_version(big_endian_at(value));
+  const kv::Revision revision = kv::revision_of_version(bolt::number_at(value));
   compacted_ = std::max(compacted_, revision);
   if (key == "finishedCompactRev") removed_before_ = revision;
   return value.size() == revision_key_size && revision <= machines::StoreImport::revision_max;
@@ -133,7 +121,7 @@ Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&
   kv::ChangeOfKey change;
   return bolt_.visit("key", [&](BytesView key, BytesView value) -> Result<> {
     change.is_deletion = key.size() == revision_key_size + 1 && key.back() == 't';
-    change.now.changed = kv::revision_of_version(big_endian_at(key));
+    change.now.changed = kv::revision_of_version(bolt::number_at(key));
     // `etcdutl snapshot restore --bump-revision` writes an empty record.
     if (value.empty() && change.now.changed <= compacted_) return {};
     if ((change.is_deletion || key.size() == revision_key_size) && parse_into(record, value)) {
@@ -176,6 +164,7 @@ Result<machines::StoreImport> Database::load() const {
     return store.apply(kv::GrantLease{.lease = lease.id(), .seconds = lease.ttl()});
   });
   if (!read) return fail(read);
+  store.set_accounts(accounts_);
   return store;
 }
 

@@ -11,7 +11,7 @@
 //   alarm             AlarmMember
 //   members           id, hexadecimal                              JSON (member_list.h)
 //   members_removed   the same
-//   auth              authEnabled                                  one byte
+//   auth, authUsers, authRoles                                     see account_records.h
 #pragma once
 
 #include <cstdint>
@@ -27,22 +27,17 @@
 
 namespace zraft::etcd {
 
-// What decides whether etcd allows a request. An import takes none of it.
+// The alarms decide whether etcd allows a request. An import takes none of them.
 struct Guards {
   std::set<std::pair<etcdserverpb::AlarmType, std::uint64_t>> alarms = {};  // each with its member
-  bool has_authentication = false;
-  bool has_users = false;  // or roles
 
   [[nodiscard]] bool has(etcdserverpb::AlarmType alarm) const;
-  // Logs what is left behind. Errors: unsupported, if the data was protected by authentication.
-  [[nodiscard]] Result<> check(const LogSink& log) const;
+  void warn(const LogSink& log) const;  // of what is left behind
 };
-
-[[nodiscard]] std::unexpected<Error> authentication_refused();
 
 class Database {
  public:
-  // Reads everything but keys and leases. Errors, here and below: corrupt, and those of the file.
+  // Reads everything but keys and leases. Errors, here and below: corrupt, unsupported, and those of the file.
   [[nodiscard]] static Result<Database> open(Input file);
 
   [[nodiscard]] const std::string& name() const { return bolt_.name(); }
@@ -54,7 +49,6 @@ class Database {
 
   // At least what load() needs, as the quota counts data and history. Needs little memory.
   [[nodiscard]] Result<std::uint64_t> store_bytes() const;
-  // Also fails with unsupported.
   [[nodiscard]] Result<machines::StoreImport> load() const;
 
  private:
@@ -69,6 +63,7 @@ class Database {
   kv::Revision removed_before_ = -1;  // the compaction that etcd has finished
   bool has_storage_version_ = false;
   Guards guards_;
+  kv::AccountTable accounts_;
   MemberList members_;
 };
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/messages.h"
 
@@ -47,19 +48,24 @@ void change_guards(Guards& guards, const etcdfiles::Request& request) {
   const pb::AlarmRequest& alarm = request.alarm();
   if (alarm.action() == pb::AlarmRequest::ACTIVATE) guards.alarms.emplace(alarm.alarm(), alarm.memberid());
   if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
-  if (request.has_user_add() || request.has_role_add()) guards.has_users = true;
-  if (request.has_auth_enable() && guards.has_users) guards.has_authentication = true;
-  if (request.has_auth_disable()) guards.has_authentication = false;
 }
 
-Result<> apply_request(const etcdfiles::Request& request, Guards& guards,
-                       const std::function<Result<>(kv::RevisionCommand)>& apply) {
+// etcd checks the user of a compaction and of a new lease before it writes them to its WAL, if at all. A caller without
+// a name has no keys, but may end a lease without any.
+kv::Caller caller_of(const etcdfiles::Request& request) {
+  if (request.has_compaction() || request.has_lease_grant()) return {.kind = kv::Caller::Kind::node};
+  return {
+      .kind = kv::Caller::Kind::user, .name = request.header().user(), .revision = request.header().rights_revision()};
+}
+
+Result<> apply_request(const etcdfiles::Request& request, Guards& guards, const ApplyReplayed& apply) {
   change_guards(guards, request);
+  if (std::optional<kv::ChangeAccounts> change = account_change_in(request)) {
+    return apply(std::move(*change), caller_of(request));
+  }
   std::optional<kv::RevisionCommand> command = command_in(request);
   if (!command || guards.has(pb::CORRUPT) || (guards.has(pb::NOSPACE) && needs_space(request))) return {};
-  // Only the roles would tell whether it had an effect.
-  if (guards.has_authentication) return authentication_refused();
-  return apply(std::move(*command));
+  return apply(std::move(*command), caller_of(request));
 }
 
 std::uint64_t growth_of_puts(const kv::Operations& operations) {  // NOLINT(misc-no-recursion): nested_messages_max
@@ -80,7 +86,7 @@ std::uint64_t growth_of_puts(const kv::Operations& operations) {  // NOLINT(misc
 }  // namespace
 
 Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied, MembersAt members,
-                        const std::function<Result<>(kv::RevisionCommand)>& apply) {
+                        const ApplyReplayed& apply) {
   Replayed now{.members = std::move(members.list), .guards = database.guards()};
   const Result<> read =
       wal.visit_after(std::min(applied, members.index), [&](const etcdfiles::Entry& entry) -> Result<> {

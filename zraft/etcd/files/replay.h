@@ -23,10 +23,12 @@ struct Replayed {
   Guards guards = {};
 };
 
+using ApplyReplayed = std::function<Result<>(kv::RevisionCommand, const kv::Caller&)>;
+
 // Calls `apply` for each write after the entry `applied` that the guards allow. Errors: corrupt, unsupported, and those
 // of the files and of `apply`.
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
-                                      MembersAt members, const std::function<Result<>(kv::RevisionCommand)>& apply);
+                                      MembersAt members, const ApplyReplayed& apply);
 
 // At least what the command adds to a store, besides values that it keeps.
 [[nodiscard]] std::uint64_t growth_of(const kv::RevisionCommand& command);

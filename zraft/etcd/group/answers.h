@@ -6,11 +6,14 @@
 
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "zraft/base/piece.h"
 #include "zraft/base/time.h"
+#include "zraft/kv/accounts.h"
 #include "zraft/node/network.h"
 
 namespace google::protobuf {
@@ -42,6 +45,7 @@ struct Status {
   };
   Code code = Code::ok;
   std::string text = {};
+  std::optional<kv::Denial> denial = {};  // set if it is one
 };
 
 // The way back to the client of one call. The call may keep it after the client has gone: then nothing happens.
@@ -69,6 +73,16 @@ class Answers {
   // When the client stops waiting (grpc-timeout); Instant::never() if it did not say.
   [[nodiscard]] virtual Instant deadline() const = 0;
 
+  // From the header `token` or `authorization`; empty: there is none.
+  [[nodiscard]] const std::string& token() const { return token_; }
+  void set_token(std::string_view header) {
+    constexpr std::string_view scheme = "Bearer ";
+    token_ = header.substr(header.starts_with(scheme) ? scheme.size() : 0);
+  }
+  // The user whom the token has proved, for a call that outlasts it.
+  [[nodiscard]] const std::optional<Bytes>& proved_user() const { return proved_user_; }
+  void set_proved_user(Bytes user) { proved_user_ = std::move(user); }
+
   // The call is over: nobody waits for its answer any more.
   void end_call() {
     has_call_ended_ = true;
@@ -84,6 +98,8 @@ class Answers {
   }
 
  private:
+  std::string token_;
+  std::optional<Bytes> proved_user_;
   bool has_call_ended_ = false;
   mutable std::move_only_function<void()> cancel_;
   std::move_only_function<void()> drained_;

@@ -34,7 +34,7 @@ void leave(Group& group, const Candidate::Place& place) {
   kv::Operations leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
   leaving.comparisons.push_back(
       {.keys = {.key = place.key}, .of = kv::Comparison::Of::changed, .number = place.created.value});
-  group.write_patiently(std::move(leaving), [](const auto&) {});
+  group.write_patiently(nullptr, std::move(leaving), [](const auto&) {});
 }
 
 }  // namespace
@@ -112,22 +112,24 @@ void Candidate::join(Group::Audited audited) {
   });
   kv::Operations joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
-  group_.write_patiently(std::move(joining), [this, life = lifetime_.watch(), &group = group_, place = place_,
-                                              is_answered, audited = std::move(audited)](const auto& outcome) mutable {
-    *is_answered = true;
-    if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
-    const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
-    if (joined != nullptr) place.created = created_in(*joined);
-    if (life.is_over() || !done_) {
-      if (joined != nullptr && joined->has_held) leave(group, place);
-      return;
-    }
-    if (!outcome) return end(std::unexpected(outcome.error()));
-    if (joined == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-    place_ = place;
-    has_made_ = joined->has_held;
-    has_made_ ? look() : take_over();
-  });
+  group_.write_patiently(caller_.get(), std::move(joining),
+                         [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered,
+                          audited = std::move(audited)](const auto& outcome) mutable {
+                           *is_answered = true;
+                           if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
+                           const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
+                           if (joined != nullptr) place.created = created_in(*joined);
+                           if (life.is_over() || !done_) {
+                             if (joined != nullptr && joined->has_held) leave(group, place);
+                             return;
+                           }
+                           if (!outcome) return end(std::unexpected(outcome.error()));
+                           if (joined == nullptr)
+                             return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
+                           place_ = place;
+                           has_made_ = joined->has_held;
+                           has_made_ ? look() : take_over();
+                         });
 }
 
 void Candidate::take_over() {
@@ -150,7 +152,7 @@ void Candidate::look() {
                                                          .is_descending = true,
                                                          .without_values = true,
                                                          .created_max = place_.created});
-  group_.read(nullptr, reading, [this, life = lifetime_.watch()](const auto& answer) {
+  group_.read_allowed(caller_.get(), reading, [this, life = lifetime_.watch()](const auto& answer) {
     if (life.is_over()) return;
     if (!answer) return end(std::unexpected(answer.error()));
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));

@@ -35,6 +35,12 @@ kv::Revision revision_of(const Message& message) {
   return std::visit([](const auto& any) { return any.revision; }, message);
 }
 
+Error error_in(const client::Outcome& outcome) {
+  const auto decoded = kv::decode_revision_outcome(outcome.data);
+  const auto* denied = decoded ? std::get_if<kv::Denied>(&*decoded) : nullptr;
+  return denied == nullptr ? outcome.error : Error{Code::denied, status_of(denied->why).text};
+}
+
 Error caller_has_left() { return {Code::cancelled, "the client has left before the write was sent"}; }
 
 }  // namespace
@@ -45,7 +51,7 @@ Group::Group(node::Loop& loop, node::Network& network, Options options, Random r
       client_(loop, network,
               {.hosts = {options_.own_address},
                .group = options_.name,
-               .name = "etcd",
+               .name = net::etcd_front_end,
                .loaded_tls = options_.tls,
                .learns_hosts = !options_.needs_own_member},
               random.fork()),
@@ -133,7 +139,10 @@ void Group::write(const Answers* caller, const kv::RevisionCommand& command, The
   check(caller, std::move(wanted),
         [this, caller, has_left, data = std::move(data), then = std::move(then)](Result<Audited> may) mutable {
           if (!may) return then(std::unexpected(status_of(may.error())));
-          if (!*has_left) return send(caller, std::move(data), deadline_of(caller), std::move(*may), std::move(then));
+          if (!*has_left) {
+            return send(caller, identify(caller), std::move(data), deadline_of(caller), std::move(*may),
+                        std::move(then));
+          }
           if (*may) (*may)(caller_has_left());
           then(std::unexpected(status_of(caller_has_left())));
         });
@@ -141,14 +150,14 @@ void Group::write(const Answers* caller, const kv::RevisionCommand& command, The
 
 void Group::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
                           Then<kv::RevisionOutcome> then) {
-  send(caller, encode(command), deadline_of(caller), std::move(audited), std::move(then));
+  send(caller, identify(caller), encode(command), deadline_of(caller), std::move(audited), std::move(then));
 }
 
-void Group::write_patiently(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
-  send(nullptr, encode(command), loop_.now() + patient_time, nullptr, std::move(then));
+void Group::write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+  send(nullptr, identify(caller), encode(command), loop_.now() + patient_time, nullptr, std::move(then));
 }
 
-void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited audited,
+void Group::send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
                  Then<kv::RevisionOutcome> then) {
   struct Progress {
     bool has_left = false;
@@ -161,38 +170,52 @@ void Group::send(const Answers* caller, Bytes command, Instant deadline, Audited
       if (!life.is_over()) writes_.cancel(progress->number);
     });
   }
-  begin(deadline, [this, deadline, progress, command = std::move(command), audited = std::move(audited),
-                   then = std::move(then)](std::expected<void, Status> begun) mutable {
+  begin(deadline, [this, deadline, progress, who = std::move(who), command = std::move(command),
+                   audited = std::move(audited), then = std::move(then)](std::expected<void, Status> begun) mutable {
     if (progress->has_left) begun = std::unexpected(status_of(caller_has_left()));
     if (!begun) ++failed_writes_;
     if (!begun && audited) audited({Code::all_failed, begun.error().text});
     if (!begun) return then(std::unexpected(std::move(begun.error())));
-    ++pending_writes_;
-    progress->number = writes_.write(
-        std::move(command), deadline,
-        [this, deadline, audited = std::move(audited), then = std::move(then)](const client::Outcome& outcome) mutable {
-          --pending_writes_;
-          if (outcome.error.code != Code::ok) ++failed_writes_;
-          if (audited) audited(outcome.error);
-          if (outcome.error.code != Code::ok) return then(std::unexpected(status_of(outcome.error)));
-          auto result = result_of(kv::decode_revision_outcome(outcome.data));
-          const kv::Revision revision = result ? revision_of(*result) : 0;
-          const auto* refusal = result ? std::get_if<kv::Refusal>(&*result) : nullptr;
-          const bool is_full = refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
-          auto answer = [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); };
-          if (is_full && options_.raises_alarm) return raise_alarm(deadline, std::move(answer));
-          await_applied(revision, deadline, std::move(answer));
-        });
+    const auto report = audited ? std::make_shared<Audited>(std::move(audited)) : nullptr;
+    const auto write = [this, deadline, progress, report](Bytes message, Then<kv::RevisionOutcome> done) {
+      if (progress->has_left) return done(std::unexpected(status_of(caller_has_left())));
+      ++pending_writes_;
+      progress->number =
+          writes_.write(std::move(message), deadline,
+                        [this, deadline, report, done = std::move(done)](const client::Outcome& outcome) mutable {
+                          --pending_writes_;
+                          if (report != nullptr) (*report)(error_in(outcome));
+                          take_outcome(outcome, deadline, std::move(done));
+                        });
+    };
+    send_as<kv::RevisionOutcome>(who, std::move(command), write, std::move(then));
   });
+}
+
+void Group::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then) {
+  if (outcome.error.code != Code::ok) {
+    ++failed_writes_;
+    return then(std::unexpected(status_of(outcome.error)));
+  }
+  auto result = result_of(kv::decode_revision_outcome(outcome.data));
+  if (const auto* denied = result ? std::get_if<kv::Denied>(&*result) : nullptr) {
+    return then(std::unexpected(take_denial(*denied)));
+  }
+  const kv::Revision revision = result ? revision_of(*result) : 0;
+  const auto* refusal = result ? std::get_if<kv::Refusal>(&*result) : nullptr;
+  const bool is_full = refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
+  auto answer = [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); };
+  if (is_full && options_.raises_alarm) return raise_alarm(deadline, std::move(answer));
+  await_applied(revision, deadline, std::move(answer));
 }
 
 void Group::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
   const kv::SetAlarm alarm{.member = member_.self.value, .is_raised = true};
-  writes_.write(encode(kv::RevisionCommand(alarm)), deadline,
-                [this, alarm, then = std::move(then)](const client::Outcome& outcome) mutable {
-                  if (outcome.error.code == Code::ok && alarms_.empty()) alarms_ = {alarm.member};
-                  then();
-                });
+  send(nullptr, identify(nullptr), encode(kv::RevisionCommand(alarm)), deadline, nullptr,
+       [this, alarm, then = std::move(then)](const auto& outcome) mutable {
+         if (outcome && alarms_.empty()) alarms_ = {alarm.member};
+         then();
+       });
 }
 
 // The answer is told only afterwards, so reads of this member need not wait for it.
@@ -227,44 +250,59 @@ void Group::catch_up() {
 
 // --- reads ---
 
-void Group::check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-                       std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read) {
-  Bytes data = encode(query);
-  const Instant deadline = deadline_of(caller);
-  if (caller == nullptr || caller->client() == nullptr) return read(std::move(data), deadline, std::move(then));
-  net::Query wanted{.group = options_.name, .data = data};
-  check(caller, std::move(wanted),
-        [deadline, data = std::move(data), read = std::move(read),
-         then = std::move(then)](const Result<Audited>& may) mutable {
-          if (!may) return then(std::unexpected(status_of(may.error())));
-          read(std::move(data), deadline, std::move(then));
-        });
+void Group::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_and_ask(caller, query, &Group::ask_linearizable, std::move(then));
 }
 
-void Group::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
-    begin(deadline, [this, deadline, data = std::move(data), done = std::move(done)](auto begun) mutable {
-      if (!begun) return done(std::unexpected(std::move(begun.error())));
-      ask_newest(std::move(data), deadline, std::move(done));
-    });
-  });
+void Group::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  ask_as(identify(caller), encode(query), deadline_of(caller), &Group::ask_linearizable, std::move(then));
 }
 
 void Group::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
-    ask_here(std::move(data), deadline, std::move(done));
-  });
+  check_and_ask(caller, query, &Group::ask_here, std::move(then));
 }
 
 void Group::read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_read(caller, query, std::move(then), [this](Bytes data, Instant deadline, Then<kv::RevisionAnswer> done) {
-    begin(deadline, [this, deadline, data = std::move(data), done = std::move(done)](auto begun) mutable {
-      if (!begun) return done(std::unexpected(std::move(begun.error())));
-      ask_member(data, net::Consistency::follower, deadline,
-                 [this, deadline, data, done = std::move(done)](std::optional<Answer> answer) mutable {
-                   answer ? done(std::move(*answer)) : ask_here(std::move(data), deadline, std::move(done));
-                 });
-    });
+  check_and_ask(caller, query, &Group::ask_newest_or_here, std::move(then));
+}
+
+void Group::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask,
+                          Then<kv::RevisionAnswer> then) {
+  Bytes data = encode(query);
+  const Instant deadline = deadline_of(caller);
+  if (caller == nullptr || caller->client() == nullptr) {
+    return ask_as(identify(caller), std::move(data), deadline, ask, std::move(then));
+  }
+  net::Query wanted{.group = options_.name, .data = data};
+  check(caller, std::move(wanted),
+        [this, who = identify(caller), deadline, data = std::move(data), ask,
+         then = std::move(then)](const Result<Audited>& may) mutable {
+          if (!may) return then(std::unexpected(status_of(may.error())));
+          ask_as(who, std::move(data), deadline, ask, std::move(then));
+        });
+}
+
+void Group::ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then) {
+  const auto send = [this, deadline, ask](Bytes message, Then<kv::RevisionAnswer> done) {
+    (this->*ask)(std::move(message), deadline, std::move(done));
+  };
+  send_as<kv::RevisionAnswer>(who, std::move(query), send, std::move(then));
+}
+
+void Group::ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
+    if (!begun) return then(std::unexpected(std::move(begun.error())));
+    ask_newest(std::move(query), deadline, std::move(then));
+  });
+}
+
+void Group::ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
+    if (!begun) return then(std::unexpected(std::move(begun.error())));
+    ask_member(query, net::Consistency::follower, deadline,
+               [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
+                 answer ? then(std::move(*answer)) : ask_here(std::move(query), deadline, std::move(then));
+               });
   });
 }
 
@@ -276,10 +314,12 @@ void Group::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> t
              });
 }
 
-// A bounded read with the longest bound asks the leader once after the start of the member.
+// A bounded read with the longest bound asks the leader once after the start of the member. A token may be
+// newer than the member.
 void Group::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   ask_member(query, net::Consistency::bounded, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
+               if (answer && !*answer && answer->error().denial == kv::Denial::invalid_token) answer.reset();
                answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
              });
 }
@@ -313,6 +353,9 @@ void Group::ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> t
 Group::Answer Group::take_answer(const Error& error, BytesView data) {
   if (error.code != Code::ok) return std::unexpected(status_of(error));
   Answer answer = result_of(kv::decode_revision_answer(data));
+  if (const auto* denied = answer ? std::get_if<kv::Denied>(&*answer) : nullptr) {
+    return std::unexpected(take_denial(*denied));
+  }
   if (answer) told_ = std::max(told_, revision_of(*answer));
   if (const auto* alarms = answer ? std::get_if<kv::Alarms>(&*answer) : nullptr) alarms_ = alarms->members;
   return answer;
@@ -348,6 +391,8 @@ void Group::learn_member(std::move_only_function<void()> then) {
       told_ = applied_here_ = 0;
       answered_ = {};
       alarms_.clear();
+      may_have_authentication_ = false;
+      accounts_ = {};
       client_.forget_term();
       writes_.forget_session();
     }
@@ -416,7 +461,10 @@ void Group::refresh() {
     }
     is_stalled_ = member_.applied < std::exchange(committed_, member_.commit);
     if (!has_member_) return again();
-    ask_member(encode(query_of_alarms()), net::Consistency::bounded, loop_.now() + request_time,
+    // A denial tells that authentication is on.
+    Bytes query = encode(query_of_alarms());
+    if (may_have_authentication_) query = kv::signed_by(identify(nullptr), query);
+    ask_member(std::move(query), net::Consistency::bounded, loop_.now() + request_time,
                [this, again](const std::optional<Answer>& answer) {
                  is_current_ = answer.has_value();
                  again();

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The group whose keys the API serves, as its calls see it. Writes are applied exactly once, whichever member leads
-// meanwhile. With TLS, each request is first checked against the roles of the client that sent it.
+// meanwhile. With TLS, each request is first checked against the roles of the client that sent it. While
+// etcd's authentication is on, the store checks it too, and its denial is the status of the request.
 //
 // The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
 // keeps none.
@@ -19,13 +20,16 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "zraft/base/random.h"
 #include "zraft/client/async_client.h"
 #include "zraft/client/exactly_once.h"
 #include "zraft/etcd/group/answers.h"
+#include "zraft/kv/account_table.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/status.h"
 #include "zraft/node/loop.h"
@@ -48,6 +52,7 @@ class Group {
     std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                        std::move_only_function<void(Result<Audited>)> then)>
         authorise = {};
+    std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
   };
   template <class Value>
   using Then = std::move_only_function<void(std::expected<Value, Status>)>;
@@ -64,10 +69,12 @@ class Group {
   // The same after check() has allowed it. `audited` may be null.
   void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
                      Then<kv::RevisionOutcome> then);
-  // A write of this node itself that outlasts a time without a majority.
-  void write_patiently(const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  // A write that outlasts its call and a time without a majority. `caller` only tells who writes.
+  void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   // Sees every write that was answered before.
   void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // The same without check().
+  void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // Sees what this node has applied, and every revision that an answer of this object has named. Needs no leader. If
   // the node has no member of the group, or one that is behind, the leader answers.
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
@@ -81,6 +88,31 @@ class Group {
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
   void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
+
+  // --- etcd's users ---
+
+  // Asks the store, as read_here() does, whether the caller has what is needed.
+  void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then);
+  // Asks whether the caller is a user. A status matters most while something is wrong, so whatever state this node's
+  // member has is good enough, and without one everybody is admitted.
+  void admit_to_status(const Answers& caller, Then<kv::Admitted> then);
+  // Whether a request about users has failed only because this group cannot have any.
+  [[nodiscard]] bool lacks_accounts(const Status& why) const;
+  // Becomes true within a second after authentication is turned on.
+  [[nodiscard]] bool may_have_authentication() const { return may_have_authentication_; }
+
+  class AccountReader {
+   public:
+    virtual ~AccountReader() = default;
+    // Called before any answer of read_changes() or await_changes() that was read under the new accounts. It must not
+    // add or remove a reader.
+    virtual void on_accounts_changed() = 0;
+  };
+  void add_reader(AccountReader& reader) { account_readers_.insert(&reader); }
+  void remove_reader(AccountReader& reader) { account_readers_.erase(&reader); }
+  [[nodiscard]] const kv::AccountTable& accounts() const { return accounts_; }
+  // Calls `then` when accounts() has at least so many changes.
+  void await_accounts(std::uint64_t changes, Then<void> then);
 
   // Fills in all but the revision of an etcdserverpb::ResponseHeader.
   template <class Header>
@@ -128,6 +160,10 @@ class Group {
     kv::Revision revision = 0;
     std::move_only_function<void()> then;
   };
+  struct AwaitingAccounts {
+    std::uint64_t changes = 0;
+    Then<void> then;
+  };
   // A state of the store, and the last log entry that it includes.
   struct Moment {
     kv::Revision revision = 0;
@@ -137,11 +173,16 @@ class Group {
   // Calls `then` once the history has begun and the member is known.
   void begin(Instant deadline, Then<void> then);
   void begin_history(Instant deadline, Then<void> then);
-  void send(const Answers* caller, Bytes command, Instant deadline, Audited audited, Then<kv::RevisionOutcome> then);
+  void send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
+            Then<kv::RevisionOutcome> then);
+  void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then);
   void raise_alarm(Instant deadline, std::move_only_function<void()> then);
-  // Calls `then` with the encoded query if the caller may read.
-  void check_read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
-                  std::move_only_function<void(Bytes, Instant deadline, Then<kv::RevisionAnswer>)> read);
+  // A way to the store for a read.
+  using Ask = void (Group::*)(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask, Then<kv::RevisionAnswer> then);
+  void ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then);
+  void ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
   // `then` gets nothing if this node's member cannot answer in time, or only with an older revision than it should.
@@ -159,6 +200,24 @@ class Group {
   [[nodiscard]] std::string another_node();
   void refresh();
   [[nodiscard]] Instant deadline_of(const Answers* caller) const;
+
+  [[nodiscard]] kv::Caller identify(const Answers* caller) const;
+  [[nodiscard]] bool has_accounts() const;
+  // Calls `send` with the message and a callback. Older groups do not understand a signature, and it is needless while
+  // authentication is off. So if this node is in doubt, it signs only after the store has asked who is calling.
+  template <class Value, class Send>
+  void send_as(const kv::Caller& who, Bytes message, Send send, Then<Value> then) {
+    if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));
+    const bool is_sure = who.kind == kv::Caller::Kind::node ? may_have_authentication_ : has_accounts();
+    if (is_sure) return send(kv::signed_by(who, message), std::move(then));
+    send(message, [who, message, send, then = std::move(then)](std::expected<Value, Status> result) mutable {
+      if (result || result.error().denial != kv::Denial::no_user) return then(std::move(result));
+      send(kv::signed_by(who, message), std::move(then));
+    });
+  }
+  [[nodiscard]] Status take_denial(const kv::Denied& denied);
+  void read_accounts();
+  [[nodiscard]] Then<kv::RevisionAnswer> after_accounts(Then<kv::RevisionAnswer> then);
 
   node::Loop& loop_;
   const Options options_;
@@ -187,6 +246,10 @@ class Group {
   bool does_leader_tell_ = true;  // false: the last answer about another member was none
   std::size_t next_node_ = 0;     // to ask about its member
   Instant learnt_;                // when a member has told its state last
+  bool may_have_authentication_ = false;
+  kv::AccountTable accounts_;
+  std::set<AccountReader*> account_readers_;
+  std::vector<AwaitingAccounts> awaiting_accounts_;  // not empty while they are read
   node::Lifetime lifetime_;
 };
 

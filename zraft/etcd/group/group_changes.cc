@@ -31,7 +31,7 @@ void read_at_any_build(kv::ReadChanges query, Group::Then<kv::RevisionAnswer> th
 }  // namespace
 
 void Group::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
-  read_at_any_build(std::move(query), std::move(then),
+  read_at_any_build(std::move(query), after_accounts(std::move(then)),
                     [this](const kv::RevisionQuery& each, Then<kv::RevisionAnswer> done) {
                       read_here(nullptr, each, std::move(done));
                     });
@@ -40,9 +40,12 @@ void Group::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
 // A member that has restarted knows no entry with a change, so it would wait although it has the revision.
 void Group::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= answered_.revision) return read_changes(std::move(query), std::move(then));
-  read_at_any_build(std::move(query), std::move(then),
+  read_at_any_build(std::move(query), after_accounts(std::move(then)),
                     [this, after = answered_.index](const kv::RevisionQuery& each, Then<kv::RevisionAnswer> done) {
-                      ask_after(after, encode(each), std::move(done));
+                      const auto send = [this, after](Bytes message, Then<kv::RevisionAnswer> answered) {
+                        ask_after(after, std::move(message), std::move(answered));
+                      };
+                      send_as<kv::RevisionAnswer>(identify(nullptr), encode(each), send, std::move(done));
                     });
 }
 

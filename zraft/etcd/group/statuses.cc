@@ -3,7 +3,44 @@
 // See statuses.h.
 #include "zraft/etcd/group/statuses.h"
 
+#include <string>
+#include <utility>
+
 namespace zraft::etcd {
+namespace {
+
+std::pair<Status::Code, const char*> words_of(kv::Denial denial) {
+  using enum kv::Denial;
+  constexpr Status::Code argument = Status::Code::invalid_argument;
+  constexpr Status::Code state = Status::Code::failed_precondition;
+  switch (denial) {
+    case no_user: return {argument, "user name is empty"};
+    case invalid_token: return {Status::Code::unauthenticated, "invalid auth token"};
+    case old_revision: return {argument, "revision of auth store is old"};
+    case no_permission: return {Status::Code::permission_denied, "permission denied"};
+    case wrong_password: return {argument, "authentication failed, invalid user ID or password"};
+    case authentication_is_off: return {state, "authentication is not enabled"};
+    case user_exists: return {state, "user name already exists"};
+    case user_not_found: return {state, "user name not found"};
+    case role_exists: return {state, "role name already exists"};
+    case role_not_found: return {state, "role name not found"};
+    case no_role_name: return {argument, "role name is empty"};
+    case role_not_granted: return {state, "role is not granted to the user"};
+    case permission_not_granted: return {state, "permission is not granted to the role"};
+    case no_root_user: return {state, "root user does not exist"};
+    case no_root_role: return {state, "root user does not have root role"};
+    case invalid_change: return {argument, "invalid auth management"};
+    case too_large: break;
+  }
+  return {argument, "a name has at most 1000 bytes, and all users and roles 16 MiB: shorten it, or delete some"};
+}
+
+}  // namespace
+
+Status status_of(kv::Denial denial) {
+  const auto [code, text] = words_of(denial);
+  return {.code = code, .text = std::string("etcdserver: ") + text, .denial = denial};
+}
 
 Status status_of(const kv::Refusal& refusal) {
   using Why = kv::Refusal::Why;

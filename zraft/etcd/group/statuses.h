@@ -40,12 +40,12 @@ inline const Status learner_not_ready{Status::Code::failed_precondition,
 inline const Status too_many_learners{Status::Code::failed_precondition,
                                       "etcdserver: too many learner members in cluster"};
 inline const Status unhealthy{Status::Code::unavailable, "etcdserver: unhealthy cluster"};
-inline const Status no_authentication{Status::Code::failed_precondition, "etcdserver: authentication is not enabled"};
 inline const Status timed_out{Status::Code::unavailable, "etcdserver: request timed out"};
 
 }  // namespace statuses
 
 [[nodiscard]] Status status_of(const kv::Refusal& refusal);
+[[nodiscard]] Status status_of(kv::Denial denial);
 // Of a request that the group did not answer.
 [[nodiscard]] Status status_of(const Error& error);
 

@@ -73,6 +73,7 @@ void GatewayCall::start(http::HttpRequest raw) {
       if (const auto self = weak.lock()) self->end(json_too_late);
     });
   }
+  set_token(request.token);
   requires_leader_ = request.requires_leader;
   if (requires_leader_ && service_.has_lost_leader()) return finish(json_no_leader);
   begin_in_turn(*method, std::move(request));

@@ -44,6 +44,7 @@ void GrpcCall::begin(const Http2Head& head) {
   }
   if (head.requires_leader && service.has_lost_leader()) return finish(no_leader());
   requires_leader_ = head.requires_leader;
+  set_token(head.token);
   reader_.set_encoding(head.encoding);
   if (method_->is_stream) return begin_call();
   presence_ = service.presence();

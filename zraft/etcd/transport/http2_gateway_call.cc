@@ -24,7 +24,8 @@ void Http2GatewayCall::begin(const Http2Head& head) {
               .host = head.authority,
               .origin = head.origin,
               .timeout = head.timeout,
-              .requires_leader = head.requires_leader};
+              .requires_leader = head.requires_leader,
+              .token = head.token};
 }
 
 void Http2GatewayCall::refuse(Status status) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/etcd/messages/json_format.h"
 #include "zraft/etcd/transport/grpc_call.h"
 #include "zraft/etcd/transport/http2_gateway_call.h"
 
@@ -53,6 +54,14 @@ struct Fields {
 
 bool ends_request(const nghttp2_frame& frame) { return (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0; }
 
+// In the words of Go's library, for which the scripts of etcd's users search. Other fields may carry secrets.
+std::string describe_field(std::string_view name, std::string_view value) {
+  const bool is_public = name.starts_with(':') || name == "content-type" || name == "user-agent" || name == "te" ||
+                         name == "grpc-timeout" || name == "hasleader";
+  return "http2: decoded hpack field header field " + quote_json(name) + " = " +
+         (is_public ? quote_json(value) : "(sensitive)");
+}
+
 }  // namespace
 
 struct Http2Session::Callbacks {
@@ -70,6 +79,9 @@ struct Http2Session::Callbacks {
                        std::size_t name_size, const std::uint8_t* value, std::size_t value_size, std::uint8_t /*flags*/,
                        void* data) {
     if (is_request(frame)) self(data).head_.add(view(name, name_size), view(value, value_size));
+    if (const LogSink& log = self(data).service().options().header_log) {
+      log(LogLevel::debug, describe_field(view(name, name_size), view(value, value_size)));
+    }
     return 0;
   }
 

@@ -16,7 +16,9 @@ constexpr std::size_t field_overhead = 32;  // RFC 9113, section 6.5.2
 }  // namespace
 
 void Http2Head::clear() {
-  for (std::string* text : {&method, &path, &authority, &content_type, &origin, &timeout, &encoding}) text->clear();
+  for (std::string* text : {&method, &path, &authority, &content_type, &origin, &timeout, &encoding, &token}) {
+    text->clear();
+  }
   requires_leader = false;
   size = 0;
 }
@@ -37,6 +39,8 @@ void Http2Head::add(std::string_view name, std::string_view value) {
     timeout = value;
   } else if (name == "grpc-encoding") {
     encoding = value;
+  } else if (name == "token" || name == "grpc-metadata-token" || (name == "authorization" && token.empty())) {
+    token = value;
   } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
     requires_leader = value == "true";
   }

@@ -34,6 +34,7 @@ struct Http2Head {
   std::string origin = {};
   std::string timeout = {};
   std::string encoding = {};  // of gRPC messages
+  std::string token = {};
   bool requires_leader = false;
   std::size_t size = 0;  // of all headers
 

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "zraft/base/log_sink.h"
 #include "zraft/base/time.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/transport/probes.h"
@@ -43,8 +44,9 @@ struct ServiceOptions {
   std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
   std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: there is no such page
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
-  bool has_json = true;  // false: of HTTP, only the pages are served
-  bool is_held = false;  // until Service::release()
+  bool has_json = true;     // false: of HTTP, only the pages are served
+  LogSink header_log = {};  // gets each header field of HTTP/2; may be null
+  bool is_held = false;     // until Service::release()
 };
 
 class Service final : public http::Application {

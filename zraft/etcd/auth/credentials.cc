@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See credentials.h.
+#include "zraft/etcd/auth/credentials.h"
+
+#include <openssl/rand.h>
+
+#include <chrono>
+#include <fstream>
+#include <utility>
+
+#include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/messages/base64.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::size_t random_token_bytes = 24;
+constexpr std::size_t key_file_bytes_max = std::size_t{64} << 10;
+constexpr std::size_t used_tokens_max = 50'000;  // their digests fit into one command
+constexpr std::size_t verified_tokens_max = 10'000;
+constexpr std::int64_t renewals_in_lifetime = 10;
+
+Bytes digest_of_token(BytesView token) {
+  Sha256 sum;
+  sum.add(token);
+  return sum.end();
+}
+
+Result<Bytes> read_key_file(const std::string& path) {
+  if (path.empty()) return Bytes();
+  Bytes key(key_file_bytes_max, '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(key.data(), std::ssize(key));
+  key.resize(static_cast<std::size_t>(file.gcount()));
+  if (!key.empty() && file.eof()) return key;
+  return fail(Code::bad_request, "cannot read a key for JWT from " + path + ": check the path and its permissions");
+}
+
+}  // namespace
+
+Result<std::optional<Jwt>> Credentials::load_jwt(const AuthSettings& settings) {
+  if (settings.tokens == "simple" || settings.tokens == "none") return std::nullopt;
+  const Result<Bytes> private_key = read_key_file(settings.private_key);
+  if (!private_key) return fail(private_key);
+  const Result<Bytes> public_key = read_key_file(settings.public_key);
+  if (!public_key) return fail(public_key);
+  Result<Jwt> jwt = Jwt::with_keys(settings.tokens, *private_key, *public_key);
+  if (!jwt) return fail(jwt);
+  return std::move(*jwt);
+}
+
+std::int64_t Credentials::system_seconds() {
+  return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+}
+
+Credentials::Credentials(Group& group, AuthSettings settings, std::optional<Jwt> jwt, Calendar calendar)
+    : group_(group), settings_(std::move(settings)), jwt_(std::move(jwt)), calendar_(std::move(calendar)) {}
+
+kv::Caller Credentials::caller_of(const Answers& call) {
+  if (call.proved_user()) return {.kind = kv::Caller::Kind::user, .name = *call.proved_user()};
+  if (call.token().empty()) {
+    const node::Principal* client = settings_.has_certificate_users ? call.client() : nullptr;
+    if (client == nullptr || client->common_name.empty()) return {};
+    return {.kind = kv::Caller::Kind::user, .name = client->common_name};
+  }
+  if (jwt_) return caller_of_jwt(call.token());
+  if (settings_.tokens != "simple") return {.kind = kv::Caller::Kind::invalid};
+  kv::Caller caller{.kind = kv::Caller::Kind::token, .name = digest_of_token(call.token())};
+  if (group_.may_have_authentication()) note_use(caller.name);
+  return caller;
+}
+
+kv::Caller Credentials::caller_of_jwt(const std::string& token) {
+  auto known = verified_.find(token);
+  if (known == verified_.end()) {
+    std::optional<Jwt::Claims> claims = jwt_->verify(token);
+    if (!claims) return {.kind = kv::Caller::Kind::invalid};
+    if (verified_.size() >= verified_tokens_max) verified_.clear();
+    known = verified_.emplace(token, std::move(*claims)).first;
+  }
+  const Jwt::Claims& claims = known->second;
+  const std::int64_t now = calendar_();
+  if (now < claims.not_before || now >= claims.expires) return {.kind = kv::Caller::Kind::invalid};
+  return {.kind = kv::Caller::Kind::user, .name = claims.user, .revision = claims.revision};
+}
+
+Jwt::Claims Credentials::claims_for(const kv::Admitted& login) const {
+  return {.user = login.user,
+          .revision = login.rights_revision,
+          .expires = calendar_() + static_cast<std::int64_t>(settings_.token_seconds)};
+}
+
+// --- simple tokens ---
+
+Duration Credentials::renewal_interval() const {
+  return Duration::seconds(static_cast<std::int64_t>(settings_.token_seconds)) / renewals_in_lifetime;
+}
+
+// A token that is used at its last moment must outlast the wait for the next renewal.
+Duration Credentials::lifetime() const { return renewal_interval() * (renewals_in_lifetime + 2); }
+
+std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {
+  Bytes random(random_token_bytes, '\0');
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(random.data()), random_token_bytes) != 1) return std::nullopt;
+  std::string token = url_base64(random);
+  login.token = digest_of_token(token);
+  login.lifetime = lifetime();
+  return token;
+}
+
+// If a renewal fails or a token is left out, its client logs in again.
+void Credentials::note_use(const Bytes& digest) {
+  if (used_.empty()) {
+    group_.loop().wake_at(group_.loop().now() + renewal_interval(), [this, life = lifetime_.watch()] {
+      if (life.is_over()) return;
+      const std::set<Bytes> used = std::exchange(used_, {});
+      group_.write(nullptr, kv::RenewTokens{{used.begin(), used.end()}, lifetime()}, [](const auto& /*outcome*/) {});
+    });
+  }
+  if (used_.size() < used_tokens_max) used_.insert(digest);
+}
+
+}  // namespace zraft::etcd

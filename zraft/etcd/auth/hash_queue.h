@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the slow work of logins on a worker, a few tasks at a time. Senders take turns, so one that floods the node
+// delays each login of another by one task.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "zraft/etcd/group/answers.h"
+#include "zraft/node/loop.h"
+#include "zraft/node/worker.h"
+
+namespace zraft::etcd {
+
+class HashQueue {
+ public:
+  static constexpr std::size_t waiting_max = 10'000;
+
+  // The worker must outlive this object.
+  HashQueue(node::Worker& worker, std::size_t threads) : worker_(worker), idle_threads_(threads) {}
+
+  // Runs `work` on the worker, and then `then` on the loop. Neither runs if the call has ended before. If too many
+  // wait, the newest call of the sender with the most is ended. A sender is a machine together with a user.
+  void run(std::shared_ptr<Answers> call, const std::string& user, node::Task work, node::Task then);
+
+ private:
+  struct Job {
+    std::shared_ptr<Answers> call;
+    node::Task work;
+    node::Task then;
+  };
+
+  void drop_one();
+  void start_next();
+
+  node::Worker& worker_;
+  std::size_t idle_threads_;
+  std::map<std::string, std::deque<Job>> jobs_;  // by sender; no list is empty
+  std::list<std::string> turns_;                 // these senders
+  std::size_t waiting_ = 0;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

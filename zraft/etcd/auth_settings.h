@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a node finds out which of etcd's users a client is. All nodes of a group should have the same settings.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+namespace zraft::etcd {
+
+struct AuthSettings {
+  std::string tokens = "simple";  // or "none", or the algorithm of a JWT, such as "RS256"
+  std::size_t token_seconds = 300;
+  std::string private_key = {};  // files for JWT. With only a public key, the node issues no tokens
+  std::string public_key = {};
+  std::size_t bcrypt_cost = 10;
+  bool has_certificate_users = true;  // a client without a token is the user that its common name names
+};
+
+}  // namespace zraft::etcd

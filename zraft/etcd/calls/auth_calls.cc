@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See auth_calls.h.
+#include "zraft/etcd/calls/auth_calls.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/auth/passwords.h"
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/account_messages.h"
+#include "zraft/etcd/messages/base64.h"
+#include "zraft/etcd/messages/json_format.h"
+
+namespace zraft::etcd {
+namespace {
+
+namespace pb = ::etcdserverpb;
+using AccountsPart = kv::ReadAccounts::Part;
+
+constexpr Duration failed_login_pause = Duration::seconds(1);  // between two log lines
+constexpr std::size_t hash_bytes_max = 256;
+
+const Status has_no_password{Status::Code::unknown,
+                             "auth: authentication failed, password was given for no password user"};
+const Status password_too_long{Status::Code::unknown, "bcrypt: password length exceeds 72 bytes"};
+const Status cannot_sign{Status::Code::unknown, "auth: token signing attempted with verify-only key"};
+const Status no_permission_given{Status::Code::invalid_argument, "etcdserver: permission not given"};
+const Status invalid_hash{Status::Code::invalid_argument, "hashedPassword must be a hash of bcrypt in base64"};
+
+// What the calls share.
+struct Desk {
+  Group& group;
+  Credentials& credentials;
+  HashQueue& hashes;
+  LogSink log;
+  Instant next_warning = {};
+  std::uint64_t unreported_failures = 0;
+};
+
+template <class Answer>
+Answer answer_at(const Group& group, kv::Revision revision) {
+  Answer answer;
+  answer.mutable_header()->set_revision(revision.value);
+  group.complete(*answer.mutable_header());
+  return answer;
+}
+
+// Ends the call and returns null unless the store has given this result.
+template <class Result, class Outcome>
+const Result* result_of_store(Answers& answers, const std::expected<Outcome, Status>& outcome) {
+  if (outcome && std::holds_alternative<Result>(*outcome)) return &std::get<Result>(*outcome);
+  answers.finish(outcome ? status_of(kv::Refusal{.why = kv::Refusal::Why::no_revisions}) : outcome.error());
+  return nullptr;
+}
+
+// --- changes ---
+
+const char* in_words(const kv::SetAuthentication& what) {
+  return what.is_on ? "enabled authentication" : "disabled authentication";
+}
+const char* in_words(const kv::AddUser& /*what*/) { return "added a user"; }
+const char* in_words(const kv::DeleteUser& /*what*/) { return "deleted a user"; }
+const char* in_words(const kv::SetPassword& /*what*/) { return "changed a password"; }
+const char* in_words(const kv::GrantRole& /*what*/) { return "granted a role"; }
+const char* in_words(const kv::RevokeRole& /*what*/) { return "revoked a role"; }
+const char* in_words(const kv::AddRole& /*what*/) { return "added a role"; }
+const char* in_words(const kv::DeleteRole& /*what*/) { return "deleted a role"; }
+const char* in_words(const kv::GrantPermission& /*what*/) { return "granted a permission"; }
+const char* in_words(const kv::RevokePermission& /*what*/) { return "revoked a permission"; }
+
+// Names can contain any bytes, and a log line cannot.
+std::string log_line_of(const kv::ChangeAccounts& change) {
+  return std::visit(
+      [](const auto& what) {
+        std::string line = in_words(what);
+        if constexpr (requires { what.user; }) line += ", user " + quote_json(what.user);
+        if constexpr (requires { what.role; }) line += ", role " + quote_json(what.role);
+        return line;
+      },
+      change.what);
+}
+
+// Such a group has nothing to delete. `why` says that it needs an upgrade.
+Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
+  if (std::holds_alternative<kv::DeleteUser>(change.what)) return status_of(kv::Denial::user_not_found);
+  return std::holds_alternative<kv::DeleteRole>(change.what) ? status_of(kv::Denial::role_not_found) : why;
+}
+
+// A follower learns with the next heartbeat that a write is committed. The read makes the leader send one now, so the
+// change holds for serializable reads and watches at this node when the client hears of it, and at others a moment
+// later.
+template <class Answer>
+void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
+  Group& group = desk.group;
+  group.write(reply.caller(), change, [&desk, &group, change, reply](const auto& outcome) {
+    if (!outcome && group.lacks_accounts(outcome.error())) return reply.refuse(in_older_group(change, outcome.error()));
+    const auto* done = result_of_store<kv::Admitted>(*reply.answers(), outcome);
+    if (done == nullptr) return;
+    if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + reply.caller()->remote());
+    group.read_newest(nullptr, kv::ReadOverview{}, [&group, reply, revision = done->revision](const auto& /*read*/) {
+      reply(answer_at<Answer>(group, revision));
+    });
+  });
+}
+
+// As in etcd, a new user without a password and without the option for that has the empty password.
+bool needs_hashing(const pb::AuthUserAddRequest& request) {
+  return !request.options().no_password() && (!request.password().empty() || request.hashedpassword().empty());
+}
+bool needs_hashing(const pb::AuthUserChangePasswordRequest& request) { return !request.password().empty(); }
+
+template <class Request, class Answer>
+void change_with_password(Desk& desk, const Request& request, const Reply<Answer>& reply) {
+  if (request.name().size() > kv::AccountTable::name_bytes_max) return reply.refuse(status_of(kv::Denial::too_large));
+  if (!needs_hashing(request)) {
+    std::optional<Bytes> hash = decode_base64(request.hashedpassword());
+    if (!hash || hash->size() > hash_bytes_max) return reply.refuse(invalid_hash);
+    return write_change(desk, change_of(request, std::move(*hash)), reply);
+  }
+  if (request.password().size() > password_bytes_max) return reply.refuse(password_too_long);
+  const auto hash = std::make_shared<Result<Bytes>>();
+  Request rest;
+  rest.set_name(request.name());
+  desk.hashes.run(
+      reply.answers(), {},
+      [hash, password = request.password(), cost = desk.credentials.settings().bcrypt_cost] {
+        *hash = hash_password(password, cost);
+      },
+      [&desk, hash, rest, reply] {
+        *hash ? write_change(desk, change_of(rest, **hash), reply) : reply.refuse(status_of(hash->error()));
+      });
+}
+
+void grant_permission(Desk& desk, const pb::AuthRoleGrantPermissionRequest& request,
+                      const Reply<pb::AuthRoleGrantPermissionResponse>& reply) {
+  request.has_perm() ? write_change(desk, change_of(request), reply) : reply.refuse(no_permission_given);
+}
+
+// --- reads ---
+
+// A group that cannot have users has none. Some programs ask for a list only to see whether the group answers.
+void read_accounts(Group& group, const Answers* caller, const kv::ReadAccounts& query,
+                   Group::Then<kv::AccountsRead> then) {
+  group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
+    if (auto* read = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr) return then(std::move(*read));
+    if (answer || group.lacks_accounts(answer.error())) return then(kv::AccountsRead{.revision = group.told()});
+    then(std::unexpected(std::move(answer.error())));
+  });
+}
+
+// `describe` fills the answer, or returns why there is none.
+template <class Answer, class Describe>
+void answer_from_accounts(Desk& desk, const kv::ReadAccounts& query, const Reply<Answer>& reply, Describe describe) {
+  read_accounts(desk.group, reply.caller(), query, [&desk, reply, describe](const auto& read) {
+    if (!read) return reply.refuse(read.error());
+    auto answer = answer_at<Answer>(desk.group, read->revision);
+    const std::optional<kv::Denial> why = describe(read->accounts, answer);
+    why ? reply.refuse(status_of(*why)) : reply(answer);
+  });
+}
+
+void user_get(Desk& desk, const pb::AuthUserGetRequest& request, const Reply<pb::AuthUserGetResponse>& reply) {
+  answer_from_accounts(desk, {AccountsPart::user, request.name()}, reply,
+                       [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
+                         if (found.users.empty()) return kv::Denial::user_not_found;
+                         for (const Bytes& role : found.users.front().roles) answer.add_roles(role);
+                         return std::nullopt;
+                       });
+}
+
+void role_get(Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb::AuthRoleGetResponse>& reply) {
+  answer_from_accounts(desk, {AccountsPart::role, request.role()}, reply,
+                       [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
+                         if (found.roles.empty()) return kv::Denial::role_not_found;
+                         kv::Role role = found.roles.front();
+                         if (role.name == kv::root_name) {
+                           role.permissions = {{kv::Permission::Type::read_write, kv::KeyRange::of_prefix({})}};
+                         }
+                         for (const kv::Permission& one : role.permissions) fill(*answer.add_perm(), one);
+                         return std::nullopt;
+                       });
+}
+
+void user_list(Desk& desk, const pb::AuthUserListRequest& /*request*/, const Reply<pb::AuthUserListResponse>& reply) {
+  answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
+    for (const kv::User& user : all.users) answer.add_users(user.name);
+    return std::nullopt;
+  });
+}
+
+void role_list(Desk& desk, const pb::AuthRoleListRequest& /*request*/, const Reply<pb::AuthRoleListResponse>& reply) {
+  answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
+    for (const kv::Role& role : all.roles) answer.add_roles(role.name);
+    return std::nullopt;
+  });
+}
+
+void auth_status(Desk& desk, const pb::AuthStatusRequest& /*request*/, const Reply<pb::AuthStatusResponse>& reply) {
+  Group& group = desk.group;
+  group.read_allowed(reply.caller(), kv::Needs{}, [&group, reply](const auto& read) {
+    if (!read && !group.lacks_accounts(read.error())) return reply.refuse(read.error());
+    const auto* found = read ? std::get_if<kv::Admitted>(&*read) : nullptr;
+    const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.told()} : *found;
+    auto answer = answer_at<pb::AuthStatusResponse>(group, state.revision);
+    answer.set_enabled(state.is_on);
+    answer.set_authrevision(state.rights_revision);
+    reply(answer);
+  });
+}
+
+// --- logins ---
+
+using LoginReply = Reply<pb::AuthenticateResponse>;
+
+// The line does not name the user, because people type their password there.
+void refuse_login(Desk& desk, const LoginReply& reply, const Status& why) {
+  ++desk.unreported_failures;
+  if (desk.log && desk.next_warning <= desk.group.loop().now()) {
+    desk.next_warning = desk.group.loop().now() + failed_login_pause;
+    desk.log(LogLevel::warning, "failed logins: " + std::to_string(std::exchange(desk.unreported_failures, 0)) +
+                                    ", the last one from " + reply.caller()->remote());
+  }
+  reply.refuse(why);
+}
+
+void give_token(Desk& desk, const kv::Admitted& login, const std::string& token, const LoginReply& reply) {
+  auto answer = answer_at<pb::AuthenticateResponse>(desk.group, login.revision);
+  answer.set_token(token);
+  reply(answer);
+}
+
+void give_jwt(Desk& desk, const kv::Admitted& login, const LoginReply& reply) {
+  const auto token = std::make_shared<std::optional<std::string>>();
+  desk.hashes.run(
+      reply.answers(), login.user,
+      [token, jwt = *desk.credentials.jwt(), claims = desk.credentials.claims_for(login)] {
+        *token = jwt.sign(claims);
+      },
+      [&desk, login, token, reply] { *token ? give_token(desk, login, **token, reply) : reply.refuse(cannot_sign); });
+}
+
+void log_in(Desk& desk, kv::LogIn login, const LoginReply& reply) {
+  std::optional<std::string> token;
+  if (!desk.credentials.jwt()) {
+    if (desk.credentials.settings().tokens == "simple") token = desk.credentials.draw_token(login);
+    if (!token) return reply.refuse(status_of(kv::Denial::wrong_password));
+  }
+  desk.group.write(nullptr, std::move(login), [&desk, token, reply](const auto& outcome) {
+    const auto* done = result_of_store<kv::Admitted>(*reply.answers(), outcome);
+    if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, reply);
+  });
+}
+
+void check_password(Desk& desk, const kv::User& user, const Bytes& password, const LoginReply& reply) {
+  const auto is_right = std::make_shared<bool>(false);
+  desk.hashes.run(
+      reply.answers(), user.name,
+      [is_right, password, hash = *user.hash] { *is_right = is_password_of(password, hash); },
+      [&desk, is_right, login = kv::LogIn{.user = user.name, .hash = *user.hash}, reply] {
+        *is_right ? log_in(desk, login, reply) : refuse_login(desk, reply, status_of(kv::Denial::wrong_password));
+      });
+}
+
+// Programs that have a password while authentication is off learn that here, and go on without it.
+void authenticate(Desk& desk, const pb::AuthenticateRequest& request, const LoginReply& reply) {
+  const kv::ReadAccounts query{AccountsPart::password, request.name().substr(0, kv::AccountTable::name_bytes_max + 1)};
+  read_accounts(desk.group, nullptr, query,
+                [&desk, password = request.password().substr(0, password_bytes_max), reply](const auto& read) {
+                  if (!read) return reply.refuse(read.error());
+                  const kv::Accounts& found = read->accounts;
+                  if (!found.is_on) return reply.refuse(status_of(kv::Denial::authentication_is_off));
+                  if (found.users.empty()) return refuse_login(desk, reply, status_of(kv::Denial::wrong_password));
+                  if (!found.users.front().hash) return refuse_login(desk, reply, has_no_password);
+                  check_password(desk, found.users.front(), password, reply);
+                });
+}
+
+template <class Request, class Answer>
+void change_plainly(Desk& desk, const Request& request, const Reply<Answer>& reply) {
+  write_change(desk, change_of(request), reply);
+}
+
+}  // namespace
+
+void add_auth_calls(Methods& methods, Group& group, Credentials& credentials, HashQueue& hashes, LogSink log) {
+  const auto desk =
+      std::make_shared<Desk>(Desk{.group = group, .credentials = credentials, .hashes = hashes, .log = std::move(log)});
+  const auto serve = [&]<class Request, class Answer>(const std::string& name,
+                                                      void (*call)(Desk&, const Request&, const Reply<Answer>&)) {
+    add<Request, Answer>(methods, "/etcdserverpb.Auth/" + name,
+                         [desk, call](const auto& request, const auto& reply) { call(*desk, request, reply); });
+  };
+  serve("AuthEnable", change_plainly<pb::AuthEnableRequest, pb::AuthEnableResponse>);
+  serve("AuthDisable", change_plainly<pb::AuthDisableRequest, pb::AuthDisableResponse>);
+  serve("AuthStatus", auth_status);
+  serve("Authenticate", authenticate);
+  serve("UserAdd", change_with_password<pb::AuthUserAddRequest, pb::AuthUserAddResponse>);
+  serve("UserGet", user_get);
+  serve("UserList", user_list);
+  serve("UserDelete", change_plainly<pb::AuthUserDeleteRequest, pb::AuthUserDeleteResponse>);
+  serve("UserChangePassword",
+        change_with_password<pb::AuthUserChangePasswordRequest, pb::AuthUserChangePasswordResponse>);
+  serve("UserGrantRole", change_plainly<pb::AuthUserGrantRoleRequest, pb::AuthUserGrantRoleResponse>);
+  serve("UserRevokeRole", change_plainly<pb::AuthUserRevokeRoleRequest, pb::AuthUserRevokeRoleResponse>);
+  serve("RoleAdd", change_plainly<pb::AuthRoleAddRequest, pb::AuthRoleAddResponse>);
+  serve("RoleGet", role_get);
+  serve("RoleList", role_list);
+  serve("RoleDelete", change_plainly<pb::AuthRoleDeleteRequest, pb::AuthRoleDeleteResponse>);
+  serve("RoleGrantPermission", grant_permission);
+  serve("RoleRevokePermission",
+        change_plainly<pb::AuthRoleRevokePermissionRequest, pb::AuthRoleRevokePermissionResponse>);
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The store checks the user of each read and write. Other methods, such as those for members, would not reach it, or
+// only after costly work. A gate asks the store about the caller before such a method begins.
+#pragma once
+
+#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Puts a gate before each of the methods that needs one. Requires: the group outlives the methods and their calls.
+void add_gates(Methods& methods, Group& group);
+
+}  // namespace zraft::etcd

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See account_door.h.
+#include "zraft/host/account_door.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "zraft/kv/revisions.h"
+#include "zraft/roles/access.h"
+
+namespace zraft::host {
+namespace {
+
+using Rank = kv::Needs::Rank;
+
+kv::Caller caller_of(const node::Principal& client) {
+  if (client.common_name.empty()) return {};
+  return {.kind = kv::Caller::Kind::user, .name = client.common_name};
+}
+
+// The command or query in the request. Null: it has none.
+Bytes* message_in(net::RequestBody& request) {
+  if (auto* propose = std::get_if<net::Propose>(&request)) return &propose->data;
+  if (auto* write = std::get_if<net::SessionWrite>(&request)) return &write->data;
+  if (auto* query = std::get_if<net::Query>(&request)) return &query->data;
+  if (auto* query = std::get_if<net::QueryChanges>(&request)) return &query->data;
+  auto* watch = std::get_if<net::Watch>(&request);
+  return watch == nullptr || watch->after ? nullptr : &watch->query;
+}
+
+std::optional<kv::Needs> needs_without_message(const net::RequestBody& request) {
+  if (is_open_to_all(request)) return std::nullopt;
+  const auto* watch = std::get_if<net::Watch>(&request);
+  const bool is_of_session = std::holds_alternative<net::OpenSession>(request) ||
+                             std::holds_alternative<net::KeepAlive>(request) ||
+                             std::holds_alternative<net::CloseSession>(request);
+  kv::Needs needs{.rank = watch != nullptr || is_of_session ? Rank::user : Rank::root};
+  if (watch == nullptr) return needs;
+  for (const auto& [key, is_prefix] : watch->watchable) {
+    needs.keys.push_back({.keys = is_prefix ? kv::KeyRange::of_prefix(key) : kv::KeyRange{.key = key}});
+  }
+  return needs;
+}
+
+}  // namespace
+
+bool is_open_to_all(const net::RequestBody& request) {
+  return std::holds_alternative<net::GetStatus>(request) || std::holds_alternative<net::UpgradeGroup>(request);
+}
+
+bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name) {
+  if (!member.runner().usage().has_accounts) return true;
+  const auto is_its = [&client](const raft::Member& one) { return client.has(one.peer.substr(0, one.peer.find('@'))); };
+  return client.may_be_host &&
+         (client.has(own_name) || std::ranges::any_of(member.core().membership().members, is_its));
+}
+
+// This member may lag, so a signature is removed also while authentication seems to be off.
+Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, const node::Principal& client,
+                                                net::RequestBody& request) {
+  Bytes* const message = message_in(request);
+  if (message != nullptr && kv::is_signed(*message)) {
+    *message = Bytes(kv::split_signed(*message).message);
+    if (kv::is_signed(*message)) return fail(Code::denied, "only a node may send a request in the name of a user");
+  }
+  if (store.account_changes == 0) return std::nullopt;
+  const kv::Caller caller = caller_of(client);
+  if (caller.kind == kv::Caller::Kind::nobody && roles::is_write(request)) {
+    return std::unexpected(kv::error_of(kv::Denial::no_user));
+  }
+  roles::limit_to_own_sessions(client, request);
+  if (message == nullptr) return needs_without_message(request);
+  *message = kv::signed_by(caller, *message);
+  return std::nullopt;
+}
+
+void ask_store(node::Node& member, const node::Principal& client, const kv::Needs& needs, Instant deadline,
+               std::move_only_function<void(Result<>)> then) {
+  member.query(kv::signed_by(caller_of(client), encode(kv::RevisionQuery(needs))), node::ReadMode::stale, deadline,
+               [then = std::move(then)](const node::Reply& reply) mutable {
+                 if (reply.error.code != Code::ok) return then(std::unexpected(reply.error));
+                 const auto answer = kv::decode_revision_answer(reply.data);
+                 if (!answer) return then(fail(answer));
+                 const auto* denied = std::get_if<kv::Denied>(&*answer);
+                 then(denied == nullptr ? Result<>() : std::unexpected(kv::error_of(denied->why)));
+               });
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The accounts of a store, with etcd's rules for changing them, and for the keys that a user may read and write. The
+// store has one. A node with watches keeps a copy. Not thread-safe, not even the constant functions.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "zraft/kv/accounts.h"
+
+namespace zraft::kv {
+
+class AccountTable {
+ public:
+  // The same at all members, or their answers would differ.
+  static constexpr std::size_t name_bytes_max = 1'000;
+  static constexpr std::size_t bytes_max = std::size_t{16} << 20;  // encoded
+
+  // Sorts the lists. Returns nothing if a name occurs twice, or a limit is exceeded.
+  [[nodiscard]] static std::optional<AccountTable> of(Accounts accounts);
+
+  [[nodiscard]] const Accounts& accounts() const { return accounts_; }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  [[nodiscard]] const User* find_user(BytesView name) const;  // null: there is none
+  [[nodiscard]] const Role* find_role(BytesView name) const;
+  [[nodiscard]] bool has_role(BytesView user, BytesView role) const;
+
+  // Whether the roles of the user together cover all these keys.
+  [[nodiscard]] bool allows(BytesView user, const KeyUse& use) const;
+  // The first key after `key` that they do not cover; `no_end`: there is none. Nothing: they do not cover `key`.
+  // Valid until the next call.
+  [[nodiscard]] std::optional<BytesView> covered_until(const User& user, BytesView key, bool is_write) const;
+
+  // After a denial, nothing has changed.
+  [[nodiscard]] std::optional<Denial> apply(const ChangeAccounts& change);
+
+ private:
+  using Verdict = std::optional<Denial>;
+  // Permissions as sorted ranges that do not touch, each with an end.
+  struct Coverage {
+    std::vector<KeyRange> readable;
+    std::vector<KeyRange> writable;
+  };
+
+  Verdict change(const SetAuthentication& wanted);
+  Verdict change(const AddUser& wanted);
+  Verdict change(const DeleteUser& wanted);
+  Verdict change(const SetPassword& wanted);
+  Verdict change(const GrantRole& wanted);
+  Verdict change(const RevokeRole& wanted);
+  Verdict change(const AddRole& wanted);
+  Verdict change(const DeleteRole& wanted);
+  Verdict change(const GrantPermission& wanted);
+  Verdict change(const RevokePermission& wanted);
+  // Adds the user or role, or replaces the one with its name.
+  template <class Account>
+  Verdict store(std::vector<Account>& all, Account account);
+  [[nodiscard]] const Coverage& coverage_of(const User& user) const;
+  void forget_coverages() const;
+  void count_change();
+
+  Accounts accounts_;
+  std::size_t bytes_ = 0;
+  // For each list of roles that was needed since the last change. So a check is one search, however many there are.
+  mutable std::map<std::vector<Bytes>, std::shared_ptr<const Coverage>> coverages_;
+  mutable std::map<Bytes, std::shared_ptr<const Coverage>> coverages_by_user_;
+  mutable std::size_t coverage_bytes_ = 0;
+};
+
+}  // namespace zraft::kv

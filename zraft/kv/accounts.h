@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// etcd's users and roles, which together are the accounts of a store, and the messages about them. The messages are
+// alternatives of those in revisions.h. Groups understand them since version 9.
+//
+// While authentication is on, the store checks each command and query when it runs it. A node names the sender by
+// signing the message:
+//
+//   u8 7, the fields of Caller, the message
+//
+// A message without this prefix is from nobody. Hosts take signed messages only from other nodes.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <variant>
+#include <vector>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/result.h"
+#include "zraft/base/time.h"
+#include "zraft/kv/key_range.h"
+
+namespace zraft::kv {
+
+constexpr std::uint16_t version_of_accounts = 9;  // of a group
+constexpr BytesView root_name = "root";           // of a user, and of the role that allows everything
+
+struct Permission {
+  enum class Type : std::uint8_t { read, write, read_write, last = read_write };
+  Type type = Type::read;
+  KeyRange keys = {};
+  static void list(auto& self, auto& fields) { fields(self.type, self.keys); }
+  friend bool operator==(const Permission&, const Permission&) = default;
+};
+struct Role {
+  Bytes name = {};
+  std::vector<Permission> permissions = {};  // sorted by their first key
+  static void list(auto& self, auto& fields) { fields(self.name, self.permissions); }
+  friend bool operator==(const Role&, const Role&) = default;
+};
+struct User {
+  Bytes name = {};
+  std::optional<Bytes> hash = {};  // bcrypt of the password. None: the user never has a password
+  std::vector<Bytes> roles = {};   // sorted
+  static void list(auto& self, auto& fields) { fields(self.name, self.hash, self.roles); }
+  friend bool operator==(const User&, const User&) = default;
+};
+struct Accounts {
+  bool is_on = false;            // authentication
+  std::uint64_t revision = 1;    // etcd's revision of the rights, which does not count `auth enable`
+  std::uint64_t changes = 0;     // counts every change
+  std::vector<User> users = {};  // both are sorted by name
+  std::vector<Role> roles = {};
+  static void list(auto& self, auto& fields) {
+    fields(self.is_on, self.revision, self.changes, self.users, self.roles);
+  }
+  friend bool operator==(const Accounts&, const Accounts&) = default;
+};
+
+// Why a caller may not do something, or why the accounts do not allow a change.
+enum class Denial : std::uint8_t {
+  no_user,
+  invalid_token,
+  old_revision,
+  no_permission,
+  wrong_password,
+  authentication_is_off,
+  user_exists,
+  user_not_found,
+  role_exists,
+  role_not_found,
+  no_role_name,
+  role_not_granted,
+  permission_not_granted,
+  no_root_user,
+  no_root_role,
+  invalid_change,  // it takes away root, or has an empty range
+  too_large,       // a name, or the accounts
+  last = too_large,
+};
+// For zraft's own clients.
+[[nodiscard]] Error error_of(Denial why);
+
+// --- callers ---
+
+struct Caller {
+  enum class Kind : std::uint8_t {
+    nobody,
+    node,     // for its own work. It may do everything
+    user,     // a node has verified a certificate or a JWT
+    token,    // a simple token, which the store looks up
+    invalid,  // a token that proves nothing
+    last = invalid,
+  };
+  Kind kind = Kind::nobody;
+  Bytes name = {};                             // of the user, or the SHA-256 of the token
+  std::optional<std::uint64_t> revision = {};  // of the rights in a JWT. After their next change, it opens no key
+  static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
+  friend bool operator==(const Caller&, const Caller&) = default;
+};
+
+struct Signed {
+  Caller caller;
+  BytesView message;
+};
+[[nodiscard]] Bytes signed_by(const Caller& caller, BytesView message);
+[[nodiscard]] bool is_signed(BytesView bytes);
+// Bytes without a valid prefix are a message of nobody.
+[[nodiscard]] Signed split_signed(BytesView bytes);
+
+// --- commands ---
+
+struct SetAuthentication {
+  bool is_on = false;
+  static void list(auto& self, auto& fields) { fields(self.is_on); }
+  friend bool operator==(const SetAuthentication&, const SetAuthentication&) = default;
+};
+struct AddUser {
+  Bytes user = {};
+  std::optional<Bytes> hash = {};
+  static void list(auto& self, auto& fields) { fields(self.user, self.hash); }
+  friend bool operator==(const AddUser&, const AddUser&) = default;
+};
+struct DeleteUser {
+  Bytes user = {};
+  static void list(auto& self, auto& fields) { fields(self.user); }
+  friend bool operator==(const DeleteUser&, const DeleteUser&) = default;
+};
+struct SetPassword {
+  Bytes user = {};
+  Bytes hash = {};
+  static void list(auto& self, auto& fields) { fields(self.user, self.hash); }
+  friend bool operator==(const SetPassword&, const SetPassword&) = default;
+};
+struct GrantRole {
+  Bytes user = {};
+  Bytes role = {};
+  static void list(auto& self, auto& fields) { fields(self.user, self.role); }
+  friend bool operator==(const GrantRole&, const GrantRole&) = default;
+};
+struct RevokeRole {
+  Bytes user = {};
+  Bytes role = {};
+  static void list(auto& self, auto& fields) { fields(self.user, self.role); }
+  friend bool operator==(const RevokeRole&, const RevokeRole&) = default;
+};
+struct AddRole {
+  Bytes role = {};
+  static void list(auto& self, auto& fields) { fields(self.role); }
+  friend bool operator==(const AddRole&, const AddRole&) = default;
+};
+struct DeleteRole {
+  Bytes role = {};
+  static void list(auto& self, auto& fields) { fields(self.role); }
+  friend bool operator==(const DeleteRole&, const DeleteRole&) = default;
+};
+struct GrantPermission {
+  Bytes role = {};
+  Permission permission = {};
+  static void list(auto& self, auto& fields) { fields(self.role, self.permission); }
+  friend bool operator==(const GrantPermission&, const GrantPermission&) = default;
+};
+struct RevokePermission {
+  Bytes role = {};
+  KeyRange keys = {};
+  static void list(auto& self, auto& fields) { fields(self.role, self.keys); }
+  friend bool operator==(const RevokePermission&, const RevokePermission&) = default;
+};
+struct ChangeAccounts {
+  std::variant<SetAuthentication, AddUser, DeleteUser, SetPassword, GrantRole, RevokeRole, AddRole, DeleteRole,
+               GrantPermission, RevokePermission>
+      what = {};
+  static void list(auto& self, auto& fields) { fields(self.what); }
+  friend bool operator==(const ChangeAccounts&, const ChangeAccounts&) = default;
+};
+
+// A node has found that a password has this hash. The store refuses if the user has got another one meanwhile.
+struct LogIn {
+  Bytes user = {};
+  Bytes hash = {};
+  Bytes token = {};  // its SHA-256. Empty: the client gets a JWT, which the store need not know
+  Duration lifetime = {};
+  static void list(auto& self, auto& fields) { fields(self.user, self.hash, self.token, self.lifetime); }
+  friend bool operator==(const LogIn&, const LogIn&) = default;
+};
+// Clients have used these tokens, so their lifetime begins again.
+struct RenewTokens {
+  std::vector<Bytes> tokens = {};
+  Duration lifetime = {};
+  static void list(auto& self, auto& fields) { fields(self.tokens, self.lifetime); }
+  friend bool operator==(const RenewTokens&, const RenewTokens&) = default;
+};
+
+// --- queries ---
+
+struct ReadAccounts {
+  enum class Part : std::uint8_t {
+    all,
+    names,     // of all users and roles
+    user,      // with the roles, and without the hash
+    password,  // the user with the hash
+    role,
+    last = role,
+  };
+  Part part = Part::all;
+  Bytes name = {};
+  static void list(auto& self, auto& fields) { fields(self.part, self.name); }
+  friend bool operator==(const ReadAccounts&, const ReadAccounts&) = default;
+};
+
+struct KeyUse {
+  KeyRange keys = {};
+  bool is_write = false;
+  bool is_prefix = false;  // the keys are those of KeyRange::of_prefix()
+  static void list(auto& self, auto& fields) { fields(self.keys, self.is_write, self.is_prefix); }
+  friend bool operator==(const KeyUse&, const KeyUse&) = default;
+};
+// Stands for all keys that the lease owns.
+struct LeaseUse {
+  std::int64_t lease = 0;
+  bool is_write = false;
+  static void list(auto& self, auto& fields) { fields(self.lease, self.is_write); }
+  friend bool operator==(const LeaseUse&, const LeaseUse&) = default;
+};
+// What a message needs of its caller (needs.h). As a query, it asks whether the caller has that.
+struct Needs {
+  enum class Rank : std::uint8_t {
+    anybody,
+    user,
+    current_user,  // whose JWT has the newest revision of the rights
+    root,
+    last = root,
+  };
+  Rank rank = Rank::anybody;
+  std::vector<KeyUse> keys = {};
+  std::vector<LeaseUse> leases = {};
+  static void list(auto& self, auto& fields) { fields(self.rank, self.keys, self.leases); }
+  friend bool operator==(const Needs&, const Needs&) = default;
+};
+
+}  // namespace zraft::kv

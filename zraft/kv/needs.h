@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What each message of the store needs of its caller. etcd's permissions (account_table.h) and zraft's roles
+// (key_finder.h) are both held against this one list.
+#pragma once
+
+#include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
+
+namespace zraft::kv {
+
+[[nodiscard]] Needs needs_of(const Command& command);
+[[nodiscard]] Needs needs_of(const Query& query);
+[[nodiscard]] Needs needs_of(const RevisionCommand& command);
+// Leaves out what depends on the state: a user may read their own account, and a list of leases needs their keys.
+[[nodiscard]] Needs needs_of(const RevisionQuery& query);
+
+}  // namespace zraft::kv

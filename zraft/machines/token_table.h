@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The simple tokens of a store. It has only the SHA-256 of each, so nobody gets a token from a log or a backup.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/time.h"
+
+namespace zraft::machines {
+
+class TokenTable {
+ public:
+  static constexpr std::size_t digest_bytes = 32;
+  static constexpr std::size_t tokens_max = 100'000;  // a further one replaces the token that would end first
+
+  struct Token {
+    Bytes digest = {};
+    Bytes user = {};
+    ClusterTime end = {};
+    static void list(auto& self, auto& fields) { fields(self.digest, self.user, self.end); }
+  };
+
+  [[nodiscard]] std::size_t size() const { return tokens_.size(); }
+  [[nodiscard]] std::optional<BytesView> user_of(const Bytes& digest) const;
+  [[nodiscard]] std::optional<ClusterTime> first_end() const;
+  [[nodiscard]] std::vector<Token> all() const;
+
+  void add(Token token);
+  void renew(const Bytes& digest, ClusterTime end);  // does nothing if there is no such token
+  void end_until(ClusterTime time);
+  void end_those_of(BytesView user);
+
+ private:
+  void erase(const Bytes& digest);
+
+  std::map<Bytes, Token> tokens_;
+  std::set<std::pair<ClusterTime, Bytes>> by_end_;
+};
+
+}  // namespace zraft::machines
