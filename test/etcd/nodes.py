@@ -6,6 +6,7 @@ from __future__ import annotations
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -75,9 +76,8 @@ def etcd_port() -> int:
 
 
 class ZraftNode(processes.Node):
-    def __init__(self, name: str, place: pathlib.Path, port: int, flags: Sequence[str]):
-        address = processes.free_ports(1)[0]
-        super().__init__(name, address, place, flags)
+    def __init__(self, name: str, place: pathlib.Path, port: int, flags: Sequence[str], peer_port: int | None = None):
+        super().__init__(name, peer_port or processes.free_ports(1)[0], place, flags)
         self.etcd = f"127.0.0.1:{port}"
 
 
@@ -132,10 +132,10 @@ class Cluster:
         EtcdNode.is_durable = is_durable
         self.endpoints = [node.etcd for node in self.nodes]
         self.lasting_endpoints = self.endpoints  # of nodes that nobody kills
+        self.usual_nodes = self.nodes
 
     def __enter__(self) -> Self:
-        if self.system == "etcd":
-            EtcdNode.members = ",".join(f"{node.name}=http://{node.address}" for node in self.nodes)
+        EtcdNode.members = ",".join(f"{node.name}=http://{node.address}" for node in self.nodes)
         try:
             self.start()
         except BaseException:
@@ -152,17 +152,28 @@ class Cluster:
     def start(self) -> None:
         for node in self.nodes:
             node.start()
-        if self.system == "zraft":
+        if not isinstance(self.nodes[0], EtcdNode):
             self.zraft("create", processes.GROUP, *(node.peer for node in self.nodes), "--revisions", self.revisions)
         wait.until("there is a leader", self.leader)
 
-    def start_again_empty(self) -> None:
-        """Replaces the cluster by a new one with the same addresses."""
+    def start_again_empty(self, etcd_flags: Sequence[str] | None = None) -> None:
+        """Replaces the cluster by a new one with the same addresses. With flags, zraftd runs under the name etcd."""
         with self.restarting:
             for node in self.nodes:
                 node.kill()
                 shutil.rmtree(node.data)
+            self.nodes = self.usual_nodes
+            if etcd_flags is not None:
+                self.nodes = [self.as_etcd(node, etcd_flags) for node in self.nodes]
             self.start()
+
+    def as_etcd(self, usual: ZraftNode, flags: Sequence[str]) -> EtcdNode:
+        node = EtcdNode(usual.name, self.place, int(usual.etcd.rpartition(":")[2]), flags, usual.port)
+        node.program = link_etcd(self.place / f"{node.name}.bin", self.system)
+        return node
+
+    def has_flags_of_a_test(self) -> bool:
+        return self.nodes is not self.usual_nodes
 
     def swap(self, numbers: Sequence[int], system: str) -> None:
         """Stops these nodes of etcd together. Each starts with the same flags and the program of this system as soon
@@ -218,13 +229,19 @@ class Cluster:
         wait.until(f"{node.name} leads", leads)
 
 
-def start_restarter(cluster: Cluster) -> str:
-    """Returns an address for tests in other processes. Each connection to it replaces the cluster by an empty one."""
+def start_restarter(cluster: Cluster, new_for: str, own_for: str) -> str:
+    """Returns an address to which each test of another process sends its name and the flags of etcd that it wants, as
+    a line of JSON. If the name matches `new_for`, the test gets a new cluster. If it matches `own_for`, that cluster
+    has these flags, and no later test uses it. The answer is `new` or `used`."""
 
-    class Restart(socketserver.BaseRequestHandler):
+    class Restart(socketserver.StreamRequestHandler):
         def handle(self) -> None:
-            cluster.start_again_empty()
-            self.request.sendall(b"done")
+            test, *flags = json.loads(self.rfile.readline())
+            is_own = re.search(own_for, test)
+            is_new = is_own or re.search(new_for, test) or cluster.has_flags_of_a_test()
+            if is_new:
+                cluster.start_again_empty(flags if is_own else None)
+            self.wfile.write(b"new" if is_new else b"used")
 
     server = socketserver.TCPServer(("127.0.0.1", 0), Restart)
     # The thread never ends, because the nodes die with the thread that has started them.
@@ -256,7 +273,9 @@ class LeaderKiller(threading.Thread):
     def run(self) -> None:
         while not self.is_to_end.wait(self.pause):
             with self.cluster.restarting:
-                self.kill_leader()
+                # A test with its own cluster may turn on authentication, and then no node names the leader.
+                if not self.cluster.has_flags_of_a_test():
+                    self.kill_leader()
 
     def kill_leader(self) -> None:
         first, second, _ = self.cluster.nodes

@@ -267,10 +267,10 @@ CLIENTV3 = (
     ),
 )
 
-# Tests that change, stop, fill or configure the members, which are not theirs here, and that call what zraft does not
-# have.
+# Tests that change, stop, fill or configure the members, or look into them. The members are not theirs here.
 NOT_CLIENTV3 = (
-    "(?i:auth|user|role|alarm|learner|snapshot|member_?(add|remove|update|promote|stop|list)|partition|shutdown|quota|"
+    "(?i:learner|snapshot|(^Test|_)member_?(add|remove|update|promote|stop|list)|partition|shutdown|quota|"
+    "authority|authgracefuldisable|authrevisionconsistency|authtestcachereload|alarmlistonmemberrestart|"
     "serverstop|stoppedserver|noquorum|lostquorum|leasingreconnect|waitsoncurrentholder|requireleader|dialtls|"
     "compactionhash|defragonline|kvgetretry|kvputerror|progressnotify)"
 )
@@ -280,6 +280,8 @@ NEW_FOR_CLIENTV3 = (
     "V3Watch(FromCurrent|Future|CurrentPut|EmptyKey|Multiple|WithFilter|ProgressWaitsForSync$)|"
     "Watch(CompactRevision|Fragment|RequestProgress|Resume(AfterDisconnect|Compacted)))"
 )
+# Tests that get a cluster with their settings, and leave users or alarms in it.
+OWN_FOR_CLIENTV3 = "Auth|User|Role|Alarm"
 
 
 def go_clientv3(cluster: Cluster, log: pathlib.Path) -> Outcome:
@@ -301,8 +303,7 @@ def go_clientv3(cluster: Cluster, log: pathlib.Path) -> Outcome:
     shutil.copy(HERE / "clientv3/external.go", framework)
     environment = {
         "ETCD_ENDPOINTS": ",".join(cluster.lasting_endpoints),
-        "ETCD_NEW_FOR": NEW_FOR_CLIENTV3,
-        "ETCD_RESTARTER": start_restarter(cluster),
+        "ETCD_RESTARTER": start_restarter(cluster, NEW_FOR_CLIENTV3, OWN_FOR_CLIENTV3),
     }
     return go_test(place, log, environment, module, "-tags", "integration", "-skip", NOT_CLIENTV3, *packages)
 
@@ -356,6 +357,10 @@ def rust_client(cluster: Cluster, log: pathlib.Path) -> Outcome:
         need(["cargo", "add", "--quiet", "etcd-client@0.21.1"], cwd=place)
     packages = json.loads(need(["cargo", "metadata", "--quiet", "--format-version", "1"], cwd=place))["packages"]
     manifest = next(one["manifest_path"] for one in packages if one["name"] == "etcd-client")
+    # They expect tokens that expire soon, and the user root.
+    cluster.start_again_empty(["--auth-token-ttl=2"])
+    cluster.etcdctl(cluster.endpoints[0], "user", "add", "root:rootpwd")
+    cluster.etcdctl(cluster.endpoints[0], "user", "grant-role", "root", "root")
     run(
         ["cargo", "test", "--manifest-path", manifest, "--target-dir", place / "target", "--test", "client", "--"]
         + ["--test-threads", "1"],

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Becomes a part of the package that starts etcd for the tests of its client. suites.py inserts a call of useExternal
-// there, so that the clients reach the servers of ETCD_ENDPOINTS instead, which all tests share. The
-// tests that match ETCD_NEW_FOR need new servers: suites.py starts them for each connection to ETCD_RESTARTER.
+// there, so that the clients reach the servers of ETCD_ENDPOINTS instead, which most tests share. Each test
+// announces itself at ETCD_RESTARTER, where suites.py starts new servers for those that need them.
 
 package integration
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -25,9 +26,7 @@ const (
 
 func useExternal(test string, cluster *Cluster) *Cluster {
 	endpoints := strings.Split(os.Getenv("ETCD_ENDPOINTS"), ",")
-	if regexp.MustCompile(os.Getenv("ETCD_NEW_FOR")).MatchString(test) {
-		restartExternal()
-	} else {
+	if areNew := announce(test, flagsOf(cluster)); !areNew {
 		emptyExternal(endpoints)
 	}
 	cluster.Cfg.ClientTLS = nil
@@ -49,16 +48,32 @@ func useExternal(test string, cluster *Cluster) *Cluster {
 	return cluster
 }
 
-// restartExternal returns when new servers run, which are at revision 1.
-func restartExternal() {
+// flagsOf returns the settings of the test's own servers that matter to users and alarms, as flags of etcd.
+func flagsOf(cluster *Cluster) []string {
+	member := cluster.Members[0]
+	return []string{
+		"--auth-token=" + member.AuthToken,
+		fmt.Sprint("--bcrypt-cost=", member.BcryptCost),
+		fmt.Sprint("--quota-backend-bytes=", member.QuotaBackendBytes),
+		fmt.Sprint("--strict-reconfig-check=", member.StrictReconfigCheck),
+	}
+}
+
+// announce returns when the servers for this test run. It returns true if they are new, and so at revision 1.
+func announce(test string, flags []string) bool {
 	connection, err := net.Dial("tcp", os.Getenv("ETCD_RESTARTER"))
 	if err != nil {
 		panic(err)
 	}
 	defer connection.Close()
-	if answer, _ := io.ReadAll(connection); string(answer) != "done" {
+	if err := json.NewEncoder(connection).Encode(append([]string{test}, flags...)); err != nil {
+		panic(err)
+	}
+	answer, _ := io.ReadAll(connection)
+	if len(answer) == 0 {
 		panic("the external servers did not start again")
 	}
+	return string(answer) == "new"
 }
 
 // emptyExternal is for tests that expect no keys and leases.
