@@ -22,7 +22,9 @@ Result<machines::StoreImport> replayed(const std::vector<Bytes>& segments) {
   if (!wal) return fail(wal);
   Result<machines::StoreImport> store = database.load();
   const auto end = etcd::replay(*wal, database, {}, {.list = database.members()},
-                                [&store](kv::RevisionCommand command) { return store->apply(std::move(command)); });
+                                [&store](kv::RevisionCommand command, const kv::Caller& caller) {
+                                  return store->apply(std::move(command), caller);
+                                });
   if (!end) return fail(end);
   return store;
 }

@@ -206,7 +206,7 @@ class Group {
   // Calls `send` with the message and a callback. Older groups do not understand a signature, and it is needless while
   // authentication is off. So if this node is in doubt, it signs only after the store has asked who is calling.
   template <class Value, class Send>
-  void send_as(const kv::Caller& who, Bytes message, Send send, Then<Value> then) {
+  void send_as(const kv::Caller& who, Bytes message, const Send& send, Then<Value> then) {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));
     const bool is_sure = who.kind == kv::Caller::Kind::node ? may_have_authentication_ : has_accounts();
     if (is_sure) return send(kv::signed_by(who, message), std::move(then));
