@@ -62,6 +62,17 @@ def is_run(test: str) -> bool:
     return not any(fnmatch.fnmatchcase(test, pattern) for patterns in NOT_RUN.values() for pattern in patterns)
 
 
+def verdict_of(test: str, status: int, log: pathlib.Path) -> tuple[str, str]:
+    """Returns passed, skipped or failed, and a message. The log stays unless the test has passed."""
+    ended = re.search(rf"^--- (PASS|SKIP): {test} ", log.read_text(errors="replace"), re.MULTILINE)
+    if status != 0 or not ended:
+        return "failed", f"see {log}"
+    if ended[1] == "SKIP":
+        return "skipped", ""
+    log.unlink()
+    return "passed", ""
+
+
 class Package:
     """The program with the tests of one package, and the server that it starts."""
 
@@ -84,7 +95,6 @@ class Package:
         return [word for word in listed.split() if word.startswith("Test")]
 
     def run(self, test: str, subtests: str, seconds: int) -> tuple[str, str]:
-        """Returns passed, skipped or failed, and a message. The log stays unless the test has passed."""
         log = self.logs / f"{test}.log"
         with tempfile.TemporaryDirectory() as scratch, open(log, "w") as out:
             # Some servers write into the current directory, and the certificates are in ../fixtures.
@@ -105,13 +115,7 @@ class Package:
                 ).returncode
             except subprocess.TimeoutExpired:
                 return "failed", f"did not end within {seconds} s; see {log}"
-        ended = re.search(rf"^--- (PASS|SKIP): {test} ", log.read_text(errors="replace"), re.MULTILINE)
-        if status != 0 or not ended:
-            return "failed", f"see {log}"
-        if ended[1] == "SKIP":
-            return "skipped", ""
-        log.unlink()
-        return "passed", ""
+        return verdict_of(test, status, log)
 
 
 def run(

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 
+from end_to_end import verdict_of
 from nodes import ALONE, BUILT, link_etcd, need
 
 MODULE, VERSION = "k8s.io/apiserver", "v0.37.3"
@@ -62,7 +63,6 @@ def build(package: str) -> pathlib.Path:
 
 
 def run_test(command: list[str], package: str, system: str, test: str, log: pathlib.Path) -> tuple[str, str]:
-    """Returns passed, skipped or failed, and a message. The log stays unless the test has passed."""
     with tempfile.TemporaryDirectory() as scratch, open(log, "w") as out:
         status = subprocess.run(
             [*ALONE, *command, "-test.v", f"-test.timeout={LONGEST}s"],
@@ -73,13 +73,7 @@ def run_test(command: list[str], package: str, system: str, test: str, log: path
             stderr=out,
             check=False,
         ).returncode
-    ended = re.search(rf"^--- (PASS|SKIP): {test} ", log.read_text(errors="replace"), re.MULTILINE)
-    if status != 0 or not ended:
-        return "failed", f"see {log}"
-    if ended[1] == "SKIP":
-        return "skipped", ""
-    log.unlink()
-    return "passed", ""
+    return verdict_of(test, status, log)
 
 
 def run(package: str, system: str, logs: pathlib.Path, only: str | None, jobs: int) -> dict[str, tuple[str, str]]:

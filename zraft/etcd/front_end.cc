@@ -140,7 +140,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   return {};
 }
 
-// Logins get at most a quarter of the processors.
+// Logins get a quarter of the processors, from one to eight threads.
 Result<> FrontEnd::World::prepare_logins(const AuthSettings& settings) {
   auto jwt = Credentials::load_jwt(settings);
   if (!jwt) return fail(jwt);

@@ -79,7 +79,7 @@ class Judge {
     return std::nullopt;
   }
 
-  // Takes one step for each range of a role, however many keys the owner has in it.
+  // Takes one step for each range of the user, however many keys the owner has in it.
   [[nodiscard]] std::optional<Denial> check_keys_of(std::uint64_t owner, bool is_write) const {
     const kv::User* user = table_.find_user(name());
     for (auto key = store_.first_owned(owner, {}); key;) {

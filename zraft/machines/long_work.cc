@@ -68,7 +68,7 @@ bool LongWork::is_long_native(BytesView command) const {
 }
 
 bool LongWork::is_long_command(BytesView command) const {
-  if (kv::is_signed(command)) command = kv::split_signed(command).message;
+  command = kv::split_signed(command).message;
   if (kv::view_put(command)) return false;
   if (!kv::is_revision_command(command)) return is_long_native(command);
   const auto decoded = kv::decode_revision_command(command);
@@ -87,7 +87,7 @@ bool LongWork::is_long_expiry(node::SessionId session) const {
 }
 
 bool LongWork::is_long_query(BytesView query) const {
-  if (kv::is_signed(query)) query = kv::split_signed(query).message;
+  query = kv::split_signed(query).message;
   if (!kv::is_revision_query(query)) return false;
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded) return false;

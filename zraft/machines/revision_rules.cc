@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -249,7 +250,6 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
-RevisionAnswer answer(const MemoryStore& store, const Needs&) { return admitted_as(store, {}); }
 
 }  // namespace
 
@@ -267,12 +267,18 @@ node::Applied apply_revision_command(MemoryStore& store, const node::Command& co
 Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {
   const auto decoded = decode_revision_query(query);
   if (!decoded) return fail(decoded);
-  if (std::holds_alternative<Needs>(*decoded)) return node::Queried{encode(RevisionAnswer(admitted_as(store, user)))};
   const auto* operations = std::get_if<Operations>(&*decoded);
   if (operations != nullptr && !is_read_only(*operations)) {
     return fail(Code::bad_request, "a query must not write: send the operations as a command");
   }
-  return node::Queried{encode(std::visit([&store](const auto& any) { return answer(store, any); }, *decoded))};
+  const auto answer_any = [&store, user]<class Query>(const Query& any) -> RevisionAnswer {
+    if constexpr (std::is_same_v<Query, Needs>) {
+      return admitted_as(store, user);
+    } else {
+      return answer(store, any);
+    }
+  };
+  return node::Queried{encode(std::visit(answer_any, *decoded))};
 }
 
 }  // namespace zraft::machines

@@ -38,15 +38,15 @@ class GatedCall final : public Call {
       : group_(group), answers_(std::move(answers)), behind_(std::move(behind)) {}
 
   void on_message(const google::protobuf::Message& message) override {
+    if (std::exchange(has_request_, true)) {
+      return answers_->finish({Status::Code::unimplemented, "this method takes one request, not several"});
+    }
     std::unique_ptr<google::protobuf::Message> request(message.New());
     request->CopyFrom(message);
     auto pass = [this, life = lifetime_.watch(), request = std::move(request)](const auto& admitted) {
       if (life.is_over()) return;
       admitted ? behind_->on_message(*request) : answers_->finish(admitted.error());
     };
-    if (std::exchange(has_request_, true)) {
-      return answers_->finish({Status::Code::unimplemented, "this method takes one request, not several"});
-    }
     is_about_status(message) ? group_.admit_to_status(*answers_, std::move(pass))
                              : group_.admit(*answers_, {.rank = kv::Needs::Rank::root}, std::move(pass));
   }
