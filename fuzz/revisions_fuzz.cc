@@ -48,7 +48,7 @@ void feed_history(machines::MemoryKv& store, std::uint16_t version) {
   feed(store, version, 1, kv::encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 10})));
   feed(store, version, 2, kv::encode(kv::Command(kv::Put{"k", "v1"})));
   const kv::Operation put{kv::PutOperation{.key = "k", .value = "v2", .lease = 7}};
-  feed(store, version, 3, kv::encode(kv::RevisionCommand(kv::Operations{.then = {put}})));
+  feed(store, version, 3, kv::encode(kv::RevisionCommand(kv::Txn{.then = {put}})));
   feed(store, version, 4, kv::encode(kv::Command(kv::Put{"gone", "v"})));
   feed(store, version, 5, kv::encode(kv::Command(kv::Delete{"gone"})));
 }
@@ -100,7 +100,7 @@ void run_with_users(BytesView input) {
   const kv::Operation put{kv::PutOperation{.key = "k", .value = secret, .lease = 7}};
   std::uint64_t index = 5;
   const auto apply = [&](BytesView command) { return store.apply({.index = {++index}, .time = {}, .data = command}); };
-  apply(kv::encode(kv::RevisionCommand(kv::Operations{.then = {put}})));
+  apply(kv::encode(kv::RevisionCommand(kv::Txn{.then = {put}})));
   for (const kv::ChangeAccounts& change : std::initializer_list<kv::ChangeAccounts>{
            {kv::AddUser{"root", secret}},
            {kv::GrantRole{"root", "root"}},

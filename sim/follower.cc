@@ -16,13 +16,13 @@ constexpr Duration slow_mean = Duration::milliseconds(100);
 
 std::string shown(const kv::ChangeOfKey& change) {
   return change.now.key + (change.is_deletion ? " deleted" : " written") + " at " +
-         std::to_string(change.now.changed.value);
+         std::to_string(change.now.mod_revision.value);
 }
 
-std::string shown(const kv::Stored& stored) {
-  return "created " + std::to_string(stored.created.value) + ", changed " + std::to_string(stored.changed.value) +
-         ", writes " + std::to_string(stored.writes) + ", owner " + std::to_string(stored.owner) + ", value '" +
-         stored.value.substr(0, 20) + "'";
+std::string shown(const kv::MvccKeyValue& stored) {
+  return "created " + std::to_string(stored.create_revision.value) + ", changed " +
+         std::to_string(stored.mod_revision.value) + ", writes " + std::to_string(stored.writes) + ", owner " +
+         std::to_string(stored.owner) + ", value '" + stored.value.substr(0, 20) + "'";
 }
 
 }  // namespace
@@ -88,7 +88,7 @@ bool Follower::on_changes(const etcd::WatchHub::Part& part) {
 }
 
 void Follower::compare(const kv::ChangeOfKey& told, const kv::ChangeOfKey& expected) {
-  const bool is_it = told.now.key == expected.now.key && told.now.changed == expected.now.changed;
+  const bool is_it = told.now.key == expected.now.key && told.now.mod_revision == expected.now.mod_revision;
   if (!is_it) return broken("I33: the change is " + shown(told) + ", but should be " + shown(expected));
   if (told.is_deletion != expected.is_deletion || told.now != expected.now) {
     return broken("I40: " + shown(told) + " is " + shown(told.now) + ", but should be " + shown(expected.now));

@@ -154,7 +154,7 @@ void FrontEnd::act() {
 
 void FrontEnd::write_and_give_up() {
   const kv::KeyRange keys{.key = "given up/" + world_.name_of(host_)};
-  for (const kv::Stored& item : checker_.keys_at(keys, checker_.revision())) {
+  for (const kv::MvccKeyValue& item : checker_.keys_at(keys, checker_.revision())) {
     if (never_sent_.contains(item.value)) broken_.push_back("I63: the write " + item.value + " was said to be unsent");
   }
   // A write that waits for the history to begin ends later.
@@ -165,7 +165,7 @@ void FrontEnd::write_and_give_up() {
   life_->group.write(caller.get(), etcd::only(kv::PutOperation{.key = keys.key, .value = value}),
                      [this, value, has_ended](const auto& outcome) {
                        *has_ended = true;
-                       const auto* done = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
+                       const auto* done = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
                        if (done != nullptr) life_->shown = std::max(life_->shown, done->revision);
                        if (!outcome && outcome.error().code == etcd::Status::Code::cancelled) never_sent_.insert(value);
                      });
@@ -221,7 +221,7 @@ void FrontEnd::read() {
   kv::RangeOperation range{.keys = all_keys, .revision = random_.between(lowest.value, checker_.revision().value)};
   if (random_.chance(500'000)) range.keys = {.key = options_.keys[draw_index(random_, options_.keys.size())]};
   const bool is_newest = random_.chance(200'000);
-  const kv::Operations query{.then = {{range}}};
+  const kv::Txn query{.then = {{range}}};
   auto then = [this, range, is_newest](const auto& answer) {
     if (answer) on_read(range, is_newest, *answer);
   };
@@ -246,10 +246,10 @@ void FrontEnd::on_read(const kv::RangeOperation& range, bool is_newest, const kv
     return;
   }
   ++counts_["revisions: reads"];
-  const auto* result = std::get_if<kv::OperationsResult>(&answer);
+  const auto* result = std::get_if<kv::TxnResult>(&answer);
   const bool has_range = result != nullptr && result->results.size() == 1;
   const auto* found = has_range ? std::get_if<kv::RangeResult>(&result->results.front().what) : nullptr;
-  const std::vector<kv::Stored> expected = checker_.keys_at(range.keys, range.revision);
+  const std::vector<kv::MvccKeyValue> expected = checker_.keys_at(range.keys, range.revision);
   if (found != nullptr && found->items == expected && found->count == std::ssize(expected)) return;
   broken_.push_back("I56: " + what + " returns other keys than were there: " +
                     (found == nullptr ? "none" : std::to_string(found->items.size())) + ", not " +

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A node's front end of the etcd API in a simulated cluster, as a process of its own: the production etcd::Group,
+// A node's front end of the etcd API in a simulated cluster, as a process of its own: the production etcd::GroupClient,
 // etcd::WatchHub and etcd::LeaseClock, without the protocols in front of them. Behind it are users: followers of
 // changes, holders of leases and locks, and one who reads, gives writes up, and sometimes compacts. The process is
 // paused and killed. If its health check fails for a while, its users go to the next node: one that starts without a
-// member of the group does not know where the members are.
-//   I56 a read of a revision always has the same result, at every member, until the revision is compacted
-//   I60 a local read shows no older state than the front end or the node's member has shown before
-//   I63 a write ends when its caller leaves; if it says that it was not sent, it is never applied
+// member of the group does not know where the members are.   I56 a read of a revision always has the same result, at
+// every member, until the revision is compacted   I60 a local read shows no older state than the front end or the
+// node's member has shown before   I63 a write ends when its caller leaves; if it says that it was not sent, it is
+// never applied
 #pragma once
 
 #include <cstdint>
@@ -80,7 +80,7 @@ class FrontEnd {
     Process process;
     SimLoop loop;
     SimNetwork network;
-    etcd::Group group;
+    etcd::GroupClient group;
     etcd::WatchHub hub;
     etcd::LeaseClock clock;
     std::vector<std::unique_ptr<LeaseHolder>> holders;

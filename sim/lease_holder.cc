@@ -16,8 +16,8 @@ constexpr Duration retry_pause = Duration::milliseconds(200);
 
 }  // namespace
 
-LeaseHolder::LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options, etcd::Group& group,
-                         etcd::LeaseClock& clock)
+LeaseHolder::LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options,
+                         etcd::GroupClient& group, etcd::LeaseClock& clock)
     : world_(world),
       host_(host),
       name_(std::move(name)),
@@ -55,7 +55,7 @@ void LeaseHolder::write() {
   const Bytes key = "leased/" + name_ + "/" + std::to_string(++last_key_ % 4);
   const bool has_lease = !random_.chance(200'000);
   const kv::PutOperation put{.key = key, .value = std::to_string(last_key_), .lease = has_lease ? lease_ : 0};
-  group_.write(nullptr, kv::Operations{.then = {{put}}}, [](const auto&) {});
+  group_.write(nullptr, kv::Txn{.then = {{put}}}, [](const auto&) {});
 }
 
 void LeaseHolder::renew() {

@@ -25,7 +25,7 @@ struct LeaseHolderOptions {
 class LeaseHolder {
  public:
   // Requires: the referenced objects outlive this one.
-  LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options, etcd::Group& group,
+  LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options, etcd::GroupClient& group,
               etcd::LeaseClock& clock);
 
   void start() { grant(); }
@@ -49,7 +49,7 @@ class LeaseHolder {
   const HostId host_;
   const std::string name_;
   const LeaseHolderOptions options_;
-  etcd::Group& group_;
+  etcd::GroupClient& group_;
   etcd::LeaseClock& clock_;
   Random random_;
   std::int64_t lease_ = 0;

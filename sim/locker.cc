@@ -17,19 +17,19 @@ constexpr Duration lock_session_time = Duration::seconds(2);
 
 }  // namespace
 
-Lockers::Lockers(const RevisionChecker& checker, etcd::Group& group, etcd::WatchHub& hub, const LeaseHolder* holder,
-                 Findings findings, Random random)
+Lockers::Lockers(const RevisionChecker& checker, etcd::GroupClient& group, etcd::WatchHub& hub,
+                 const LeaseHolder* holder, Findings findings, Random random)
     : checker_(checker), group_(group), hub_(hub), holder_(holder), findings_(findings), random_(random) {}
 
 void Lockers::act() { holder_ != nullptr&& random_.chance(700'000) ? act_with_lease() : act_with_session(); }
 
-std::vector<kv::Stored> Lockers::candidates() const {
+std::vector<kv::MvccKeyValue> Lockers::candidates() const {
   return checker_.keys_at(etcd::keys_of_candidates(lock_name), checker_.revision());
 }
 
 void Lockers::on_held(const Bytes& key, kv::Revision created) {
-  for (const kv::Stored& other : candidates()) {
-    if (other.created >= created) continue;
+  for (const kv::MvccKeyValue& other : candidates()) {
+    if (other.create_revision >= created) continue;
     findings_.broken.push_back("I61: " + key + " gets the lock, but " + other.key + " came earlier");
   }
 }
@@ -39,7 +39,7 @@ void Lockers::on_held(const Bytes& key, kv::Revision created) {
 void Lockers::act_with_lease() {
   if (is_unlocking_) return;
   if (held_ && checker_.leases().contains(held_->lease)) {
-    const auto is_held = [this](const kv::Stored& one) { return one.created == held_->created; };
+    const auto is_held = [this](const kv::MvccKeyValue& one) { return one.create_revision == held_->create_revision; };
     if (std::ranges::none_of(candidates(), is_held)) {
       findings_.broken.push_back("I62: the key " + held_->key + " was deleted while it held the lock");
     }
@@ -55,14 +55,14 @@ void Lockers::call() {
   if (holder_->lease() == 0) return;
   calls_.push_back(std::make_unique<etcd::Candidate>(
       group_, hub_, std::make_shared<SilentCaller>(),
-      etcd::Candidate::Wanted{.name = lock_name, .lease = holder_->lease()},
+      etcd::Candidate::Campaign{.name = lock_name, .lease = holder_->lease()},
       [this, lease = holder_->lease()](const auto& won) {
         if (!won && won.error().text.ends_with("session is expired") && checker_.leases().contains(lease)) {
           findings_.broken.push_back("I62: a call has lost its place, although its lease lives");
         }
         if (!won) return;
         ++findings_.counts["locks: held with a lease"];
-        on_held(won->place.key, won->place.created);
+        on_held(won->place.key, won->place.create_revision);
         held_ = won->place;
       }));
 }
@@ -72,11 +72,12 @@ void Lockers::unlock() {
   is_unlocking_ = true;
   calls_.clear();
   const kv::DeleteOperation deletion{.keys = {.key = held_->key}};
-  group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->created, deletion), [this](const auto& outcome) {
-    if (!outcome) return;  // then this user stops, because the write may still be applied
-    held_.reset();
-    is_unlocking_ = false;
-  });
+  group_.write_patiently(nullptr, etcd::if_created(held_->key, held_->create_revision, deletion),
+                         [this](const auto& outcome) {
+                           if (!outcome) return;  // then this user stops, because the write may still be applied
+                           held_.reset();
+                           is_unlocking_ = false;
+                         });
 }
 
 // --- a client of zraft ---

@@ -40,7 +40,7 @@ class Lockers {
     std::vector<std::string>& broken;
   };
   // `holder`: of the lease; null: there is no client of etcd. Requires: the referenced objects outlive this one.
-  Lockers(const RevisionChecker& checker, etcd::Group& group, etcd::WatchHub& hub, const LeaseHolder* holder,
+  Lockers(const RevisionChecker& checker, etcd::GroupClient& group, etcd::WatchHub& hub, const LeaseHolder* holder,
           Findings findings, Random random);
 
   // One of the two users takes a step.
@@ -52,10 +52,10 @@ class Lockers {
   void unlock();
   void act_with_session();
   void on_held(const Bytes& key, kv::Revision created);
-  [[nodiscard]] std::vector<kv::Stored> candidates() const;
+  [[nodiscard]] std::vector<kv::MvccKeyValue> candidates() const;
 
   const RevisionChecker& checker_;
-  etcd::Group& group_;
+  etcd::GroupClient& group_;
   etcd::WatchHub& hub_;
   const LeaseHolder* holder_;
   Findings findings_;

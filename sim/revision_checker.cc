@@ -212,7 +212,7 @@ void RevisionChecker::change(kv::Revision revision, const node::Change& change) 
   }
   kv::ChangeOfKey& here = changes_[revision].emplace_back();
   here.now.key = change.key;
-  here.now.changed = revision;
+  here.now.mod_revision = revision;
   const auto before = keys_.find(change.key);
   if (before != keys_.end()) here.previous = before->second;
   changed_bytes_ += 128 + change.key.size() + (here.previous ? here.previous->value.size() : 0);
@@ -221,7 +221,7 @@ void RevisionChecker::change(kv::Revision revision, const node::Change& change) 
     const bool continues = here.previous && has_history_;
     here.now.value = put->value;
     here.now.owner = put->owner;
-    here.now.created = continues ? here.previous->created : revision;
+    here.now.create_revision = continues ? here.previous->create_revision : revision;
     here.now.writes = continues ? here.previous->writes + 1 : 1;
     keys_[change.key] = here.now;
   } else {
@@ -232,8 +232,8 @@ void RevisionChecker::change(kv::Revision revision, const node::Change& change) 
   revision_ = revision;
 }
 
-std::vector<kv::Stored> RevisionChecker::keys_at(const kv::KeyRange& keys, kv::Revision revision) const {
-  std::vector<kv::Stored> found;
+std::vector<kv::MvccKeyValue> RevisionChecker::keys_at(const kv::KeyRange& keys, kv::Revision revision) const {
+  std::vector<kv::MvccKeyValue> found;
   for (const auto& [key, past] : past_) {
     const auto after = past.upper_bound(revision);
     if (!keys.contains(key) || after == past.begin()) continue;

@@ -52,7 +52,7 @@ class RevisionChecker {
   [[nodiscard]] bool has_history() const { return has_history_; }
   // The keys of the range as they were at a revision. Requires, here and below: it is not before
   // compacted_by_clients().
-  [[nodiscard]] std::vector<kv::Stored> keys_at(const kv::KeyRange& keys, kv::Revision revision) const;
+  [[nodiscard]] std::vector<kv::MvccKeyValue> keys_at(const kv::KeyRange& keys, kv::Revision revision) const;
   // All changes of these keys from one revision on and before another one, with the previous values.
   [[nodiscard]] std::vector<kv::ChangeOfKey> changes(const kv::KeyRange& keys, kv::Revision from,
                                                      kv::Revision before) const;
@@ -72,7 +72,7 @@ class RevisionChecker {
   void on(const kv::Configure& wanted, kv::Renewal, Instant);
   // No client of the simulator sends these.
   void on(const Is<kv::SetAlarm, kv::ChangeAccounts, kv::LogIn, kv::RenewTokens> auto&, kv::Renewal, Instant) {}
-  void on(const kv::Operations&, kv::Renewal, Instant) {}
+  void on(const kv::Txn&, kv::Renewal, Instant) {}
   void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
   void end(std::int64_t lease);
   void change_all(raft::Index index, const std::vector<node::Change>& changes);
@@ -82,9 +82,9 @@ class RevisionChecker {
   [[nodiscard]] std::uint64_t data_bytes() const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
-  std::map<Bytes, kv::Stored> keys_;
+  std::map<Bytes, kv::MvccKeyValue> keys_;
   // By key and revision: the state of the key from there on. None: it does not exist.
-  std::map<Bytes, std::map<kv::Revision, std::optional<kv::Stored>>> past_;
+  std::map<Bytes, std::map<kv::Revision, std::optional<kv::MvccKeyValue>>> past_;
   std::map<kv::Revision, std::vector<kv::ChangeOfKey>> changes_;
   std::map<std::int64_t, Lease> leases_;
   std::set<std::uint64_t> ended_;  // the owners that the present entry has ended

@@ -18,13 +18,13 @@ using Outcome = Operation::Outcome;
 kv::Comparison expectation_of(const Operation& op) {
   kv::Comparison expected{.keys = {.key = op.key}};
   if (op.expected_version != 0) {
-    expected.of = kv::Comparison::Of::changed;
+    expected.of = kv::Comparison::Of::mod_revision;
     expected.number = static_cast<std::int64_t>(op.expected_version);
   } else if (op.expected) {
     expected.of = kv::Comparison::Of::value;
     expected.value = *op.expected;
   } else {
-    expected.of = kv::Comparison::Of::created;  // 0: the key does not exist
+    expected.of = kv::Comparison::Of::create_revision;  // 0: the key does not exist
   }
   return expected;
 }
@@ -32,8 +32,8 @@ kv::Comparison expectation_of(const Operation& op) {
 std::optional<Told> told_by(const kv::RangeResult& range, Outcome outcome) {
   if (range.items.size() > 1 || range.count != std::ssize(range.items)) return std::nullopt;
   if (range.items.empty()) return Told{.outcome = outcome};
-  const kv::Stored& item = range.items.front();
-  return Told{.outcome = outcome, .found = item.value, .version = kv::version_of(item.changed)};
+  const kv::MvccKeyValue& item = range.items.front();
+  return Told{.outcome = outcome, .found = item.value, .version = kv::version_of(item.mod_revision)};
 }
 
 std::optional<Told> told_by(const kv::PutResult& put) {
@@ -53,7 +53,7 @@ std::optional<Told> told_by(const kv::DeleteResult& erase) {
   return told;
 }
 
-std::optional<Told> told_by(const Operation& op, const kv::OperationsResult& result) {
+std::optional<Told> told_by(const Operation& op, const kv::TxnResult& result) {
   if (result.results.size() != 1) return std::nullopt;
   const auto& what = result.results.front().what;
   if (const auto* range = std::get_if<kv::RangeResult>(&what)) {
@@ -68,8 +68,8 @@ std::optional<Told> told_by(const Operation& op, const kv::OperationsResult& res
 
 Bytes encoded_with_revisions(const Operation& op) {
   const kv::Operation read{kv::RangeOperation{.keys = {.key = op.key}}};
-  if (op.kind == Kind::get) return kv::encode(kv::RevisionQuery(kv::Operations{.then = {read}}));
-  kv::Operations all;
+  if (op.kind == Kind::get) return kv::encode(kv::RevisionQuery(kv::Txn{.then = {read}}));
+  kv::Txn all;
   if (op.removes()) {
     all.then.push_back({kv::DeleteOperation{.keys = {.key = op.key}, .wants_previous = true}});
   } else {
@@ -85,13 +85,13 @@ Bytes encoded_with_revisions(const Operation& op) {
 std::optional<Told> told_with_revisions(const Operation& op, BytesView answer) {
   if (op.kind == Kind::get) {
     const auto decoded = kv::decode_revision_answer(answer);
-    const auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
+    const auto* result = decoded ? std::get_if<kv::TxnResult>(&*decoded) : nullptr;
     return result == nullptr ? std::nullopt : told_by(op, *result);
   }
   const auto decoded = kv::decode_revision_outcome(answer);
   const auto* refusal = decoded ? std::get_if<kv::Refusal>(&*decoded) : nullptr;
   if (refusal != nullptr && refusal->why == kv::Refusal::Why::no_space) return Told{.outcome = Outcome::failed};
-  const auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
+  const auto* result = decoded ? std::get_if<kv::TxnResult>(&*decoded) : nullptr;
   return result == nullptr ? std::nullopt : told_by(op, *result);
 }
 

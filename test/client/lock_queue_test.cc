@@ -34,10 +34,10 @@ TEST(Candidates, IncludeClientsOfEtcdByTheCreationOfTheirKeys) {
     Candidates candidates("jobs");
     ASSERT_EQ(candidates.add(scanned({{8, "jobs/0000000000000012", "", 18}, {9, key, "", owner}})), true);
     ASSERT_TRUE(kv::is_revision_query(candidates.next()));
-    kv::OperationsResult read;
+    kv::TxnResult read;
     read.results.emplace_back().what.emplace<kv::RangeResult>().items = {
-        {.key = "jobs/0000000000000012", .created = 8, .changed = 8, .owner = 18},
-        {.key = key, .created = 6, .changed = 9, .owner = owner}};
+        {.key = "jobs/0000000000000012", .create_revision = 8, .mod_revision = 8, .owner = 18},
+        {.key = key, .create_revision = 6, .mod_revision = 9, .owner = owner}};
     EXPECT_EQ(candidates.add(encode(kv::RevisionAnswer(std::move(read)))), false);
     ASSERT_EQ(candidates.all().size(), 2U);
     EXPECT_EQ(candidates.all()[0].item.key, key);

@@ -13,29 +13,30 @@
 namespace zraft::kv {
 namespace {
 
-const Stored item{.key = "k", .value = "v1", .created = 3, .changed = 12, .writes = 2, .owner = owner_of_lease(7)};
+const MvccKeyValue item{
+    .key = "k", .value = "v1", .create_revision = 3, .mod_revision = 12, .writes = 2, .owner = owner_of_lease(7)};
 const KeyRange folder{.key = "a/", .end = "a0"};
 
-Operations transaction() {
+Txn transaction() {
   const Comparison comparison{.keys = {.key = "k"}, .of = Comparison::Of::value, .value = "v1"};
   return {.comparisons = {comparison, {.keys = folder, .is = Comparison::Is::greater, .number = 1}},
           .then = {{PutOperation{.key = "k", .value = "v2", .lease = 7, .wants_previous = true}},
                    {DeleteOperation{.keys = folder, .wants_previous = true}},
-                   {Operations{.then = {{RangeOperation{.keys = {.key = "k"}}}}}}},
+                   {Txn{.then = {{RangeOperation{.keys = {.key = "k"}}}}}}},
           .otherwise = {{RangeOperation{.keys = folder, .revision = 9, .limit = 10}}}};
 }
 
-OperationsResult transaction_result() {
+TxnResult transaction_result() {
   return {.revision = 13,
           .has_held = true,
           .results = {{PutResult{.revision = 13, .previous = item}},
                       {DeleteResult{.revision = 13, .deleted = 1, .previous = {item}}},
-                      {OperationsResult{.revision = 13, .results = {{RangeResult{.items = {item}, .count = 1}}}}}}};
+                      {TxnResult{.revision = 13, .results = {{RangeResult{.items = {item}, .count = 1}}}}}}};
 }
 
 std::vector<std::pair<std::string, RevisionCommand>> revision_commands() {
   return {{"transaction", transaction()},
-          {"put", Operations{.then = {{PutOperation{.key = "k", .value = "v3"}}}}},
+          {"put", Txn{.then = {{PutOperation{.key = "k", .value = "v3"}}}}},
           {"grant", GrantLease{.lease = 8, .seconds = 5}},
           {"revoke", RevokeLease{7}},
           {"renew", RenewLeases{{7, 8}}},
@@ -60,7 +61,7 @@ std::vector<std::pair<std::string, RevisionOutcome>> revision_outcomes() {
 }
 
 std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
-  return {{"read", Operations{.then = {{RangeOperation{.keys = folder, .revision = 3}}}}},
+  return {{"read", Txn{.then = {{RangeOperation{.keys = folder, .revision = 3}}}}},
           {"changes", ReadChanges{.from = 2, .keys = {.key = "k"}, .wants_previous = true, .page_bytes = 100}},
           {"lease", ReadLease{.lease = 7, .wants_keys = true}},
           {"leases", ReadLeases{}},

@@ -44,7 +44,7 @@ class Guarded : public testing::Test {
   }
   void change(const auto& what) { EXPECT_EQ(write(a_node, ChangeAccounts{what}), std::nullopt); }
   void log_in() { EXPECT_EQ(write(a_node, LogIn{"alice", "a", with_token.name, Duration::seconds(1)}), std::nullopt); }
-  static Operations get(Bytes key) { return {.then = {{RangeOperation{.keys = {.key = std::move(key)}}}}}; }
+  static Txn get(Bytes key) { return {.then = {{RangeOperation{.keys = {.key = std::move(key)}}}}}; }
 
   Member member_{Revisions::counted, {.steps_on_loop_max = 1}};
 };
@@ -53,10 +53,8 @@ TEST_F(Guarded, AUserGetsHerKeysAndNoOthers) {
   EXPECT_EQ(write(alice, put("app/4", "v")), std::nullopt);
   EXPECT_EQ(write(alice, put("inbox", "v")), std::nullopt);
   EXPECT_EQ(read(alice, get("inbox")), Denial::no_permission);
-  EXPECT_EQ(write(alice, Operations{.then = {{PutOperation{.key = "inbox", .wants_previous = true}}}}),
-            Denial::no_permission);
-  EXPECT_EQ(write(alice, Operations{.otherwise = {{put("secret", "in a branch that does not run")}}}),
-            Denial::no_permission);
+  EXPECT_EQ(write(alice, Txn{.then = {{PutOperation{.key = "inbox", .wants_previous = true}}}}), Denial::no_permission);
+  EXPECT_EQ(write(alice, Txn{.otherwise = {{put("secret", "in a branch that does not run")}}}), Denial::no_permission);
   EXPECT_EQ(write(alice, erase(all)), Denial::no_permission);
   EXPECT_EQ(read(alice, ReadChanges{.keys = all}), Denial::no_permission);
   EXPECT_EQ(write(alice, Compact{2}), Denial::no_permission);
@@ -91,7 +89,7 @@ TEST_F(Guarded, TheMessagesOfZraftAreCheckedToo) {
 }
 
 TEST_F(Guarded, ALongQueryIsCheckedBeforeItRunsOnACopy) {
-  const Bytes query = encode(RevisionQuery(Operations{.then = {{RangeOperation{.keys = all}}}}));
+  const Bytes query = encode(RevisionQuery(Txn{.then = {{RangeOperation{.keys = all}}}}));
   node::LargeState& large = *member_.machine.large_state();
   EXPECT_TRUE(large.is_long_query(signed_by(alice, query)));
   EXPECT_FALSE(large.freeze(query));

@@ -46,7 +46,7 @@ TEST(CountedRevisions, EachEndedLeaseOrSessionWithKeysMakesOne) {
   EXPECT_EQ(std::get<kv::Applied>(member.apply(RevisionCommand(ends))).revision, 6);
   std::vector<Revision> revisions;
   const auto changes = std::get<Changes>(member.ask(ReadChanges{.from = 5, .keys = all}));
-  for (const ChangeOfKey& change : changes.changes) revisions.push_back(change.now.changed);
+  for (const ChangeOfKey& change : changes.changes) revisions.push_back(change.now.mod_revision);
   EXPECT_EQ(revisions, (std::vector<Revision>{5, 5, 6}));
 
   const Bytes owned = encode(kv::Command(Put{"s", ""}));
@@ -76,7 +76,7 @@ TEST(RestoredStore, GivesOutNoRevisionOfTheFormerGroup) {
     restored.begin_entry();
     EXPECT_GT(restored.status().compacted, lost + 1'000'000);
     EXPECT_GT(restored.run(put("b", "")).revision, restored.status().compacted);
-    EXPECT_EQ(restored.read({.keys = {.key = "a"}}).items.at(0).changed, saved);
+    EXPECT_EQ(restored.read({.keys = {.key = "a"}}).items.at(0).mod_revision, saved);
   }
 }
 

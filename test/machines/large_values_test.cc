@@ -59,7 +59,7 @@ TEST(LargeValues, AreCopiedIfMuchElseIsInTheirCommand) {
 }
 
 Bytes command_of(const kv::PutOperation& put, std::vector<kv::Operation> otherwise = {}) {
-  return kv::encode(kv::RevisionCommand(kv::Operations{.then = {{put}}, .otherwise = std::move(otherwise)}));
+  return kv::encode(kv::RevisionCommand(kv::Txn{.then = {{put}}, .otherwise = std::move(otherwise)}));
 }
 
 // A branch that is never taken keeps the second command off the short path.

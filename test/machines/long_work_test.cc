@@ -25,7 +25,7 @@ class LargeStore : public testing::Test {
     for (std::uint64_t number = 0; number < keys; ++number) member_.run(put(key_number(number), "old", 7));
   }
   [[nodiscard]] bool is_long(const RangeOperation& range, std::size_t times = 1) const {
-    return work_.is_long_query(encode(RevisionQuery(Operations{.then = std::vector<Operation>(times, {range})})));
+    return work_.is_long_query(encode(RevisionQuery(Txn{.then = std::vector<Operation>(times, {range})})));
   }
   [[nodiscard]] bool is_long(const RevisionCommand& command) const { return work_.is_long_command(encode(command)); }
 
@@ -76,8 +76,8 @@ TEST_F(LargeStore, KnowsWhichReadsAreLong) {
   EXPECT_FALSE(is_long({.keys = all, .only_count = true}, 128));
   EXPECT_FALSE(is_long({.keys = all, .revision = old, .limit = 500}));
   EXPECT_TRUE(is_long({.keys = all, .limit = 500}, 5));
-  EXPECT_TRUE(is_long({.keys = all, .limit = 1, .sorted_by = RangeOperation::SortedBy::changed}));
-  EXPECT_TRUE(is_long({.keys = all, .limit = 1, .changed_min = old}));
+  EXPECT_TRUE(is_long({.keys = all, .limit = 1, .sorted_by = RangeOperation::SortedBy::mod_revision}));
+  EXPECT_TRUE(is_long({.keys = all, .limit = 1, .min_mod_revision = old}));
   EXPECT_TRUE(is_long({.keys = all, .revision = 2, .only_count = true}));
   EXPECT_TRUE(work_.is_long_query(encode(RevisionQuery(ReadLease{.lease = 7, .wants_keys = true}))));
   member_.run(erase(all));
@@ -88,8 +88,8 @@ TEST_F(LargeStore, KnowsWhichWritesAreLong) {
   EXPECT_FALSE(is_long(put("a", "b")));
   EXPECT_FALSE(is_long(erase({.key = key_number(0), .end = key_number(100)})));
   EXPECT_TRUE(is_long(erase(all)));
-  EXPECT_TRUE(is_long(Operations{.otherwise = {{erase(all)}}}));
-  EXPECT_TRUE(is_long(Operations{.comparisons = {{.keys = all}}}));
+  EXPECT_TRUE(is_long(Txn{.otherwise = {{erase(all)}}}));
+  EXPECT_TRUE(is_long(Txn{.comparisons = {{.keys = all}}}));
   EXPECT_TRUE(is_long(RevokeLease{7}));
   EXPECT_TRUE(is_long(EndLeases{{{.lease = 7}}}));
   EXPECT_FALSE(is_long(RevokeLease{8}));
@@ -108,8 +108,8 @@ TEST_F(LargeStore, KnowsWhichWritesAreLong) {
 TEST_F(LargeStore, AFrozenReadSeesNoLaterChange) {
   const Revision old = member_.status().revision;
   for (std::uint64_t number = 0; number < keys; number += 2) member_.run(put(key_number(number), "newer"));
-  const Bytes query = encode(RevisionQuery(
-      Operations{.then = {{RangeOperation{.keys = all, .revision = old}}, {RangeOperation{.keys = all}}}}));
+  const Bytes query = encode(
+      RevisionQuery(Txn{.then = {{RangeOperation{.keys = all, .revision = old}}, {RangeOperation{.keys = all}}}}));
   const Bytes expected = member_.machine.query(query)->result;
   node::FrozenQuery late = work_.freeze(query);
   std::jthread reader([frozen = work_.freeze(query), &expected]() mutable { EXPECT_EQ(frozen()->result, expected); });

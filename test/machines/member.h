@@ -34,11 +34,9 @@ class Member {
   [[nodiscard]] RevisionAnswer ask(const RevisionQuery& query) const {
     return decode_revision_answer(machine.query(encode(query)).value().result).value();
   }
-  OperationsResult run(Operations operations) {
-    return std::get<OperationsResult>(apply(RevisionCommand(std::move(operations))));
-  }
+  TxnResult run(Txn operations) { return std::get<TxnResult>(apply(RevisionCommand(std::move(operations)))); }
   [[nodiscard]] RangeResult read(RangeOperation range) const {
-    const auto result = std::get<OperationsResult>(ask(Operations{.then = {{std::move(range)}}}));
+    const auto result = std::get<TxnResult>(ask(Txn{.then = {{std::move(range)}}}));
     return std::get<RangeResult>(result.results.at(0).what);
   }
   [[nodiscard]] StoreStatus status() const { return std::get<StoreStatus>(ask(ReadStoreStatus{})); }
@@ -55,10 +53,10 @@ class Member {
   Instant time;
 };
 
-inline Operations put(Bytes key, Bytes value, std::int64_t lease = 0) {
+inline Txn put(Bytes key, Bytes value, std::int64_t lease = 0) {
   return {.then = {{PutOperation{.key = std::move(key), .value = std::move(value), .lease = lease}}}};
 }
-inline Operations erase(KeyRange keys) { return {.then = {{DeleteOperation{.keys = std::move(keys)}}}}; }
+inline Txn erase(KeyRange keys) { return {.then = {{DeleteOperation{.keys = std::move(keys)}}}}; }
 
 inline Refusal::Why why(const RevisionOutcome& outcome) { return std::get<Refusal>(outcome).why; }
 

@@ -26,7 +26,7 @@ class StoreWithQuota : public testing::Test {
     ASSERT_TRUE(std::holds_alternative<kv::Applied>(member_.apply(RevisionCommand(wanted))));
   }
   bool puts(const Bytes& key, std::size_t size = 1'000) {
-    return std::holds_alternative<OperationsResult>(member_.apply(RevisionCommand(put(key, Bytes(size, 'v')))));
+    return std::holds_alternative<TxnResult>(member_.apply(RevisionCommand(put(key, Bytes(size, 'v')))));
   }
   // Returns the number of keys that fit.
   int fill() {
@@ -159,7 +159,7 @@ TEST_F(StoreWithQuota, NoRetentionTakesMoreThanTheDataLeaves) {
 TEST_F(StoreWithQuota, TakesATransactionThatDeletesAsMuchAsItPuts) {
   fill();
   const Bytes value(1'000, 'v');
-  Operations twice{.then = {{erase({.key = "key1"})}, {erase({.key = "key1"})}, {put("a", value)}, {put("b", value)}}};
+  Txn twice{.then = {{erase({.key = "key1"})}, {erase({.key = "key1"})}, {put("a", value)}, {put("b", value)}}};
   EXPECT_EQ(why(member_.apply(RevisionCommand(twice))), Refusal::Why::no_space);
   EXPECT_TRUE(std::holds_alternative<Done>(member_.apply(kv::Command(Transaction().remove("key1").put("a", value)))));
 }

@@ -24,11 +24,11 @@ using test::Member;
 using test::put;
 using test::why;
 
-using State = std::map<Bytes, Stored>;
+using State = std::map<Bytes, MvccKeyValue>;
 
 State state_at(const Member& member, Revision revision) {
   State state;
-  for (Stored& item : member.read({.keys = all, .revision = revision}).items) {
+  for (MvccKeyValue& item : member.read({.keys = all, .revision = revision}).items) {
     Bytes key = item.key;
     state.emplace(std::move(key), std::move(item));
   }
@@ -45,7 +45,8 @@ void run_against_a_model(std::uint64_t seed) {
   const auto draw = [&random](std::size_t n) { return static_cast<std::size_t>(random.below(n)); };
   if (draw(2) == 0) {
     member.apply(kv::Command(Put{"key1", "before the history"}));
-    model["key1"] = {.key = "key1", .value = "before the history", .created = 101, .changed = 101, .writes = 1};
+    model["key1"] = {
+        .key = "key1", .value = "before the history", .create_revision = 101, .mod_revision = 101, .writes = 1};
   }
   member.apply(RevisionCommand(KeepHistory{}));
   const std::size_t keys = draw(2) == 0 ? 3 : 100;
@@ -64,11 +65,11 @@ void run_against_a_model(std::uint64_t seed) {
       } else {
         member.apply(kv::Command(Put{key, value}));
       }
-      Stored& stored = model[key];
+      MvccKeyValue& stored = model[key];
       stored = {.key = key,
                 .value = value,
-                .created = stored.writes == 0 ? now : stored.created,
-                .changed = now,
+                .create_revision = stored.writes == 0 ? now : stored.create_revision,
+                .mod_revision = now,
                 .writes = stored.writes + 1};
     }
     const auto overview = std::get<Overview>(member.ask(ReadOverview{}));
@@ -146,24 +147,24 @@ TEST(Revisions, OldOnesAreForgottenByAgeBeforeVersionSeven) {
 
 TEST(Revisions, ComparisonsSeeTheStateBeforeTheFirstOperation) {
   Member member;
-  const Comparison is_new{.keys = {.key = "a"}, .of = Comparison::Of::created, .number = 0};
-  const Operations inner{.comparisons = {is_new}, .then = put("b", "inner").then, .otherwise = {}};
+  const Comparison is_new{.keys = {.key = "a"}, .of = Comparison::Of::create_revision, .number = 0};
+  const Txn inner{.comparisons = {is_new}, .then = put("b", "inner").then, .otherwise = {}};
   const auto result = member.run({.comparisons = {is_new}, .then = {put("a", "1").then[0], {inner}}});
   EXPECT_TRUE(result.has_held);
-  EXPECT_TRUE(std::get<OperationsResult>(result.results.at(1).what).has_held);
+  EXPECT_TRUE(std::get<TxnResult>(result.results.at(1).what).has_held);
   EXPECT_FALSE(member.run({.comparisons = {is_new}, .then = put("a", "2").then}).has_held);
   EXPECT_EQ(member.read({.keys = {.key = "a"}}).items.at(0).value, "1");
 }
 
 TEST(Revisions, ARefusedCommandChangesNothing) {
   Member member;
-  const Operations writes{.then = {put("a", "1").then[0], put("b", "1", 77).then[0]}};
+  const Txn writes{.then = {put("a", "1").then[0], put("b", "1", 77).then[0]}};
   EXPECT_EQ(why(member.apply(RevisionCommand(writes))), Refusal::Why::lease_not_found);
   const PutOperation keeps{.key = "c", .keeps_value = true};
-  EXPECT_EQ(why(member.apply(RevisionCommand(Operations{.then = {put("a", "1").then[0], {keeps}}}))),
+  EXPECT_EQ(why(member.apply(RevisionCommand(Txn{.then = {put("a", "1").then[0], {keeps}}}))),
             Refusal::Why::key_not_found);
   EXPECT_EQ(why(member.apply(RevisionCommand(
-                Operations{.then = {put("a", "1").then[0], {RangeOperation{.keys = all, .revision = 1'000'000}}}}))),
+                Txn{.then = {put("a", "1").then[0], {RangeOperation{.keys = all, .revision = 1'000'000}}}}))),
             Refusal::Why::future_revision);
   EXPECT_EQ(state_at(member, 0).size(), 0U);
 }
@@ -171,13 +172,13 @@ TEST(Revisions, ARefusedCommandChangesNothing) {
 TEST(Revisions, AnUnknownLeaseIsFoundBeforeAMissingKey) {
   Member member;
   const PutOperation put{.key = "a", .lease = 77, .keeps_value = true};
-  EXPECT_EQ(why(member.apply(RevisionCommand(Operations{.then = {{put}}}))), Refusal::Why::lease_not_found);
+  EXPECT_EQ(why(member.apply(RevisionCommand(Txn{.then = {{put}}}))), Refusal::Why::lease_not_found);
 }
 
 TEST(Revisions, ALimitAppliesBeforeOrAfterSorting) {
   Member member;
   for (const char* key : {"c", "b", "a"}) member.run(put(key, ""));
-  RangeOperation range{.keys = all, .limit = 1, .sorted_by = RangeOperation::SortedBy::created};
+  RangeOperation range{.keys = all, .limit = 1, .sorted_by = RangeOperation::SortedBy::create_revision};
   EXPECT_EQ(member.read(range).items.at(0).key, "c");
   range.has_limit_first = true;  // of a and b
   EXPECT_EQ(member.read(range).items.at(0).key, "b");
@@ -218,7 +219,7 @@ TEST(Revisions, AResultThatIsTooLargeIsRefusedBeforeAnythingIsWritten) {
   Member member;
   const std::size_t value_bytes = std::size_t{1} << 20;
   for (int i = 0; i < 33; ++i) member.run(put("key" + std::to_string(i), Bytes(value_bytes, 'x')));
-  const Operations reads{.then = {put("new", "1").then[0], {RangeOperation{.keys = all}}}};
+  const Txn reads{.then = {put("new", "1").then[0], {RangeOperation{.keys = all}}}};
   EXPECT_EQ(why(member.apply(RevisionCommand(reads))), Refusal::Why::result_too_large);
   EXPECT_EQ(member.read({.keys = {.key = "new"}, .only_count = true}).count, 0);
   // In pages, everything can be read.
@@ -242,7 +243,7 @@ class LargeResults : public testing::Test {
     for (int i = 10; i < 50; ++i) member_.run(put("b" + std::to_string(i), Bytes(std::size_t{1} << 20, 'x')));
   }
   bool is_refused(std::vector<Operation> operations) {
-    const RevisionOutcome outcome = member_.apply(RevisionCommand(Operations{.then = std::move(operations)}));
+    const RevisionOutcome outcome = member_.apply(RevisionCommand(Txn{.then = std::move(operations)}));
     return std::holds_alternative<Refusal>(outcome) && why(outcome) == Refusal::Why::result_too_large;
   }
 
@@ -252,19 +253,19 @@ class LargeResults : public testing::Test {
 
 TEST_F(LargeResults, AreRefusedWhateverChoosesTheirKeys) {
   EXPECT_TRUE(is_refused({{RangeOperation{.keys = all, .limit = 40, .is_descending = true}}}));
-  EXPECT_TRUE(is_refused({{RangeOperation{.keys = all, .limit = 40, .changed_min = first_large_}}}));
+  EXPECT_TRUE(is_refused({{RangeOperation{.keys = all, .limit = 40, .min_mod_revision = first_large_}}}));
   const DeleteOperation small_ones{.keys = {.key = "a", .end = "b"}};
   EXPECT_TRUE(is_refused({{small_ones}, {RangeOperation{.keys = all, .limit = 40}}}));
   std::vector<Operation> touches;
   for (int i = 10; i < 50; ++i) touches.push_back({PutOperation{.key = "b" + std::to_string(i), .keeps_value = true}});
-  touches.push_back({RangeOperation{.keys = all, .changed_min = kv::revision_of_version(member_.index) + 1}});
+  touches.push_back({RangeOperation{.keys = all, .min_mod_revision = kv::revision_of_version(member_.index) + 1}});
   EXPECT_TRUE(is_refused(touches));
 }
 
 TEST_F(LargeResults, DoNotIncludeWhatIsLeftOut) {
   EXPECT_EQ(member_.read({.keys = all, .without_values = true}).items.size(), 80U);
-  EXPECT_EQ(member_.read({.keys = all, .changed_max = first_large_}).items.size(), 41U);
-  const RangeOperation oldest{.keys = all, .limit = 41, .sorted_by = RangeOperation::SortedBy::changed};
+  EXPECT_EQ(member_.read({.keys = all, .max_mod_revision = first_large_}).items.size(), 41U);
+  const RangeOperation oldest{.keys = all, .limit = 41, .sorted_by = RangeOperation::SortedBy::mod_revision};
   EXPECT_EQ(member_.read(oldest).items.back().key, "b10");
 }
 

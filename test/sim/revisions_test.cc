@@ -99,7 +99,7 @@ TEST_P(DifferentMember, IsFound) {
 INSTANTIATE_TEST_SUITE_P(Sim, DifferentMember,
                          testing::Values(Distortion{"WithAnotherValue",
                                                     [](kv::RevisionCommand& command) {
-                                                      change_if<kv::Operations>(command, [](kv::Operations& all) {
+                                                      change_if<kv::Txn>(command, [](kv::Txn& all) {
                                                         if (all.then.empty()) return;
                                                         auto* put =
                                                             std::get_if<kv::PutOperation>(&all.then.front().what);
@@ -128,9 +128,9 @@ INSTANTIATE_TEST_SUITE_P(Sim, DifferentMember,
 Operation operation(Operation::Kind kind) { return {.kind = kind, .key = "k", .value = "new"}; }
 
 TEST(RevisionMessages, TellTheValueThatAWriteReplaced) {
-  const kv::PutResult put{.revision = 9, .previous = kv::Stored{.key = "k", .value = "old", .changed = 5}};
+  const kv::PutResult put{.revision = 9, .previous = kv::MvccKeyValue{.key = "k", .value = "old", .mod_revision = 5}};
   const auto told = told_with_revisions(operation(Operation::Kind::put),
-                                        kv::encode(kv::RevisionOutcome(kv::OperationsResult{.results = {{put}}})));
+                                        kv::encode(kv::RevisionOutcome(kv::TxnResult{.results = {{put}}})));
   ASSERT_TRUE(told.has_value());
   EXPECT_EQ(told->version, 9U);
   EXPECT_EQ(told->existed, true);
@@ -140,16 +140,16 @@ TEST(RevisionMessages, TellTheValueThatAWriteReplaced) {
 TEST(RevisionMessages, ADeletionOfNothingHasNoVersion) {
   const kv::DeleteResult erased{.revision = 9};
   const auto told = told_with_revisions(operation(Operation::Kind::remove),
-                                        kv::encode(kv::RevisionOutcome(kv::OperationsResult{.results = {{erased}}})));
+                                        kv::encode(kv::RevisionOutcome(kv::TxnResult{.results = {{erased}}})));
   ASSERT_TRUE(told.has_value());
   EXPECT_EQ(told->existed, false);
   EXPECT_FALSE(told->version.has_value());
 }
 
 TEST(RevisionMessages, AConflictTellsThePresentValue) {
-  const kv::RangeResult range{.revision = 9, .items = {{.key = "k", .value = "other", .changed = 5}}, .count = 1};
+  const kv::RangeResult range{.revision = 9, .items = {{.key = "k", .value = "other", .mod_revision = 5}}, .count = 1};
   const auto told = told_with_revisions(operation(Operation::Kind::compare_and_put),
-                                        kv::encode(kv::RevisionOutcome(kv::OperationsResult{.results = {{range}}})));
+                                        kv::encode(kv::RevisionOutcome(kv::TxnResult{.results = {{range}}})));
   ASSERT_TRUE(told.has_value());
   EXPECT_EQ(told->outcome, Operation::Outcome::conflict);
   EXPECT_EQ(told->found, "other");

@@ -17,9 +17,9 @@ using Rows = std::vector<MemberStatus>;
 
 class Destroying : public std::enable_shared_from_this<Destroying> {
  public:
-  Destroying(AsyncClient& session, std::string group, std::string at, Instant deadline,
+  Destroying(AsyncClient& client, std::string group, std::string at, Instant deadline,
              std::move_only_function<void(Result<>)> done)
-      : session_(session), group_(std::move(group)), at_(std::move(at)), deadline_(deadline), done_(std::move(done)) {}
+      : client_(client), group_(std::move(group)), at_(std::move(at)), deadline_(deadline), done_(std::move(done)) {}
 
   void take(const Rows& rows) {
     for (const MemberStatus& row : rows) {
@@ -31,11 +31,11 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
       }
       ++under_way_;
       is_found_ = true;
-      session_.ask(row.address, net::DestroyPeer{group_, row.status.group_id, row.status.self}, deadline_,
-                   [self = shared_from_this(), peer = row.peer](const net::Reply& reply) {
-                     if (reply.error.code != Code::ok) self->note({reply.error.code, peer + ": " + reply.error.text});
-                     if (--self->under_way_ == 0) self->finish();
-                   });
+      client_.ask(row.address, net::DestroyPeer{group_, row.status.group_id, row.status.self}, deadline_,
+                  [self = shared_from_this(), peer = row.peer](const net::Reply& reply) {
+                    if (reply.error.code != Code::ok) self->note({reply.error.code, peer + ": " + reply.error.text});
+                    if (--self->under_way_ == 0) self->finish();
+                  });
     }
     if (under_way_ == 0) finish();
   }
@@ -68,7 +68,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
     std::exchange(done_, nullptr)({});
   }
 
-  AsyncClient& session_;
+  AsyncClient& client_;
   const std::string group_;
   const std::string at_;
   const Instant deadline_;
@@ -80,14 +80,14 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 
 }  // namespace
 
-void destroy_group(node::Loop& loop, AsyncClient& session, std::string group, std::string at, Instant deadline,
+void destroy_group(node::Loop& loop, AsyncClient& client, std::string group, std::string at, Instant deadline,
                    std::move_only_function<void(Result<>)> done) {
-  std::vector<std::string> hosts = session.hosts();
+  std::vector<std::string> hosts = client.hosts();
   if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // no other member may know it
-  auto destroying = std::make_shared<Destroying>(session, group, std::move(at), deadline, std::move(done));
+  auto destroying = std::make_shared<Destroying>(client, group, std::move(at), deadline, std::move(done));
   // A node that does not answer must leave time for the others.
   const Instant patience = loop.now() + (deadline - loop.now()) / 2;
-  gather_status(loop, session, std::move(hosts), std::move(group), patience,
+  gather_status(loop, client, std::move(hosts), std::move(group), patience,
                 [destroying](const Rows& rows) { destroying->take(rows); });
 }
 

@@ -40,7 +40,7 @@ bool Candidates::is_candidate(const kv::KeyValue& item) const {
 
 Bytes Candidates::next() const {
   if (!reads_creations_) return kv::encode(kv::Query(kv::Scan{name_ + "/", last_read_, 0}));
-  kv::Operations reading;
+  kv::Txn reading;
   auto& range = reading.then.emplace_back().what.emplace<kv::RangeOperation>();
   range.keys = keys_of_candidates(name_);
   if (!last_read_.empty()) range.keys.key = last_read_ + '\0';
@@ -80,14 +80,14 @@ Result<bool> Candidates::add_with_creations(BytesView answer) {
   if (const auto* denied = decoded ? std::get_if<kv::Denied>(&*decoded) : nullptr) {
     return std::unexpected(kv::error_of(denied->why));
   }
-  auto* result = decoded ? std::get_if<kv::OperationsResult>(&*decoded) : nullptr;
+  auto* result = decoded ? std::get_if<kv::TxnResult>(&*decoded) : nullptr;
   const bool has_one = result != nullptr && result->results.size() == 1;
   auto* page = has_one ? std::get_if<kv::RangeResult>(&result->results.front().what) : nullptr;
   if (page == nullptr) return std::unexpected(kv::not_a_store());
-  for (kv::Stored& stored : page->items) {
+  for (kv::MvccKeyValue& stored : page->items) {
     last_read_ = stored.key;
-    kv::KeyValue item{kv::version_of(stored.changed), stored.key, std::move(stored.value), stored.owner};
-    if (is_candidate(item)) candidates_.push_back({std::move(item), kv::version_of(stored.created)});
+    kv::KeyValue item{kv::version_of(stored.mod_revision), stored.key, std::move(stored.value), stored.owner};
+    if (is_candidate(item)) candidates_.push_back({std::move(item), kv::version_of(stored.create_revision)});
   }
   return page->is_cut;
 }

@@ -27,7 +27,7 @@
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/service.h"
 #include "zraft/host/embedded_access.h"
 #include "zraft/host/embedded_network.h"
@@ -42,7 +42,7 @@ namespace zraft::etcd {
 namespace {
 
 // The file is not synced: if it is lost, the members that run tell their addresses again.
-std::unique_ptr<ClientUrls> load_client_urls(Group& group, const std::string& directory) {
+std::unique_ptr<ClientUrls> load_client_urls(GroupClient& group, const std::string& directory) {
   if (directory.empty()) return std::make_unique<ClientUrls>(group, "", [](const std::string&) { return true; });
   const std::string path = directory + "/etcd_addresses";
   std::string saved(std::size_t{64} << 10, '\0');
@@ -96,7 +96,7 @@ struct FrontEnd::World {
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<host::EmbeddedNetwork> network;
   std::unique_ptr<host::EmbeddedAccess> access;
-  std::unique_ptr<Group> group;
+  std::unique_ptr<GroupClient> group;
   std::unique_ptr<Credentials> credentials;
   std::unique_ptr<net::WorkerPool> hashers;
   std::unique_ptr<HashQueue> hashes;
@@ -195,22 +195,23 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   world->access = std::make_unique<host::EmbeddedAccess>(host, *world->loop);
   const auto authorise = [&access = *world->access](const node::Principal& client, std::string from,
                                                     net::RequestBody request,
-                                                    std::move_only_function<void(Result<Group::Audited>)> then) {
+                                                    std::move_only_function<void(Result<GroupClient::Audited>)> then) {
     access.check(client, std::move(from), std::move(request),
                  [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
-                   then(may ? Result<Group::Audited>(std::move(may->audited)) : fail(may));
+                   then(may ? Result<GroupClient::Audited>(std::move(may->audited)) : fail(may));
                  });
   };
   const auto identify = [&all = *world](const Answers& call) { return all.credentials->caller_of(call); };
-  world->group = std::make_unique<Group>(*world->loop, *world->network,
-                                         Group::Options{.own_address = host.address(),
-                                                        .name = options.group,
-                                                        .tls = host.tls(),
-                                                        .raises_alarm = options.cluster.quota_bytes != 0,
-                                                        .needs_own_member = !options.cluster.initial_cluster.empty(),
-                                                        .authorise = authorise,
-                                                        .identify = identify},
-                                         Random(net::seed_of_the_system()));
+  world->group =
+      std::make_unique<GroupClient>(*world->loop, *world->network,
+                                    GroupClient::Options{.own_address = host.address(),
+                                                         .name = options.group,
+                                                         .tls = host.tls(),
+                                                         .raises_alarm = options.cluster.quota_bytes != 0,
+                                                         .needs_own_member = !options.cluster.initial_cluster.empty(),
+                                                         .authorise = authorise,
+                                                         .identify = identify},
+                                    Random(net::seed_of_the_system()));
   world->network->set_own([&group = *world->group](const std::string& address) {
     return group.has_member() && group.member().peer.ends_with("@" + address);
   });

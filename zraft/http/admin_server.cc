@@ -78,7 +78,7 @@ struct AdminServer::State {
   // Adds a page that shows the present status of the node. `size`: of the work, besides that for each member.
   void add(const char* path, Show show, std::size_t size = 0);
   // Answers with the status of a group, or of all.
-  static void show_members(const CallPtr& call, Group& group,
+  static void show_members(const CallPtr& call, GroupRequests& group,
                            std::function<Bytes(const std::vector<client::MemberStatus>&)> show);
   [[nodiscard]] Response show_log(const Request& request) const;
 
@@ -90,7 +90,7 @@ struct AdminServer::State {
   host::EmbeddedNetwork network{host, loop};
   host::EmbeddedAccess access{host, loop};
   Random random{net::seed_of_the_system()};
-  Group all{loop, network, settings_of(host), random.fork()};  // all groups
+  GroupRequests all{loop, network, settings_of(host), random.fork()};  // all groups
   Groups groups{loop, network, settings_of(host), random.fork(),
                 [this](const CallPtr& call, net::RequestBody wanted, auto then) {
                   authorise(call, std::move(wanted), std::move(then));
@@ -128,7 +128,7 @@ void AdminServer::State::add(const char* path, Show show, std::size_t size) {
                }});
 }
 
-void AdminServer::State::show_members(const CallPtr& call, Group& group,
+void AdminServer::State::show_members(const CallPtr& call, GroupRequests& group,
                                       std::function<Bytes(const std::vector<client::MemberStatus>&)> show) {
   group.status(status_timeout, [call, show = std::move(show)](std::vector<client::MemberStatus> members) {
     call->answer(members.size() * member_bytes,
@@ -179,11 +179,12 @@ void AdminServer::State::add_pages() {
                }});
   server->add({"GET", "/why", {"group"}, [this](const CallPtr& call) {
                  const std::string name = group_in(call->request());
-                 groups.open(call, name, net::GetStatus{.group = name}, [call, name](Group& group, net::RequestBody&) {
-                   show_members(call, group, [name](const auto& members) {
-                     return client::text_of(name, client::leader_lines(members, now_ms()));
-                   });
-                 });
+                 groups.open(call, name, net::GetStatus{.group = name},
+                             [call, name](GroupRequests& group, net::RequestBody&) {
+                               show_members(call, group, [name](const auto& members) {
+                                 return client::text_of(name, client::leader_lines(members, now_ms()));
+                               });
+                             });
                }});
   server->add({"GET", "/log", {"after"}, [this](const CallPtr& call) { call->answer(show_log(call->request())); }});
   server->add({"GET", "/", {any_parameter}, [](const CallPtr& call) {

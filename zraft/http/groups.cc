@@ -26,7 +26,7 @@ bool belongs_to(const kv::Answer& answer, const kv::Query& query) {
 
 // --- one group ---
 
-Group::Group(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
+GroupRequests::Group(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
     : loop_(loop),
       random_(random),
       client_(loop, network, settings, random_.fork()),
@@ -34,9 +34,9 @@ Group::Group(node::Loop& loop, node::Network& network, const client::Settings& s
       watches_(loop, client_, random_.fork()),
       members_(settings.hosts, settings.group) {}
 
-Instant Group::deadline() const { return loop_.now() + request_timeout; }
+Instant GroupRequests::deadline() const { return loop_.now() + request_timeout; }
 
-void Group::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
+void GroupRequests::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
   client_.query(kv::encode(query), choice, deadline(),
                 [query, then = std::move(then)](client::Outcome outcome) mutable {
                   const Result<Bytes> data = client::result_of(std::move(outcome));
@@ -47,7 +47,7 @@ void Group::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv:
                 });
 }
 
-void Group::check_store(Then<Result<>> then) {
+void GroupRequests::check_store(Then<Result<>> then) {
   if (is_store_) return then({});
   read(kv::Get{}, {}, [this, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
     is_store_ = answer.has_value();
@@ -56,7 +56,7 @@ void Group::check_store(Then<Result<>> then) {
 }
 
 // A client that has only closed its side of the connection looks the same, so the first attempts get some time.
-void Group::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
+void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
   if (caller.expired()) return;
   loop_.wake_at(loop_.now() + left_check_interval,
                 [this, life = lifetime_.watch(), caller = std::move(caller), cancel = std::move(cancel)]() mutable {
@@ -66,7 +66,8 @@ void Group::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> c
                 });
 }
 
-void Group::commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then, const CallPtr& caller) {
+void GroupRequests::commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then,
+                           const CallPtr& caller) {
   check_store([this, caller, begun = loop_.now(), command = kv::encode(kv::Command(transaction)),
                then = std::move(then)](Result<> store) mutable {
     if (!store) return then(fail(store));
@@ -81,14 +82,14 @@ void Group::commit(const kv::Transaction& transaction, Then<Result<client::Commi
   });
 }
 
-void Group::repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
-                   const CallPtr& caller) {
+void GroupRequests::repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh,
+                           const CallPtr& caller) {
   const client::RequestNumber number = client_.repeat(
       {.body = std::move(request), .deadline = deadline(), .refresh = std::move(refresh), .done = std::move(then)});
   cancel_when_left(caller, [this, number] { client_.cancel(number); });
 }
 
-void Group::status(Duration timeout, Then<std::vector<client::MemberStatus>> then) {
+void GroupRequests::status(Duration timeout, Then<std::vector<client::MemberStatus>> then) {
   members_.gather(loop_, client_, loop_.now() + timeout, std::move(then));
 }
 
@@ -97,7 +98,7 @@ void Group::status(Duration timeout, Then<std::vector<client::MemberStatus>> the
 Groups::Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise)
     : loop_(loop), network_(network), node_(std::move(node)), random_(random), authorise_(std::move(authorise)) {}
 
-Group& Groups::group(const std::string& name) {
+GroupRequests& Groups::group(const std::string& name) {
   auto found = groups_.find(name);
   if (found == groups_.end()) {
     if (groups_.size() >= groups_max) {
@@ -107,7 +108,8 @@ Group& Groups::group(const std::string& name) {
     }
     client::Settings settings = node_;
     settings.group = name;
-    found = groups_.emplace(name, Open{std::make_unique<Group>(loop_, network_, settings, random_.fork())}).first;
+    found =
+        groups_.emplace(name, Open{std::make_unique<GroupRequests>(loop_, network_, settings, random_.fork())}).first;
   }
   found->second.used = ++uses_;
   return *found->second.group;
@@ -116,7 +118,7 @@ Group& Groups::group(const std::string& name) {
 void Groups::open(const CallPtr& call, const std::string& name, net::RequestBody wanted, Then then) {
   authorise_(call, std::move(wanted), [this, call, name, then = std::move(then)](Result<net::RequestBody> may) mutable {
     if (!may) return call->refuse(may.error());
-    Group& found = group(name);
+    GroupRequests& found = group(name);
     call->keep(found.presence());
     then(found, *may);
   });
@@ -128,10 +130,10 @@ void Groups::open_to_write(const CallPtr& call, const kv::Command& wanted, Then 
 }
 
 void Groups::read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
-                  Group::Then<const kv::Answer&> then) {
+                  GroupRequests::Then<const kv::Answer&> then) {
   const std::string group = group_in(call->request());
   open(call, group, net::Query{.group = group, .data = kv::encode(query)},
-       [call, query, choice, then = std::move(then)](Group& found, net::RequestBody&) mutable {
+       [call, query, choice, then = std::move(then)](GroupRequests& found, net::RequestBody&) mutable {
          found.read(query, choice, [call, then = std::move(then)](const Result<kv::Answer>& answer) mutable {
            if (!answer) return call->refuse(answer.error());
            then(*answer);

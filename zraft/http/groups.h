@@ -20,12 +20,12 @@
 
 namespace zraft::http {
 
-class Group {
+class GroupRequests {
  public:
   template <class Value>
   using Then = std::move_only_function<void(Value)>;
 
-  Group(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
+  GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
 
   // `then` gets an answer of the kind that belongs to the query.
   void read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
@@ -67,7 +67,7 @@ class Groups {
   // Checks the roles of the HTTP client, and passes on the request, which may name the client now. Errors: denied, ...
   using Authorise = std::function<void(const CallPtr& call, net::RequestBody wanted,
                                        std::move_only_function<void(Result<net::RequestBody>)> then)>;
-  using Then = std::move_only_function<void(Group& group, net::RequestBody& request)>;
+  using Then = std::move_only_function<void(GroupRequests& group, net::RequestBody& request)>;
 
   // `node`: for all clients, which only lack the group.
   Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise);
@@ -78,7 +78,8 @@ class Groups {
   // The same for the group that the request names, and for a read or write of keys.
   void open_to_write(const CallPtr& call, const kv::Command& wanted, Then then);
   // Reads, and calls `then` with the answer. Refuses the call if this fails.
-  void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice, Group::Then<const kv::Answer&> then);
+  void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
+            GroupRequests::Then<const kv::Answer&> then);
   void authorise(const CallPtr& call, net::RequestBody wanted,
                  std::move_only_function<void(Result<net::RequestBody>)> then) const {
     authorise_(call, std::move(wanted), std::move(then));
@@ -86,10 +87,10 @@ class Groups {
 
  private:
   struct Open {
-    std::unique_ptr<Group> group;
+    std::unique_ptr<GroupRequests> group;
     std::uint64_t used = 0;  // when it was used last, by a counter
   };
-  [[nodiscard]] Group& group(const std::string& name);
+  [[nodiscard]] GroupRequests& group(const std::string& name);
 
   node::Loop& loop_;
   node::Network& network_;

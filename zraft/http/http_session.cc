@@ -38,17 +38,17 @@ std::uint64_t WriteNumbers::begin(Duration ahead) {
   return last_;
 }
 
-void HttpSession::keep_alive(Group::Then<Result<>> then) const {
+void HttpSession::keep_alive(GroupRequests::Then<Result<>> then) const {
   group_->repeat(session_,
                  [then = std::move(then)](const client::Repeated& answer) mutable { then(result_of(answer)); });
 }
 
-void HttpSession::close(Group::Then<Result<>> then) const {
+void HttpSession::close(GroupRequests::Then<Result<>> then) const {
   group_->repeat(net::CloseSession{session_.group, session_.session, session_.client},
                  [then = std::move(then)](const client::Repeated& answer) mutable { then(result_of(answer)); });
 }
 
-void HttpSession::commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then,
+void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then<Result<client::Committed>> then,
                          const CallPtr& caller) const {
   if (const Result<> good = kv::check(transaction); !good) return then(fail(good));
   group_->check_store([self = *this, caller, command = kv::encode(kv::Command(transaction)),
@@ -60,7 +60,7 @@ void HttpSession::commit(const kv::Transaction& transaction, Group::Then<Result<
 
 // The group refuses a number as bad_request if another node has acknowledged a later one. Its clock is then ahead of
 // the clock here.
-void HttpSession::write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then,
+void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);
   net::SessionWrite request{.group = session_.group,

@@ -32,25 +32,26 @@ class WriteNumbers {
 class HttpSession {
  public:
   // Requires: `numbers` outlives it. `session`: with its group and its owner.
-  HttpSession(Group& group, net::KeepAlive session, WriteNumbers& numbers)
+  HttpSession(GroupRequests& group, net::KeepAlive session, WriteNumbers& numbers)
       : group_(&group), session_(std::move(session)), numbers_(&numbers) {}
 
-  [[nodiscard]] Group& group() const { return *group_; }
+  [[nodiscard]] GroupRequests& group() const { return *group_; }
   [[nodiscard]] node::SessionId id() const { return session_.session; }
 
   // Errors of all functions: session_expired, and those of client::Client.
-  void keep_alive(Group::Then<Result<>> then) const;
+  void keep_alive(GroupRequests::Then<Result<>> then) const;
   // Ends the session and deletes its keys. Succeeds also if the session has ended.
-  void close(Group::Then<Result<>> then) const;
+  void close(GroupRequests::Then<Result<>> then) const;
   // The session owns the keys that are put.
-  // `caller`: see Group::commit().
-  void commit(const kv::Transaction& transaction, Group::Then<Result<client::Committed>> then,
+  // `caller`: see GroupRequests::commit().
+  void commit(const kv::Transaction& transaction, GroupRequests::Then<Result<client::Committed>> then,
               const CallPtr& caller = nullptr) const;
 
  private:
-  void write(Bytes command, Duration ahead, Group::Then<Result<client::Committed>> then, const CallPtr& caller) const;
+  void write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
+             const CallPtr& caller) const;
 
-  Group* group_;
+  GroupRequests* group_;
   net::KeepAlive session_;
   WriteNumbers* numbers_;
 };

@@ -188,7 +188,7 @@ void KeyValueApi::watch(const CallPtr& call) {
   const kv::Query query = is_key ? kv::Query(kv::Get{watched}) : kv::Query(kv::Count{watched});
   const std::string name = group_in(request);
   const net::Query wanted{.group = name, .data = kv::encode(query)};
-  groups_.open(call, name, wanted, [this, call, wanted](Group& group, const net::RequestBody&) {
+  groups_.open(call, name, wanted, [this, call, wanted](GroupRequests& group, const net::RequestBody&) {
     const auto number = std::make_shared<client::WatchNumber>();
     // The roles of the client can change.
     const auto check = [this, weak = std::weak_ptr(call), wanted] {

@@ -16,7 +16,8 @@ constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a thir
 
 }  // namespace
 
-void read_candidates(Group& group, const std::string& name, Group::Then<Result<client::Candidates>> then) {
+void read_candidates(GroupRequests& group, const std::string& name,
+                     GroupRequests::Then<Result<client::Candidates>> then) {
   const auto ask = [&group](Bytes query, client::Done done) {
     group.client().query(std::move(query), {}, group.loop().now() + request_timeout, std::move(done));
   };

@@ -13,7 +13,8 @@
 
 namespace zraft::http {
 
-void read_candidates(Group& group, const std::string& name, Group::Then<Result<client::Candidates>> then);
+void read_candidates(GroupRequests& group, const std::string& name,
+                     GroupRequests::Then<Result<client::Candidates>> then);
 // null: nobody holds the lock.
 [[nodiscard]] client::Json holder_json(const client::Candidates& queue);
 

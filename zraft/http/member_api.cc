@@ -30,7 +30,7 @@ bool read(const Json& json, const char* name, std::vector<std::string>& peers) {
 }  // namespace
 
 void MemberApi::add_to(HttpServer& server) {
-  using Handler = void (*)(const CallPtr&, Group&, const Json&);
+  using Handler = void (*)(const CallPtr&, GroupRequests&, const Json&);
   // `Body`: the type of the request to the group. The roles of the client must allow it.
   const auto with = [this]<class Body>(Handler handler, Body /*kind*/, std::vector<std::string_view> fields) {
     return [this, handler, fields = std::move(fields)](const CallPtr& call) {
@@ -50,7 +50,7 @@ void MemberApi::add_to(HttpServer& server) {
       Body body;
       body.group = group;
       groups_.open(call, group, std::move(body),
-                   [call, handler, wanted](Group& found, net::RequestBody&) { handler(call, found, *wanted); });
+                   [call, handler, wanted](GroupRequests& found, net::RequestBody&) { handler(call, found, *wanted); });
     };
   };
   server.add({"POST",
@@ -61,7 +61,7 @@ void MemberApi::add_to(HttpServer& server) {
       {"POST", "/v1/groups/NAME/leader", {"group"}, with(&MemberApi::transfer, net::TransferLeadership(), {"to"})});
 }
 
-void MemberApi::change(const CallPtr& call, Group& group, const Json& wanted) {
+void MemberApi::change(const CallPtr& call, GroupRequests& group, const Json& wanted) {
   client::MemberChange change{
       .group = call->request().name, .voters = {}, .learners = {}, .gone = {}, .priorities = {}, .only_if = {}};
   const bool is_valid = read(wanted, "add", change.voters) && read(wanted, "learners", change.learners) &&
@@ -75,7 +75,7 @@ void MemberApi::change(const CallPtr& call, Group& group, const Json& wanted) {
                          });
 }
 
-void MemberApi::transfer(const CallPtr& call, Group& group, const Json& wanted) {
+void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& wanted) {
   std::string to;
   if (const auto found = wanted.find("to"); found != wanted.end()) {
     if (!found->is_string()) return call->refuse({Code::bad_request, "\"to\" must be NAME@HOST:PORT"});

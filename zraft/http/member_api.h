@@ -21,8 +21,8 @@ class MemberApi {
   void add_to(HttpServer& server);
 
  private:
-  static void change(const CallPtr& call, Group& group, const client::Json& wanted);
-  static void transfer(const CallPtr& call, Group& group, const client::Json& wanted);
+  static void change(const CallPtr& call, GroupRequests& group, const client::Json& wanted);
+  static void transfer(const CallPtr& call, GroupRequests& group, const client::Json& wanted);
 
   Groups& groups_;
 };

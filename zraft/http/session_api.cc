@@ -32,7 +32,7 @@ void SessionApi::add_to(HttpServer& server) {
       open(call, call->request().get_param_value("session"), [this, handler, call](const HttpSession& session) {
         groups_.open_to_write(
             call, kv::Delete{call->request().name + "/"},
-            [this, handler, call, session](Group&, net::RequestBody&) { (this->*handler)(call, session); });
+            [this, handler, call, session](GroupRequests&, net::RequestBody&) { (this->*handler)(call, session); });
       });
     };
   };
@@ -53,7 +53,7 @@ void SessionApi::open(const CallPtr& call, const std::string& id,
   }
   const std::string group = group_in(call->request());
   groups_.open(call, group, net::KeepAlive{.group = group, .session = {*number}},
-               [this, then = std::move(then)](Group& found, net::RequestBody& request) mutable {
+               [this, then = std::move(then)](GroupRequests& found, net::RequestBody& request) mutable {
                  then(HttpSession(found, std::get<net::KeepAlive>(std::move(request)), numbers_));
                });
 }
@@ -63,7 +63,8 @@ void SessionApi::commit(const CallPtr& call, const kv::Command& wanted, kv::Tran
     call->answer(response_to_write(committed));
   };
   groups_.open_to_write(
-      call, wanted, [this, call, answer, transaction = std::move(transaction)](Group& group, net::RequestBody&) {
+      call, wanted,
+      [this, call, answer, transaction = std::move(transaction)](GroupRequests& group, net::RequestBody&) {
         if (!call->request().has_param("session")) return group.commit(transaction, answer, call);
         open(call, call->request().get_param_value("session"),
              [answer, transaction, call](const HttpSession& session) { session.commit(transaction, answer, call); });
@@ -74,7 +75,7 @@ void SessionApi::commit(const CallPtr& call, const kv::Command& wanted, kv::Tran
 
 void SessionApi::list(const CallPtr& call) {
   const std::string group = group_in(call->request());
-  groups_.open(call, group, net::GetStatus{.group = group}, [call](Group& found, net::RequestBody&) {
+  groups_.open(call, group, net::GetStatus{.group = group}, [call](GroupRequests& found, net::RequestBody&) {
     found.status(request_timeout, [call](const std::vector<client::MemberStatus>& members) {
       const auto leader = std::ranges::find(members, "leader", [](const auto& member) { return member.status.role; });
       if (leader == members.end()) return call->refuse({Code::busy, "the group has no leader; try again later"});
@@ -101,7 +102,7 @@ void SessionApi::create(const CallPtr& call) {
   net::OpenSession wanted{.group = group,
                           .nonce = {net::seed_of_the_system(), net::seed_of_the_system()},
                           .session_timeout_ms = static_cast<std::uint32_t>(*seconds * 1000)};
-  groups_.open(call, group, std::move(wanted), [call, seconds](Group& found, net::RequestBody& opening) {
+  groups_.open(call, group, std::move(wanted), [call, seconds](GroupRequests& found, net::RequestBody& opening) {
     found.repeat(std::move(opening), [call, seconds](const client::Repeated& answer) {
       if (answer.reply.error.code != Code::ok) return call->refuse(answer.reply.error);
       const auto* opened = std::get_if<net::SessionOpened>(&answer.reply.body);
@@ -128,7 +129,7 @@ void SessionApi::show(const CallPtr& call) {
   const std::string name = call->request().name;
   const kv::Query wanted = kv::Scan{.prefix = name + "/", .start_after = {}};
   groups_.open(call, group, net::Query{.group = group, .data = kv::encode(wanted)},
-               [call, name](Group& found, net::RequestBody&) {
+               [call, name](GroupRequests& found, net::RequestBody&) {
                  read_candidates(found, name, [call](const Result<client::Candidates>& queue) {
                    if (!queue) return call->refuse(queue.error());
                    const std::size_t waiting = queue->all().empty() ? 0 : queue->all().size() - 1;

@@ -19,12 +19,12 @@ void add_write(Needs& to, const KeyRange& keys) { add_use(to, {.keys = keys, .is
 void add_lease(Needs& to, std::int64_t lease, bool is_write) { to.leases.push_back({lease, is_write}); }
 
 // Both branches count, whichever runs.
-void add_operations(Needs& to, const Operations& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
+void add_operations(Needs& to, const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
   for (const Comparison& comparison : operations.comparisons) add_read(to, comparison.keys);
   for (const auto* branch : {&operations.then, &operations.otherwise}) {
     for (const Operation& one : *branch) {
       if (const auto* range = std::get_if<RangeOperation>(&one.what)) add_read(to, range->keys);
-      if (const auto* inner = std::get_if<Operations>(&one.what)) add_operations(to, *inner);
+      if (const auto* inner = std::get_if<Txn>(&one.what)) add_operations(to, *inner);
       if (const auto* put = std::get_if<PutOperation>(&one.what)) {
         add_write(to, {.key = put->key});
         if (put->wants_previous) add_read(to, {.key = put->key});
@@ -74,7 +74,7 @@ Needs needs_of(const Query& query) {
 
 Needs needs_of(const RevisionCommand& command) {
   Needs needs{.rank = Rank::user};
-  if (const auto* operations = std::get_if<Operations>(&command)) {
+  if (const auto* operations = std::get_if<Txn>(&command)) {
     needs.rank = Rank::anybody;
     add_operations(needs, *operations);
   } else if (const auto* revoke = std::get_if<RevokeLease>(&command)) {
@@ -90,7 +90,7 @@ Needs needs_of(const RevisionCommand& command) {
 Needs needs_of(const RevisionQuery& query) {
   Needs needs;
   if (const auto* asked = std::get_if<Needs>(&query)) return *asked;
-  if (const auto* operations = std::get_if<Operations>(&query)) add_operations(needs, *operations);
+  if (const auto* operations = std::get_if<Txn>(&query)) add_operations(needs, *operations);
   if (const auto* changes = std::get_if<ReadChanges>(&query)) add_read(needs, changes->keys);
   if (const auto* lease = std::get_if<ReadLease>(&query)) {
     needs.rank = Rank::user;

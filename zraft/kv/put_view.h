@@ -18,7 +18,7 @@ struct PutView {
   [[nodiscard]] bool is_mostly_value() const { return key.size() <= value.size() / 8; }
 };
 
-// No value, unless the bytes are a valid Put, or Operations (revisions.h) that are only one put, without a lease or
+// No value, unless the bytes are a valid Put, or a Txn (revisions.h) that is only one put, without a lease or
 // options.
 [[nodiscard]] std::optional<PutView> view_put(BytesView bytes);
 

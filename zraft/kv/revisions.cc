@@ -54,9 +54,9 @@ BytesView KeyRange::common_start() const {
   return BytesView(key).substr(0, length + (ends_after_prefix ? 1 : 0));
 }
 
-bool is_read_only(const Operations& operations) {
+bool is_read_only(const Txn& operations) {
   const auto reads = [](const Operation& one) {
-    const auto* inner = std::get_if<Operations>(&one.what);
+    const auto* inner = std::get_if<Txn>(&one.what);
     return inner == nullptr ? std::holds_alternative<RangeOperation>(one.what) : is_read_only(*inner);
   };
   return std::ranges::all_of(operations.then, reads) && std::ranges::all_of(operations.otherwise, reads);
@@ -71,8 +71,7 @@ std::optional<PutView> view_put(BytesView bytes) {
   constexpr std::uint8_t put_number = 1;
   constexpr std::uint8_t operations_number = 1;
   constexpr std::uint8_t put_operation_number = 2;
-  static_assert(is_alternative<put_number, Command, Put> &&
-                is_alternative<operations_number, RevisionCommand, Operations> &&
+  static_assert(is_alternative<put_number, Command, Put> && is_alternative<operations_number, RevisionCommand, Txn> &&
                 is_alternative<put_operation_number, decltype(Operation::what), PutOperation>);
   Decoder in(bytes);
   const std::uint8_t tag = in.u8();

@@ -61,17 +61,17 @@ constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and
 constexpr std::uint16_t version_of_alarms = 8;      // SetAlarm
 
 // A key as it was at some revision.
-struct Stored {
+struct MvccKeyValue {
   Bytes key = {};
   Bytes value = {};
-  Revision created = 0;     // since when the key exists
-  Revision changed = 0;     // of its last write
-  std::int64_t writes = 0;  // since it was created
-  std::uint64_t owner = 0;  // the lease (owner_of_lease) or session that owns it; 0: none
+  Revision create_revision = 0;  // since when the key exists
+  Revision mod_revision = 0;     // of its last write
+  std::int64_t writes = 0;       // since it was created
+  std::uint64_t owner = 0;       // the lease (owner_of_lease) or session that owns it; 0: none
   static void list(auto& self, auto& fields) {
-    fields(self.key, self.value, self.created, self.changed, self.writes, self.owner);
+    fields(self.key, self.value, self.create_revision, self.mod_revision, self.writes, self.owner);
   }
-  friend bool operator==(const Stored&, const Stored&) = default;
+  friend bool operator==(const MvccKeyValue&, const MvccKeyValue&) = default;
 };
 
 // Leases and sessions own keys in the same way, so they share the numbers of owners:
@@ -104,7 +104,7 @@ constexpr std::int64_t id_of_owner(std::uint64_t owner) {
 // --- operations ---
 
 struct RangeOperation {
-  enum class SortedBy : std::uint8_t { key, writes, created, changed, value, last = value };
+  enum class SortedBy : std::uint8_t { key, writes, create_revision, mod_revision, value, last = value };
   KeyRange keys = {};
   Revision revision = 0;   // 0 or less: now
   std::int64_t limit = 0;  // 0 or less: none
@@ -115,15 +115,15 @@ struct RangeOperation {
   bool only_count = false;
   bool without_count = false;
   // 0: no condition.
-  Revision changed_min = 0;
-  Revision changed_max = 0;
-  Revision created_min = 0;
-  Revision created_max = 0;
+  Revision min_mod_revision = 0;
+  Revision max_mod_revision = 0;
+  Revision min_create_revision = 0;
+  Revision max_create_revision = 0;
   std::uint32_t page_bytes = 0;  // 0: no pages. Otherwise the result may end earlier, with `is_cut`
   static void list(auto& self, auto& fields) {
     fields(self.keys, self.revision, self.limit, self.sorted_by, self.is_descending, self.has_limit_first,
-           self.without_values, self.only_count, self.without_count, self.changed_min, self.changed_max,
-           self.created_min, self.created_max, self.page_bytes);
+           self.without_values, self.only_count, self.without_count, self.min_mod_revision, self.max_mod_revision,
+           self.min_create_revision, self.max_create_revision, self.page_bytes);
   }
   friend bool operator==(const RangeOperation&, const RangeOperation&) = default;
 };
@@ -152,7 +152,7 @@ struct DeleteOperation {
 
 // Holds if it is true for each key of the range. A key that does not exist counts as one with zeros, but has no value.
 struct Comparison {
-  enum class Of : std::uint8_t { writes, created, changed, value, lease, last = lease };
+  enum class Of : std::uint8_t { writes, create_revision, mod_revision, value, lease, last = lease };
   enum class Is : std::uint8_t { equal, greater, less, not_equal, last = not_equal };
   KeyRange keys = {};
   Of of = Of::writes;
@@ -166,25 +166,25 @@ struct Comparison {
 struct Operation;
 // If all comparisons hold: `then`, in order. Otherwise: `otherwise`. All comparisons, also those of inner
 // transactions, see the state before the first operation. No key is written twice.
-struct Operations {
+struct Txn {
   std::vector<Comparison> comparisons = {};
   std::vector<Operation> then;
   std::vector<Operation> otherwise;
   static void list(auto& self, auto& fields) { fields(self.comparisons, self.then, self.otherwise); }
-  friend bool operator==(const Operations&, const Operations&) = default;
+  friend bool operator==(const Txn&, const Txn&) = default;
 };
 struct Operation {
-  std::variant<RangeOperation, PutOperation, DeleteOperation, Operations> what = {};
+  std::variant<RangeOperation, PutOperation, DeleteOperation, Txn> what = {};
   static void list(auto& self, auto& fields) { fields(self.what); }
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
 // Whether both branches have nothing but ranges.
-[[nodiscard]] bool is_read_only(const Operations& operations);
+[[nodiscard]] bool is_read_only(const Txn& operations);
 
 struct RangeResult {
   Revision revision = 0;  // of the store at that moment, like in the other results
-  std::vector<Stored> items = {};
+  std::vector<MvccKeyValue> items = {};
   std::int64_t count = 0;  // of all keys in the range
   bool has_more = false;   // than the limit
   bool is_cut = false;     // the page is full: continue after the last key, at the same revision
@@ -195,27 +195,27 @@ struct RangeResult {
 };
 struct PutResult {
   Revision revision = 0;
-  std::optional<Stored> previous = {};
+  std::optional<MvccKeyValue> previous = {};
   static void list(auto& self, auto& fields) { fields(self.revision, self.previous); }
   friend bool operator==(const PutResult&, const PutResult&) = default;
 };
 struct DeleteResult {
   Revision revision = 0;
   std::int64_t deleted = 0;
-  std::vector<Stored> previous = {};
+  std::vector<MvccKeyValue> previous = {};
   static void list(auto& self, auto& fields) { fields(self.revision, self.deleted, self.previous); }
   friend bool operator==(const DeleteResult&, const DeleteResult&) = default;
 };
 struct OperationResult;
-struct OperationsResult {
+struct TxnResult {
   Revision revision = 0;
   bool has_held = false;  // the comparisons
   std::vector<OperationResult> results;
   static void list(auto& self, auto& fields) { fields(self.revision, self.has_held, self.results); }
-  friend bool operator==(const OperationsResult&, const OperationsResult&) = default;
+  friend bool operator==(const TxnResult&, const TxnResult&) = default;
 };
 struct OperationResult {
-  std::variant<RangeResult, PutResult, DeleteResult, OperationsResult> what = {};
+  std::variant<RangeResult, PutResult, DeleteResult, TxnResult> what = {};
   static void list(auto& self, auto& fields) { fields(self.what); }
   friend bool operator==(const OperationResult&, const OperationResult&) = default;
 };
@@ -280,7 +280,7 @@ struct SetAlarm {
   friend bool operator==(const SetAlarm&, const SetAlarm&) = default;
 };
 
-using RevisionCommand = std::variant<Operations, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory,
+using RevisionCommand = std::variant<Txn, GrantLease, RevokeLease, RenewLeases, EndLeases, Compact, KeepHistory,
                                      Configure, SetAlarm, ChangeAccounts, LogIn, RenewTokens>;
 
 // Why a command changed nothing, or a query has no answer.
@@ -340,7 +340,7 @@ struct Admitted {
   }
   friend bool operator==(const Admitted&, const Admitted&) = default;
 };
-using RevisionOutcome = std::variant<Refusal, OperationsResult, Granted, Renewed, Applied, Denied, Admitted>;
+using RevisionOutcome = std::variant<Refusal, TxnResult, Granted, Renewed, Applied, Denied, Admitted>;
 
 // --- queries ---
 
@@ -392,14 +392,14 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
-// Operations must not write.
-using RevisionQuery = std::variant<Operations, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
+// A Txn must not write.
+using RevisionQuery = std::variant<Txn, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
                                    ReadStoreStatus, ReadAlarms, ReadAccounts, Needs>;
 
 struct ChangeOfKey {
-  Stored now = {};  // of a deleted key: only the key and `changed`
+  MvccKeyValue now = {};  // of a deleted key: only the key and `mod_revision`
   bool is_deletion = false;
-  std::optional<Stored> previous = {};  // if it was wanted
+  std::optional<MvccKeyValue> previous = {};  // if it was wanted
   static void list(auto& self, auto& fields) { fields(self.now, self.is_deletion, self.previous); }
   friend bool operator==(const ChangeOfKey&, const ChangeOfKey&) = default;
 };
@@ -478,8 +478,8 @@ struct AccountsRead {
   static void list(auto& self, auto& fields) { fields(self.revision, self.accounts); }
   friend bool operator==(const AccountsRead&, const AccountsRead&) = default;
 };
-using RevisionAnswer = std::variant<Refusal, OperationsResult, Changes, Leases, Overview, LeaseStart, StoreStatus,
-                                    Alarms, Denied, Admitted, AccountsRead>;
+using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overview, LeaseStart, StoreStatus, Alarms,
+                                    Denied, Admitted, AccountsRead>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);

@@ -74,10 +74,11 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
   const Item* item = new (memory) Item(fresh);
   char* rest = static_cast<char*>(memory) + members_size;
   if (fresh.keeps_past) {
-    const Past past = before == nullptr ? Past{.created = fresh.version, .writes = 1} : before->past_after(fresh);
+    const Past past =
+        before == nullptr ? Past{.create_revision = fresh.version, .writes = 1} : before->past_after(fresh);
     std::memcpy(rest, &past, sizeof past);
-    if (fresh.created != 0) std::memcpy(rest, &fresh.created, sizeof fresh.created);
-    if (fresh.writes != 0) std::memcpy(rest + sizeof fresh.created, &fresh.writes, sizeof fresh.writes);
+    if (fresh.create_revision != 0) std::memcpy(rest, &fresh.create_revision, sizeof fresh.create_revision);
+    if (fresh.writes != 0) std::memcpy(rest + sizeof fresh.create_revision, &fresh.writes, sizeof fresh.writes);
     rest += sizeof past;
   }
   if (owner_size != 0) std::memcpy(rest, &fresh.owner, owner_size);
@@ -93,13 +94,13 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
 
 // The past of an item that replaces this one.
 CowMap::Item::Past CowMap::Item::past_after(const NewItem& fresh) const {
-  const Past mine = has_past_ ? past() : Past{.created = version_, .writes = 1};
+  const Past mine = has_past_ ? past() : Past{.create_revision = version_, .writes = 1};
   const bool is_marked = !has_past_ || mine.depth % versions_skipped == 0;
   Past next{.previous = this, .mark = is_marked ? this : mine.mark};
   next.mark_version = (is_marked ? version_ : mine.mark_version) & version_max;
   next.depth = (mine.depth + 1U) & UINT8_MAX;
   if (fresh.is_deletion) return next;
-  next.created = is_deletion_ ? fresh.version : mine.created;
+  next.create_revision = is_deletion_ ? fresh.version : mine.create_revision;
   next.writes = is_deletion_ ? 1 : mine.writes + 1;
   return next;
 }

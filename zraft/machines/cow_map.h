@@ -42,7 +42,7 @@ class CowMap {
     std::uint64_t owner = 0;
     bool keeps_past = false;
     bool is_deletion = false;   // the key was deleted in this version; for maps of deleted keys. Needs keeps_past
-    std::uint64_t created = 0;  // 0: as follows from the item that it replaces
+    std::uint64_t create_revision = 0;  // 0: as follows from the item that it replaces
     std::uint64_t writes = 0;
     // If not null, it keeps `value` valid and unchanged, and the item holds it instead of a copy.
     std::shared_ptr<const void> buffer = {};
@@ -55,11 +55,11 @@ class CowMap {
     [[nodiscard]] std::uint64_t owner() const;  // 0: none
     // The version in which the key began to exist, and the number of writes since then. Without a past, the item counts
     // as the first.
-    [[nodiscard]] std::uint64_t created() const { return has_past_ ? past().created : version_; }
+    [[nodiscard]] std::uint64_t create_revision() const { return has_past_ ? past().create_revision : version_; }
     [[nodiscard]] std::uint64_t writes() const { return has_past_ ? past().writes : 1; }
     [[nodiscard]] bool is_deletion() const { return is_deletion_; }
     // The version since which the key exists, or is deleted.
-    [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? version_ : created(); }
+    [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? version_ : create_revision(); }
     // Returns the item of the same key that was valid at `version`, or null if the key did not exist. Skips up to 64
     // versions at a time. Requires: no item after that version was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t version);
@@ -76,7 +76,7 @@ class CowMap {
 
    private:
     struct Past {
-      std::uint64_t created = 0;
+      std::uint64_t create_revision = 0;
       std::uint64_t writes = 0;
       const Item* previous = nullptr;
       const Item* mark = nullptr;  // the newest older item whose depth is a multiple of 64

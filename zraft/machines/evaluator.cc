@@ -16,7 +16,7 @@ namespace {
 
 using kv::Comparison;
 
-const std::vector<kv::Operation>& branch_of(const kv::Operations& operations, bool has_held) {
+const std::vector<kv::Operation>& branch_of(const kv::Txn& operations, bool has_held) {
   return has_held ? operations.then : operations.otherwise;
 }
 
@@ -37,8 +37,8 @@ bool holds_for(const Comparison& comparison, const KvItem& item) {
   };
   switch (comparison.of) {
     case Comparison::Of::writes: return with(item.writes);
-    case Comparison::Of::created: return with(item.created);
-    case Comparison::Of::changed: return with(item.version);
+    case Comparison::Of::create_revision: return with(item.create_revision);
+    case Comparison::Of::mod_revision: return with(item.version);
     case Comparison::Of::lease: return with(kv::id_of_owner(item.owner));
     case Comparison::Of::value: return is_true(item.value, comparison.is, BytesView(comparison.value));
   }
@@ -73,7 +73,7 @@ std::optional<KvItem> Evaluator::find(BytesView key) {
   return found;
 }
 
-std::expected<kv::OperationsResult, Evaluator::Why> Evaluator::run(const kv::Operations& operations) {
+std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations) {
   choose(operations);
   if (const auto why = check(operations)) return std::unexpected(*why);
   // Ranges may read what earlier operations write.
@@ -116,19 +116,19 @@ bool Evaluator::holds(const Comparison& comparison) {
   return has_held;
 }
 
-void Evaluator::choose(const kv::Operations& operations) {
+void Evaluator::choose(const kv::Txn& operations) {
   const auto& all = operations.comparisons;
   const auto failed = std::ranges::find_if_not(all, [this](const Comparison& one) { return holds(one); });
   if (failed != all.end()) failed_comparison_ = static_cast<std::size_t>(failed - all.begin());
   plan_.path.push_back(failed == all.end());
   for (const kv::Operation& one : branch_of(operations, failed == all.end())) {
-    if (const auto* inner = std::get_if<kv::Operations>(&one.what)) choose(*inner);
+    if (const auto* inner = std::get_if<kv::Txn>(&one.what)) choose(*inner);
   }
 }
 
 // --- 2. the first reason for which the chosen operations cannot run ---
 
-std::optional<Evaluator::Why> Evaluator::check(const kv::Operations& operations) {
+std::optional<Evaluator::Why> Evaluator::check(const kv::Txn& operations) {
   for (const kv::Operation& one : branch_of(operations, plan_.path[plan_.step++])) {
     const auto why = std::visit([this](const auto& any) { return check(any); }, one.what);
     if (why) return why;
@@ -187,8 +187,8 @@ bool Evaluator::has_room(std::span<const KvItem> puts) {
 
 // --- 3. nothing is refused ---
 
-kv::OperationsResult Evaluator::carry_out(const kv::Operations& operations) {
-  kv::OperationsResult result{.revision = 0, .has_held = plan_.path[plan_.step++]};
+kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
+  kv::TxnResult result{.revision = 0, .has_held = plan_.path[plan_.step++]};
   for (const kv::Operation& one : branch_of(operations, result.has_held)) {
     kv::OperationResult& to = result.results.emplace_back();
     std::visit(

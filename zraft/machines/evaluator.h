@@ -3,7 +3,7 @@
 // Runs the operations of kv/revisions.h on a store. Every read and write of a key passes through here, whichever
 // protocol sent it and whichever backend stores it: kv_rules.h translates the native messages to these operations.
 //
-// Operations run in three steps: the comparisons choose the branches, then everything that could be refused is checked,
+// A Txn runs in three steps: the comparisons choose the branches, then everything that could be refused is checked,
 // and then nothing is refused. So a refused command has changed nothing. The result depends only on the entries of the
 // log, and not on any setting of this process (P67).
 #pragma once
@@ -36,7 +36,7 @@ class Evaluator {
       : store_(store), writable_(&store), entry_(entry), owner_(owner) {}
 
   // Each of these three makes at most one revision.
-  [[nodiscard]] std::expected<kv::OperationsResult, Why> run(const kv::Operations& operations);
+  [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
   // The most frequent operation, without a copy of the value. `buffer`: see node::Command.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
   // Deletes the keys of sessions or leases that have ended.
@@ -61,15 +61,15 @@ class Evaluator {
   };
 
   bool holds(const kv::Comparison& comparison);
-  void choose(const kv::Operations& operations);
-  std::optional<Why> check(const kv::Operations& operations);
+  void choose(const kv::Txn& operations);
+  std::optional<Why> check(const kv::Txn& operations);
   std::optional<Why> check(const kv::RangeOperation& range);
   std::optional<Why> check(const kv::PutOperation& put);
   std::optional<Why> check(const kv::DeleteOperation& erase);
   void add_size(const kv::RangeOperation& range);
   bool has_room(std::span<const KvItem> puts);
 
-  kv::OperationsResult carry_out(const kv::Operations& operations);
+  kv::TxnResult carry_out(const kv::Txn& operations);
   kv::RangeResult carry_out(const kv::RangeOperation& range);
   kv::PutResult carry_out(const kv::PutOperation& put);
   kv::DeleteResult carry_out(const kv::DeleteOperation& erase);

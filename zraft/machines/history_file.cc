@@ -107,7 +107,7 @@ class RecordReader {
       case Kind::item: {
         CowMap::NewItem item{.keeps_past = true};
         item.version = in.u64();
-        item.created = in.u64();
+        item.create_revision = in.u64();
         item.writes = in.u64();
         item.owner = in.u64();
         item.key = in.bytes();
@@ -136,7 +136,7 @@ class RecordReader {
 
   // The changes are in order, and the items are older. Otherwise the versions of a key would not be in order.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
-    const bool is_possible = item.created != 0 && item.created <= item.version && item.writes != 0;
+    const bool is_possible = item.create_revision != 0 && item.create_revision <= item.version && item.writes != 0;
     return is_possible && std::cmp_less(item.version, numbers_.compacted.value);
   }
   bool begin_change(std::uint64_t version) {
@@ -197,7 +197,7 @@ Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& wr
   values.visit_first_state([&](const CowMap::Item& item) {
     return out.add(Kind::item, [&](Encoder& to) {
       to.u64(item.version());
-      to.u64(item.created());
+      to.u64(item.create_revision());
       to.u64(item.writes());
       to.u64(item.owner());
       to.bytes(item.key());

@@ -42,7 +42,7 @@ Comparison comparison_of(Condition&& condition) {
     case Condition::What::exists: comparison.is = Comparison::Is::greater; break;
     case Condition::What::has_value: comparison.of = Comparison::Of::value; break;
     case Condition::What::has_version:
-      comparison.of = Comparison::Of::changed;
+      comparison.of = Comparison::Of::mod_revision;
       // No key has the version 0, but one that does not exist would compare equal to it.
       comparison.number = condition.version == 0 ? -1 : static_cast<std::int64_t>(condition.version);
   }
@@ -50,12 +50,12 @@ Comparison comparison_of(Condition&& condition) {
 }
 
 // Errors: bad_request.
-Result<Operations> operations_of(BytesView bytes) {
+Result<Txn> operations_of(BytesView bytes) {
   Result<Command> command = decode_command(bytes);
   if (!command) return fail(command);
   if (auto ok = kv::check(*command); !ok) return fail(ok);
   Transaction all = std::visit([](auto& any) { return transaction_of(std::move(any)); }, *command);
-  Operations operations;
+  Txn operations;
   for (Condition& condition : all.conditions) operations.comparisons.push_back(comparison_of(std::move(condition)));
   for (Write& write : all.writes) {
     auto& what = operations.then.emplace_back().what;
@@ -77,7 +77,7 @@ Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const nod
                     "raise the quota or shorten the history"}};
   };
   if (const auto put = view_put(command.data)) return evaluator.put(*put, command.buffer) ? Outcome(done()) : refused();
-  const Result<Operations> operations = operations_of(command.data);
+  const Result<Txn> operations = operations_of(command.data);
   if (!operations) return Refused{operations.error()};
   const auto result = evaluator.run(*operations);
   if (!result) return refused();
@@ -105,7 +105,7 @@ Result<> check_sizes(BytesView key, BytesView value, const KvLimits& limits) {
 }
 
 // `is_native`: the limits hold for all keys and values. Clients of etcd may compare and delete any.
-Result<> check_sizes(const Operations& operations, const KvLimits& limits, bool is_native) {
+Result<> check_sizes(const Txn& operations, const KvLimits& limits, bool is_native) {
   Result<> ok;
   for (const Comparison& one : operations.comparisons) {
     if (ok && is_native) ok = check_sizes(one.keys.key, one.value, limits);
@@ -116,7 +116,7 @@ Result<> check_sizes(const Operations& operations, const KvLimits& limits, bool 
       const auto* erase = std::get_if<DeleteOperation>(&one.what);
       if (erase != nullptr && is_native) ok = check_sizes(erase->keys.key, {}, limits);
       if (const auto* put = std::get_if<PutOperation>(&one.what)) ok = check_sizes(put->key, put->value, limits);
-      if (const auto* inner = std::get_if<Operations>(&one.what)) ok = check_sizes(*inner, limits, is_native);
+      if (const auto* inner = std::get_if<Txn>(&one.what)) ok = check_sizes(*inner, limits, is_native);
     }
   }
   return ok;
@@ -144,14 +144,15 @@ RangeOperation range_of(const Count& count, const KvLimits&) {
 
 node::Queried answer_of(Get&& get, RangeResult&& range) {
   Answer answer = Absent{};
-  for (Stored& item : range.items) answer = Found{version_of(item.changed), std::move(item.value), item.owner};
+  for (MvccKeyValue& item : range.items)
+    answer = Found{version_of(item.mod_revision), std::move(item.value), item.owner};
   return {.result = encode(answer), .watchable = {{.key = std::move(get.key), .is_prefix = false}}};
 }
 node::Queried answer_of(Scan&& scan, RangeResult&& range) {
   Page page{.more = range.has_more || range.is_cut};
   page.items.reserve(range.items.size());
-  for (Stored& item : range.items) {
-    page.items.push_back({version_of(item.changed), std::move(item.key), std::move(item.value), item.owner});
+  for (MvccKeyValue& item : range.items) {
+    page.items.push_back({version_of(item.mod_revision), std::move(item.key), std::move(item.value), item.owner});
   }
   return {.result = encode(Answer(std::move(page))), .watchable = {{.key = std::move(scan.prefix), .is_prefix = true}}};
 }
@@ -183,12 +184,12 @@ Result<> admit_command(BytesView command, const KvLimits& limits) {
   const KvLimits wanted = is_native ? limits : limits_for_etcd(limits);
   if (const auto put = view_put(command)) return check_sizes(put->key, put->value, wanted);
   if (is_native) {
-    const Result<Operations> operations = operations_of(command);
+    const Result<Txn> operations = operations_of(command);
     return operations ? check_sizes(*operations, wanted, true) : fail(operations);
   }
   const auto decoded = decode_revision_command(command);
   if (!decoded) return fail(decoded);
-  const auto* operations = std::get_if<Operations>(&*decoded);
+  const auto* operations = std::get_if<Txn>(&*decoded);
   return operations == nullptr ? Result<>() : check_sizes(*operations, wanted, false);
 }
 

@@ -17,14 +17,14 @@
 
 namespace zraft::machines {
 
-// A kv::Stored without copies. The views are valid during the call that passes the item. In a store with revisions,
-// they are valid until the store changes.
+// A kv::MvccKeyValue without copies. The views are valid during the call that passes the item. In a store with
+// revisions, they are valid until the store changes.
 struct KvItem {
   BytesView key;
   BytesView value;
   std::uint64_t version = 0;
   std::uint64_t owner = 0;  // the session or lease that owns the key; 0: none
-  std::uint64_t created = 0;
+  std::uint64_t create_revision = 0;
   std::uint64_t writes = 0;
 };
 
@@ -62,7 +62,7 @@ class KvStore {
 
   // Both return whether the key existed before. Only commands of kv/revisions.h read what their entry wrote, so other
   // stores may delay the change until the end of the entry. `buffer` keeps the value valid, and holds little else; it
-  // may be null. The store sets `created` and `writes`.
+  // may be null. The store sets `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
 

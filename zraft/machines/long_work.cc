@@ -31,8 +31,8 @@ std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_
   const std::uint64_t detours = is_old ? store_.values().detours(range.keys, range.revision) : 0;
   if (range.only_count) return detours;
   std::uint64_t keys = keys_in(range.keys);
-  const bool has_filter =
-      range.changed_min != 0 || range.changed_max != 0 || range.created_min != 0 || range.created_max != 0;
+  const bool has_filter = range.min_mod_revision != 0 || range.max_mod_revision != 0 ||
+                          range.min_create_revision != 0 || range.max_create_revision != 0;
   if (is_in_key_order(range) && !has_filter && !is_after_write) {
     if (range.limit > 0) keys = std::min(keys, static_cast<std::uint64_t>(range.limit));
     if (range.page_bytes != 0) keys = std::min<std::uint64_t>(keys, range.page_bytes / item_overhead);
@@ -41,7 +41,7 @@ std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_
 }
 
 // A range after a write is checked against all its keys (result_size).
-void LongWork::add_steps(const kv::Operations& operations, std::uint64_t& steps) const {
+void LongWork::add_steps(const kv::Txn& operations, std::uint64_t& steps) const {
   for (const kv::Comparison& one : operations.comparisons) {
     if (steps <= steps_max_) steps += steps_of_change + keys_in(one.keys);
   }
@@ -54,7 +54,7 @@ void LongWork::add_steps(const kv::Operations& operations, std::uint64_t& steps)
       if (const auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) {
         steps += steps_of_change * keys_in(erase->keys);
       }
-      if (const auto* inner = std::get_if<kv::Operations>(&one.what)) add_steps(*inner, steps);
+      if (const auto* inner = std::get_if<kv::Txn>(&one.what)) add_steps(*inner, steps);
     }
   }
 }
@@ -74,7 +74,7 @@ bool LongWork::is_long_command(BytesView command) const {
   const auto decoded = kv::decode_revision_command(command);
   if (!decoded) return false;
   std::uint64_t steps = 0;
-  if (const auto* operations = std::get_if<kv::Operations>(&*decoded)) add_steps(*operations, steps);
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(*operations, steps);
   if (const auto* revoke = std::get_if<kv::RevokeLease>(&*decoded)) steps = steps_of_change * keys_of(revoke->lease);
   if (const auto* ends = std::get_if<kv::EndLeases>(&*decoded)) {
     for (const kv::EndLeases::Overdue& one : ends->leases) steps += steps_of_change * (1 + keys_of(one.lease));
@@ -92,7 +92,7 @@ bool LongWork::is_long_query(BytesView query) const {
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded) return false;
   std::uint64_t steps = 0;
-  if (const auto* operations = std::get_if<kv::Operations>(&*decoded)) add_steps(*operations, steps);
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(*operations, steps);
   const auto* lease = std::get_if<kv::ReadLease>(&*decoded);
   if (lease != nullptr && lease->wants_keys) steps = keys_of(lease->lease);
   const auto* accounts = std::get_if<kv::ReadAccounts>(&*decoded);
@@ -106,7 +106,7 @@ node::FrozenQuery LongWork::freeze(BytesView query) {
   if (!check_query(store_, parts)) return nullptr;
   query = parts.message;
   const auto decoded = kv::decode_revision_query(query);
-  if (!decoded || !std::holds_alternative<kv::Operations>(*decoded)) return nullptr;
+  if (!decoded || !std::holds_alternative<kv::Txn>(*decoded)) return nullptr;
   return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
     // Frees the memory that only this copy holds here, and not on the loop.
     const MemoryStore here = std::move(frozen);

@@ -29,7 +29,7 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] std::uint64_t keys_in(Keys keys) const;
   [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
   // Adds to `steps`, and stops early once they are too many.
-  void add_steps(const kv::Operations& operations, std::uint64_t& steps) const;
+  void add_steps(const kv::Txn& operations, std::uint64_t& steps) const;
   [[nodiscard]] std::uint64_t steps_of(const kv::RangeOperation& range, bool is_after_write) const;
 
   MemoryStore& store_;

@@ -36,7 +36,7 @@ KvItem view_of(const CowMap::Item& item) {
           .value = item.value(),
           .version = item.version(),
           .owner = item.owner(),
-          .created = item.created(),
+          .create_revision = item.create_revision(),
           .writes = item.writes()};
 }
 

@@ -31,20 +31,20 @@ std::size_t limit_of(const kv::RangeOperation& range) {
 }
 
 bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
-  const kv::Revision changed = kv::revision_of_version(item.version);
-  const kv::Revision created = kv::revision_of_version(item.created);
-  return (range.changed_max == 0 || changed <= range.changed_max) &&
-         (range.changed_min == 0 || changed >= range.changed_min) &&
-         (range.created_max == 0 || created <= range.created_max) &&
-         (range.created_min == 0 || created >= range.created_min);
+  const kv::Revision mod_revision = kv::revision_of_version(item.version);
+  const kv::Revision create_revision = kv::revision_of_version(item.create_revision);
+  return (range.max_mod_revision == 0 || mod_revision <= range.max_mod_revision) &&
+         (range.min_mod_revision == 0 || mod_revision >= range.min_mod_revision) &&
+         (range.max_create_revision == 0 || create_revision <= range.max_create_revision) &&
+         (range.min_create_revision == 0 || create_revision >= range.min_create_revision);
 }
 
 std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by) {
   switch (by) {
     case SortedBy::key: return a.key <=> b.key;
     case SortedBy::writes: return a.writes <=> b.writes;
-    case SortedBy::created: return a.created <=> b.created;
-    case SortedBy::changed: return a.version <=> b.version;
+    case SortedBy::create_revision: return a.create_revision <=> b.create_revision;
+    case SortedBy::mod_revision: return a.version <=> b.version;
     case SortedBy::value: return a.value <=> b.value;
   }
   return std::strong_ordering::equal;
@@ -106,11 +106,11 @@ Result<Rest> take_chosen(const KvStore& store, const kv::RangeOperation& range, 
 
 }  // namespace
 
-kv::Stored stored_of(const KvItem& item, bool without_value) {
+kv::MvccKeyValue stored_of(const KvItem& item, bool without_value) {
   return {.key = Bytes(item.key),
           .value = without_value ? Bytes() : Bytes(item.value),
-          .created = kv::revision_of_version(item.created),
-          .changed = kv::revision_of_version(item.version),
+          .create_revision = kv::revision_of_version(item.create_revision),
+          .mod_revision = kv::revision_of_version(item.version),
           .writes = static_cast<std::int64_t>(item.writes),
           .owner = item.owner};
 }

@@ -12,7 +12,7 @@ namespace zraft::machines {
 
 constexpr std::size_t item_overhead = 64;  // of an item in a result, besides its key and value
 
-[[nodiscard]] kv::Stored stored_of(const KvItem& item, bool without_value = false);
+[[nodiscard]] kv::MvccKeyValue stored_of(const KvItem& item, bool without_value = false);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
 
 // Both require: the store has the revision of the range. `overhead`: of an item in a page.

@@ -41,7 +41,7 @@ struct Entry {
   [[nodiscard]] Renewal renewal() const { return static_cast<Renewal>(command.index.value); }
 };
 
-RevisionOutcome carry_out(Entry& entry, const Operations& operations) {
+RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   auto result = entry.evaluator.run(operations);
   if (!result) return refusal_of(result.error(), entry.store.values());
   return std::move(*result);
@@ -50,7 +50,7 @@ RevisionOutcome carry_out(Entry& entry, const Operations& operations) {
 RevisionOutcome carry_out(Entry& entry, PutView put) {
   const auto done = entry.evaluator.put(put, entry.command.buffer);
   if (!done) return refusal_of(done.error(), entry.store.values());
-  OperationsResult result{.revision = entry.store.revision(), .has_held = true};
+  TxnResult result{.revision = entry.store.revision(), .has_held = true};
   result.results.emplace_back().what.emplace<PutResult>().revision = result.revision;
   return result;
 }
@@ -147,7 +147,7 @@ RevisionOutcome carry_out(Entry& entry) {
 
 // --- queries ---
 
-RevisionAnswer answer(const MemoryStore& store, const Operations& operations) {
+RevisionAnswer answer(const MemoryStore& store, const Txn& operations) {
   auto result = Evaluator(store).run(operations);
   if (!result) return refusal_of(result.error(), store.values());
   return std::move(*result);
@@ -179,7 +179,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
     one.now = stored_of(view_of(*change.now));
     bytes += size_of(view_of(*change.now));
     // One entry may delete a key and then put it again. The previous item is the one before the entry.
-    const bool is_creation = change.now->created() == change.version;
+    const bool is_creation = change.now->create_revision() == change.version;
     const CowMap::Item* before = is_creation ? nullptr : CowMap::Item::at(change.before, change.version - 1);
     if (query.wants_previous && before != nullptr && before->owner() != owner_of_stand_in) {
       one.previous = stored_of(view_of(*before));
@@ -267,7 +267,7 @@ node::Applied apply_revision_command(MemoryStore& store, const node::Command& co
 Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {
   const auto decoded = decode_revision_query(query);
   if (!decoded) return fail(decoded);
-  const auto* operations = std::get_if<Operations>(&*decoded);
+  const auto* operations = std::get_if<Txn>(&*decoded);
   if (operations != nullptr && !is_read_only(*operations)) {
     return fail(Code::bad_request, "a query must not write: send the operations as a command");
   }

@@ -180,7 +180,8 @@ Result<KvItem> Database::item_of(BytesView key, BytesView stored_value) const {
   const std::uint64_t version = in.u64();
   const std::uint64_t owner = in.u64();
   if (in.failed()) return damaged(path_, "a value is too short");
-  return KvItem{.key = key, .value = in.rest(), .version = version, .owner = owner, .created = version, .writes = 1};
+  return KvItem{
+      .key = key, .value = in.rest(), .version = version, .owner = owner, .create_revision = version, .writes = 1};
 }
 
 Result<std::optional<std::uint64_t>> Database::owner_of_key(BytesView key) const {

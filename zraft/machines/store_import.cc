@@ -20,15 +20,15 @@ constexpr std::size_t imported_item_bytes_max = std::size_t{64} << 20;  // fits 
 constexpr std::uint64_t quota_of_import = std::uint64_t{1} << 60;
 
 bool is_possible(const kv::ChangeOfKey& change) {
-  const kv::Stored& item = change.now;
+  const kv::MvccKeyValue& item = change.now;
   if (item.key.empty() || item.key.size() + item.value.size() >= imported_item_bytes_max) return false;
-  if (item.changed > StoreImport::revision_max) return false;
-  return change.is_deletion || (item.created > 0 && item.created <= item.changed && item.writes > 0 &&
-                                item.writes <= StoreImport::revision_max);
+  if (item.mod_revision > StoreImport::revision_max) return false;
+  return change.is_deletion || (item.create_revision > 0 && item.create_revision <= item.mod_revision &&
+                                item.writes > 0 && item.writes <= StoreImport::revision_max);
 }
 
 // Nobody reads the results, and the store would refuse large ones. A range at a revision can still fail the request.
-void drop_results(kv::Operations& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
+void drop_results(kv::Txn& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
   for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) {
       const auto* range = std::get_if<kv::RangeOperation>(&one.what);
@@ -38,7 +38,7 @@ void drop_results(kv::Operations& operations) {  // NOLINT(misc-no-recursion): a
       if (auto* range = std::get_if<kv::RangeOperation>(&one.what)) range->only_count = true;
       if (auto* put = std::get_if<kv::PutOperation>(&one.what)) put->wants_previous = false;
       if (auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) erase->wants_previous = false;
-      if (auto* inner = std::get_if<kv::Operations>(&one.what)) drop_results(*inner);
+      if (auto* inner = std::get_if<kv::Txn>(&one.what)) drop_results(*inner);
     }
   }
 }
@@ -62,37 +62,37 @@ void StoreImport::begin_entry() {
 }
 
 bool StoreImport::add(const kv::ChangeOfKey& change) {
-  if (!is_possible(change) || change.now.changed < std::exchange(last_, change.now.changed)) return false;
-  if (change.now.changed > compacted_) return end_history() && record(change);
-  change.now.changed < compacted_ ? set_first(change) : at_compacted_.push_back(change);
+  if (!is_possible(change) || change.now.mod_revision < std::exchange(last_, change.now.mod_revision)) return false;
+  if (change.now.mod_revision > compacted_) return end_history() && record(change);
+  change.now.mod_revision < compacted_ ? set_first(change) : at_compacted_.push_back(change);
   return true;
 }
 
 void StoreImport::set_first(const kv::ChangeOfKey& change) {
-  const kv::Stored& item = change.now;
+  const kv::MvccKeyValue& item = change.now;
   first_.erase(item.key);
   if (change.is_deletion) return;
   first_.exchange({.key = item.key,
-                   .version = kv::version_of(item.changed),
+                   .version = kv::version_of(item.mod_revision),
                    .value = item.value,
                    .owner = item.owner,
                    .keeps_past = true,
-                   .created = kv::version_of(item.created),
+                   .create_revision = kv::version_of(item.create_revision),
                    .writes = static_cast<std::uint64_t>(item.writes)});
 }
 
 // `change` is the first one of its key in the compacted revision.
 void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
-  kv::Stored before{.key = change.now.key,
-                    .created = compacted_ - 1,
-                    .changed = compacted_ - 1,
-                    .writes = 1,
-                    .owner = owner_of_stand_in};
+  kv::MvccKeyValue before{.key = change.now.key,
+                          .create_revision = compacted_ - 1,
+                          .mod_revision = compacted_ - 1,
+                          .writes = 1,
+                          .owner = owner_of_stand_in};
   if (!change.is_deletion) {
-    before.created = change.now.created;
+    before.create_revision = change.now.create_revision;
     before.writes = change.now.writes - 1;
   }
-  set_first({.now = before, .is_deletion = before.writes == 0 || before.created > before.changed});
+  set_first({.now = before, .is_deletion = before.writes == 0 || before.create_revision > before.mod_revision});
 }
 
 bool StoreImport::end_history() {
@@ -111,21 +111,21 @@ bool StoreImport::end_history() {
 }
 
 bool StoreImport::record(const kv::ChangeOfKey& change) {
-  const kv::Stored& item = change.now;
+  const kv::MvccKeyValue& item = change.now;
   // The history is measured, and later compacted, from one such moment to the next.
-  if (item.changed > store_->revision()) store_->forget({}, 0);
-  store_->values().begin_change(kv::version_of(item.changed));
+  if (item.mod_revision > store_->revision()) store_->forget({}, 0);
+  store_->values().begin_change(kv::version_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();
   static_cast<void>(store_->put({.key = item.key, .value = item.value, .owner = item.owner}, nullptr));
   const CowMap::Item* now = store_->values().now().find(item.key);
-  return now->created() == kv::version_of(item.created) && std::cmp_equal(now->writes(), item.writes);
+  return now->create_revision() == kv::version_of(item.create_revision) && std::cmp_equal(now->writes(), item.writes);
 }
 
 Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& caller) {
   if (store_->account_changes() != 0 && !check_command(*store_, {caller, encode(command)})) return {};
   begin_entry();
   store_->forget({}, SIZE_MAX);
-  if (auto* operations = std::get_if<kv::Operations>(&command)) {
+  if (auto* operations = std::get_if<kv::Txn>(&command)) {
     drop_results(*operations);
     const auto result = Evaluator(*store_, index_).run(*operations);
     if (result || result.error() != kv::Refusal::Why::result_too_large) return {};

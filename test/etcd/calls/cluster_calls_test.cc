@@ -15,7 +15,7 @@ namespace pb = ::etcdserverpb;
 class ClusterCallsTest : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     reads_.emplace(*group_);
     urls_.emplace(*group_, "", [this](const std::string& text) {
       saved_ = text;

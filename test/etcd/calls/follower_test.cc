@@ -129,7 +129,7 @@ class AtAFollower : public client::test::LongBench {
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
-  Group group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
+  GroupClient group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
   PagedReads reads_{group_};
   WatchHub watches_{group_};
   LeaseClock leases_{group_};
@@ -138,7 +138,7 @@ class AtAFollower : public client::test::LongBench {
 };
 
 TEST_F(AtAFollower, AMemberThatHasJustStartedShowsNoOldState) {
-  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "k"}}}})));
+  commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "k"}}}})));
   is_stalled_ = true;
   EXPECT_EQ(read(true), "1") << "the leader answers";
   EXPECT_NE(group_.problem(), "");
@@ -231,7 +231,7 @@ TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
 
 TEST_F(AtAFollower, ACancellationNamesTheWritesOfOtherNodes) {
   const Running stream = watch();
-  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "other"}}}})));
+  commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "other"}}}})));
   etcdserverpb::WatchRequest request;
   request.mutable_cancel_request()->set_watch_id(stream.heard->last<etcdserverpb::WatchResponse>().watch_id());
   stream.call->on_message(request);
@@ -241,7 +241,7 @@ TEST_F(AtAFollower, ACancellationNamesTheWritesOfOtherNodes) {
 
 TEST_F(AtAFollower, AnEmptyTransactionSeesTheWritesOfOtherNodes) {
   put("k");
-  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "other"}}}})));
+  commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "other"}}}})));
   const auto answer = call("KV/Txn", etcdserverpb::TxnRequest()).heard->last<etcdserverpb::TxnResponse>();
   EXPECT_EQ(answer.header().revision(), std::ssize(log_) + 1);
 }
@@ -251,7 +251,7 @@ TEST_F(AtAFollower, WatchesGoOnWhileTheDiskOfTheMemberIsFull) {
   const Running stream = watch();
   is_stalled_ = true;
   problem_ = "the disk of its log is full";
-  commit(encode(kv::RevisionCommand(kv::Operations{.then = {{kv::PutOperation{.key = "k"}}}})));
+  commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "k"}}}})));
   serve_for(6'000);
   EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
   EXPECT_EQ(group_.leader_problem(), "");

@@ -17,7 +17,7 @@ constexpr std::size_t mebibyte = std::size_t{1} << 20;
 class LargeAnswerTest : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     reads_.emplace(*group_);
     apply(kv::KeepHistory{});
     list_.set_key("key");
@@ -66,7 +66,7 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
 TEST_F(LargeAnswerTest, AListThatFitsIntoMemoryIsReadOnce) {
   fill_store(30, 100'000);
   int ranges = 0;
-  before_each_read_ = [&] { ranges += std::holds_alternative<kv::Operations>(*kv::decode_revision_query(query_)); };
+  before_each_read_ = [&] { ranges += std::holds_alternative<kv::Txn>(*kv::decode_revision_query(query_)); };
   list_.set_limit(25);
   const Running list = begin_call("/etcdserverpb.KV/Range", list_);
   const auto answer = answer_of<pb::RangeResponse>(*list.heard);
@@ -128,8 +128,8 @@ TEST_F(LargeAnswerTest, RequestsAboveTheLimitOfTheStoreRunWithoutTheirBulk) {
 
 TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {
   fill_store(1, 1);
-  const kv::Operations request = etcd::only(kv::DeleteOperation{.keys = {.key = "key100"}, .wants_previous = true});
-  const auto result = std::get<kv::OperationsResult>(apply(without_bulk(request)));
+  const kv::Txn request = etcd::only(kv::DeleteOperation{.keys = {.key = "key100"}, .wants_previous = true});
+  const auto result = std::get<kv::TxnResult>(apply(without_bulk(request)));
   apply(kv::Compact{result.revision});
   const auto told = std::make_shared<test::Told>(nullptr);
   LargeAnswers{*group_, *reads_, Allowance(0), Allowance(0)}.send(told, request, result,
@@ -150,11 +150,11 @@ TEST_F(LargeAnswerTest, TheLimitOfOperationsCanBeRaised) {
             "etcdserver: too many operations in txn request");
 }
 
-kv::Operations random_transaction(Random& random, int depth, kv::Revision earlier) {
+kv::Txn random_transaction(Random& random, int depth, kv::Revision earlier) {
   const auto coin = [&random] { return random.between(0, 1) == 1; };
   const auto key = [&random] { return Bytes(1, static_cast<char>('a' + random.between(0, 11))); };
   const auto keys = [&] { return kv::KeyRange{.key = key(), .end = coin() ? key() : coin() ? Bytes(kv::no_end) : ""}; };
-  kv::Operations all;
+  kv::Txn all;
   if (coin()) all.comparisons.push_back({.keys = {.key = key()}});
   for (auto* branch : {&all.then, &all.otherwise}) {
     for (auto left = random.between(0, 4); left > 0; --left) {
@@ -174,7 +174,7 @@ kv::Operations random_transaction(Random& random, int depth, kv::Revision earlie
                                   .is_descending = coin(),
                                   .has_limit_first = coin(),
                                   .without_values = coin(),
-                                  .changed_min = coin() && coin() ? earlier : 0};
+                                  .min_mod_revision = coin() && coin() ? earlier : 0};
       }
     }
   }
@@ -188,15 +188,15 @@ TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
   Random random(7);
   kv::Revision earlier = 0;
   for (int round = 0; round < 400; ++round) {
-    const kv::Operations request = random_transaction(random, 2, earlier);
-    const auto light = std::get<kv::OperationsResult>(apply(without_bulk(request)));
+    const kv::Txn request = random_transaction(random, 2, earlier);
+    const auto light = std::get<kv::TxnResult>(apply(without_bulk(request)));
     const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
     const auto told = std::make_shared<test::Told>(nullptr);
     LargeAnswers{*group_, *reads_, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
         told, request, light, LargeAnswers::Shape::transaction);
     const auto rebuilt = answer_of<pb::TxnResponse>(*told);
     pb::TxnResponse expected;
-    fill(expected, std::get<kv::OperationsResult>(*kv::decode_revision_outcome(whole)));
+    fill(expected, std::get<kv::TxnResult>(*kv::decode_revision_outcome(whole)));
     group_->complete(*expected.mutable_header());
     ASSERT_EQ(rebuilt.SerializeAsString(), expected.SerializeAsString()) << "round " << round;
     if (round % 5 == 0) earlier = light.revision;

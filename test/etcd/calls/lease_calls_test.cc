@@ -15,7 +15,7 @@ class LeaseCalls : public test::OneNode {
   static constexpr std::int64_t busy_lease = 1;
 
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     clock_.emplace(*group_);
     add_lease_calls(methods_, *group_, *clock_, renewals_max);
     apply(kv::KeepHistory{});

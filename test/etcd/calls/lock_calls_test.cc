@@ -17,7 +17,7 @@ namespace elections = ::v3electionpb;
 class LockCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     watches_.emplace(*group_);
     add_lock_calls(methods_, *group_, *watches_);
     apply(kv::KeepHistory{});

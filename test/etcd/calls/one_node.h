@@ -140,7 +140,7 @@ class OneNode : public client::test::LongBench {
   bool has_restarted_ = false;         // the member knows no entry with a change
   std::vector<Ask> following_;         // wait for the next change
   Instant following_until_;
-  std::optional<Group> group_;
+  std::optional<GroupClient> group_;
   std::optional<WatchHub> watches_;
   Methods methods_;
 };

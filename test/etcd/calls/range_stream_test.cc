@@ -14,7 +14,7 @@ namespace pb = ::etcdserverpb;
 class RangeStream : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     add_range_stream(methods_, *group_, reads_.emplace(*group_));
     apply(kv::KeepHistory{});
     for (int number = 0; number < 100; ++number) put("key" + std::to_string(100 + number), Bytes(100'000, 'x'));
@@ -22,7 +22,7 @@ class RangeStream : public test::OneNode {
     request_.set_range_end("kez");
   }
   void put(const Bytes& key, const Bytes& value) {
-    kv::Operations one;
+    kv::Txn one;
     one.then.emplace_back().what.emplace<kv::PutOperation>(kv::PutOperation{.key = key, .value = value});
     apply(one);
   }

@@ -23,7 +23,7 @@ class RightsTest : public test::OneNode {
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
       loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1", .authorise = authorise}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1", .authorise = authorise}, Random(3));
     watches_.emplace(*group_);
     leases_.emplace(*group_);
     add_watch_calls(methods_, *group_, *watches_);
@@ -39,7 +39,7 @@ class RightsTest : public test::OneNode {
   // Makes a lease that owns this key.
   void own(std::int64_t lease, const Bytes& key) {
     apply(kv::GrantLease{.lease = lease, .seconds = 100});
-    kv::Operations put;
+    kv::Txn put;
     put.then.push_back({kv::PutOperation{.key = key, .value = "1", .lease = lease}});
     apply(put);
   }

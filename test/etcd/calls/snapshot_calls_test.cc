@@ -72,7 +72,7 @@ class BoltReader {
 class SnapshotCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     add_snapshot_calls(methods_, *group_);
     apply(kv::KeepHistory{});
   }
@@ -84,14 +84,14 @@ class SnapshotCalls : public test::OneNode {
     }
   }
   kv::Revision put(const std::vector<std::pair<Bytes, Bytes>>& pairs, std::int64_t lease = 0) {
-    kv::Operations all;
+    kv::Txn all;
     for (const auto& [key, value] : pairs) {
       auto& put = all.then.emplace_back().what.emplace<kv::PutOperation>();
       put.key = key;
       put.value = value;
       put.lease = lease;
     }
-    return std::get<kv::OperationsResult>(apply(all)).revision;
+    return std::get<kv::TxnResult>(apply(all)).revision;
   }
   // The file, without the checksum at its end.
   static Bytes file_of(const test::Told& heard) {

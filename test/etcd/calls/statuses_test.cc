@@ -11,7 +11,7 @@ namespace zraft::etcd {
 namespace {
 
 TEST(Statuses, NameTheLimitThatARequestExceeds) {
-  kv::Operations put;
+  kv::Txn put;
   put.then.push_back({kv::PutOperation{.key = Bytes(70'000, 'k'), .value = "1"}});
   const Result<> admitted = machines::MemoryKv().admit(kv::encode(kv::RevisionCommand(put)));
   ASSERT_FALSE(admitted);

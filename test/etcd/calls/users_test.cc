@@ -32,7 +32,7 @@ class UsersTest : public test::OneNode {
   void SetUp() override {
     version_ = kv::version_of_accounts;
     const auto identify = [this](const Answers& call) { return credentials_->caller_of(call); };
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1", .identify = identify}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1", .identify = identify}, Random(3));
     credentials_.emplace(*group_, AuthSettings{.token_seconds = 10, .bcrypt_cost = 4}, std::nullopt);
     add_watch_calls(methods_, *group_, watches_.emplace(*group_));
     add_lease_calls(methods_, *group_, leases_.emplace(*group_));

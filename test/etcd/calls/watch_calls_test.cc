@@ -16,7 +16,7 @@ using etcdserverpb::WatchResponse;
 class WatchCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3));
+    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
     watches_.emplace(*group_, WatchHubOptions{.kept_bytes = 40'000, .page_bytes = 4'000, .log = log});
     add_watch_calls(methods_, *group_, *watches_, {.watches_bytes = 100'000, .requests_bytes = 100'000});
@@ -43,14 +43,14 @@ class WatchCalls : public test::OneNode {
   Running watch(const kv::KeyRange& keys, kv::Revision first = 0) { return watch_with(creation(keys, first)); }
   kv::Revision put(const Bytes& key, std::size_t size = 1) {
     const auto outcome = apply(etcd::only(kv::PutOperation{.key = key, .value = Bytes(size, '1')}));
-    return std::get<kv::OperationsResult>(outcome).revision;
+    return std::get<kv::TxnResult>(outcome).revision;
   }
   // Writes the keys of `many_`.
   void put_many(int count = 100, std::size_t size = 1'000) {
     for (int number = 0; number < count; ++number) put("many/" + std::to_string(100 + number), size);
   }
   kv::Revision delete_many() {
-    return std::get<kv::OperationsResult>(apply(etcd::only(kv::DeleteOperation{.keys = many_}))).revision;
+    return std::get<kv::TxnResult>(apply(etcd::only(kv::DeleteOperation{.keys = many_}))).revision;
   }
   static void read_all(const Running& stream) {
     stream.heard->keeps_pieces = false;
@@ -459,11 +459,11 @@ TEST_F(WatchCalls, EachWatchGetsEachRevisionOnceAndWhole) {
     for (const std::string& each : stream.heard->answers) {
       WatchResponse response;
       ASSERT_TRUE(response.ParseFromString(each));
-      ASSERT_TRUE(at == 0 || (at < changes.size() && changes[at - 1].now.changed != changes[at].now.changed));
+      ASSERT_TRUE(at == 0 || (at < changes.size() && changes[at - 1].now.mod_revision != changes[at].now.mod_revision));
       for (const auto& event : response.events()) {
         const kv::ChangeOfKey& change = changes.at(at++);
         ASSERT_EQ(event.kv().key(), change.now.key);
-        ASSERT_EQ(event.kv().mod_revision(), change.now.changed);
+        ASSERT_EQ(event.kv().mod_revision(), change.now.mod_revision);
         ASSERT_EQ(event.has_prev_kv(), change.previous.has_value());
       }
     }

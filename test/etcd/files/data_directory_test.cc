@@ -91,7 +91,7 @@ class EtcdDirectory : public testing::Test {
     const auto answer = kv::decode_revision_answer(bytes.value());
     std::string text;
     for (const kv::ChangeOfKey& change : std::get<kv::Changes>(answer.value()).changes) {
-      text += std::to_string(change.now.changed.value) + (change.is_deletion ? "-" : "+") + change.now.key + " ";
+      text += std::to_string(change.now.mod_revision.value) + (change.is_deletion ? "-" : "+") + change.now.key + " ";
     }
     return text;
   }

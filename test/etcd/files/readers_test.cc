@@ -40,10 +40,10 @@ std::vector<std::string> changes_in(const MemoryStore& store) {
       kv::decode_revision_answer(machines::answer_revision_query(store, encode(kv::RevisionQuery(query)))->result);
   std::vector<std::string> lines;
   for (const kv::ChangeOfKey& change : std::get<kv::Changes>(*answer).changes) {
-    const kv::Stored& now = change.now;
-    std::string line = std::to_string(now.changed.value) + " " + now.key;
+    const kv::MvccKeyValue& now = change.now;
+    std::string line = std::to_string(now.mod_revision.value) + " " + now.key;
     if (!change.is_deletion) {
-      line += "=" + now.value + " " + std::to_string(now.created.value) + "/" + std::to_string(now.writes);
+      line += "=" + now.value + " " + std::to_string(now.create_revision.value) + "/" + std::to_string(now.writes);
     }
     lines.push_back(change.previous ? line + " <" + change.previous->value : line);
   }

@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "test/client/long_bench.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 namespace {
 
 class GroupTest : public client::test::LongBench {
  protected:
-  void SetUp() override { group_.emplace(loop_, network_, Group::Options{.own_address = "a:1"}, Random(3)); }
+  void SetUp() override { group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3)); }
 
   // A node describes the group if it has a member.
   void answer_look(const Ask& ask) override {
@@ -95,7 +95,7 @@ class GroupTest : public client::test::LongBench {
     return revision;
   }
 
-  std::optional<Group> group_;
+  std::optional<GroupClient> group_;
   std::vector<std::string> members_;
   std::string leader_;
   raft::Term term_;

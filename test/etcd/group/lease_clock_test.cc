@@ -10,7 +10,7 @@ namespace {
 
 class LeaseClockTest : public client::test::SessionBench {
  protected:
-  Group group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
+  GroupClient group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
   LeaseClock clock_{group_};
 };
 

@@ -54,7 +54,7 @@ std::int64_t Credentials::system_seconds() {
   return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
 }
 
-Credentials::Credentials(Group& group, AuthSettings settings, std::optional<Jwt> jwt, Calendar calendar)
+Credentials::Credentials(GroupClient& group, AuthSettings settings, std::optional<Jwt> jwt, Calendar calendar)
     : group_(group), settings_(std::move(settings)), jwt_(std::move(jwt)), calendar_(std::move(calendar)) {}
 
 kv::Caller Credentials::caller_of(const Answers& call) {

@@ -16,7 +16,7 @@
 
 #include "zraft/etcd/auth/jwt.h"
 #include "zraft/etcd/auth_settings.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 
@@ -29,7 +29,7 @@ class Credentials {
   [[nodiscard]] static std::int64_t system_seconds();
 
   // The group must outlive this object.
-  Credentials(Group& group, AuthSettings settings, std::optional<Jwt> jwt, Calendar calendar = system_seconds);
+  Credentials(GroupClient& group, AuthSettings settings, std::optional<Jwt> jwt, Calendar calendar = system_seconds);
 
   [[nodiscard]] const AuthSettings& settings() const { return settings_; }
   [[nodiscard]] const std::optional<Jwt>& jwt() const { return jwt_; }
@@ -45,7 +45,7 @@ class Credentials {
   [[nodiscard]] Duration renewal_interval() const;
   [[nodiscard]] Duration lifetime() const;
 
-  Group& group_;
+  GroupClient& group_;
   const AuthSettings settings_;
   const std::optional<Jwt> jwt_;
   const Calendar calendar_;

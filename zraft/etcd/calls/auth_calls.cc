@@ -34,7 +34,7 @@ const Status invalid_hash{Status::Code::invalid_argument, "hashedPassword must b
 
 // What the calls share.
 struct Desk {
-  Group& group;
+  GroupClient& group;
   Credentials& credentials;
   HashQueue& hashes;
   LogSink log;
@@ -43,7 +43,7 @@ struct Desk {
 };
 
 template <class Answer>
-Answer answer_at(const Group& group, kv::Revision revision) {
+Answer answer_at(const GroupClient& group, kv::Revision revision) {
   Answer answer;
   answer.mutable_header()->set_revision(revision.value);
   group.complete(*answer.mutable_header());
@@ -96,7 +96,7 @@ Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
 // later.
 template <class Answer>
 void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
-  Group& group = desk.group;
+  GroupClient& group = desk.group;
   group.write(reply.caller(), change, [&desk, &group, change, reply](const auto& outcome) {
     if (!outcome && group.lacks_accounts(outcome.error())) return reply.refuse(in_older_group(change, outcome.error()));
     const auto* done = result_of_store<kv::Admitted>(*reply.answers(), outcome);
@@ -144,8 +144,8 @@ void grant_permission(Desk& desk, const pb::AuthRoleGrantPermissionRequest& requ
 // --- reads ---
 
 // A group that cannot have users has none. Some programs ask for a list only to see whether the group answers.
-void read_accounts(Group& group, const Answers* caller, const kv::ReadAccounts& query,
-                   Group::Then<kv::AccountsRead> then) {
+void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAccounts& query,
+                   GroupClient::Then<kv::AccountsRead> then) {
   group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
     if (auto* read = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr) return then(std::move(*read));
     if (answer || group.lacks_accounts(answer.error())) return then(kv::AccountsRead{.revision = group.told()});
@@ -201,7 +201,7 @@ void role_list(Desk& desk, const pb::AuthRoleListRequest& /*request*/, const Rep
 }
 
 void auth_status(Desk& desk, const pb::AuthStatusRequest& /*request*/, const Reply<pb::AuthStatusResponse>& reply) {
-  Group& group = desk.group;
+  GroupClient& group = desk.group;
   group.read_allowed(reply.caller(), kv::Needs{}, [&group, reply](const auto& read) {
     if (!read && !group.lacks_accounts(read.error())) return reply.refuse(read.error());
     const auto* found = read ? std::get_if<kv::Admitted>(&*read) : nullptr;
@@ -287,7 +287,7 @@ void change_plainly(Desk& desk, const Request& request, const Reply<Answer>& rep
 
 }  // namespace
 
-void add_auth_calls(Methods& methods, Group& group, Credentials& credentials, HashQueue& hashes, LogSink log) {
+void add_auth_calls(Methods& methods, GroupClient& group, Credentials& credentials, HashQueue& hashes, LogSink log) {
   const auto desk =
       std::make_shared<Desk>(Desk{.group = group, .credentials = credentials, .hashes = hashes, .log = std::move(log)});
   const auto serve = [&]<class Request, class Answer>(const std::string& name,

@@ -12,6 +12,6 @@
 namespace zraft::etcd {
 
 // Requires: the references outlive the methods and their calls. `log` may be null.
-void add_auth_calls(Methods& methods, Group& group, Credentials& credentials, HashQueue& hashes, LogSink log);
+void add_auth_calls(Methods& methods, GroupClient& group, Credentials& credentials, HashQueue& hashes, LogSink log);
 
 }  // namespace zraft::etcd

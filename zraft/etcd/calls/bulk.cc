@@ -39,7 +39,7 @@ bool writes_into(const kv::Operation& operation, const kv::KeyRange& keys) {
 
 void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Operation*>& all) {
   for (const kv::Operation& operation : branch) {
-    if (const auto* inner = std::get_if<kv::Operations>(&operation.what)) {
+    if (const auto* inner = std::get_if<kv::Txn>(&operation.what)) {
       flatten(inner->then, all);
       flatten(inner->otherwise, all);
     } else {
@@ -49,7 +49,7 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
 }
 
 // Has only the operations whose bulk the history has.
-Sources sources_of(const kv::Operations& request) {
+Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
     std::vector<const kv::Operation*> all;
@@ -74,9 +74,9 @@ Sources sources_of(const kv::Operations& request) {
 void remove_bulk(const std::vector<kv::Operation>& branch, const Sources& sources, std::vector<kv::Operation>& copy) {
   for (std::size_t at = 0; at < branch.size(); ++at) {
     auto& what = copy[at].what;
-    if (const auto* inner = std::get_if<kv::Operations>(&branch[at].what)) {
-      remove_bulk(inner->then, sources, std::get<kv::Operations>(what).then);
-      remove_bulk(inner->otherwise, sources, std::get<kv::Operations>(what).otherwise);
+    if (const auto* inner = std::get_if<kv::Txn>(&branch[at].what)) {
+      remove_bulk(inner->then, sources, std::get<kv::Txn>(what).then);
+      remove_bulk(inner->otherwise, sources, std::get<kv::Txn>(what).otherwise);
     }
     if (!sources.contains(&branch[at])) continue;
     if (auto* range = std::get_if<kv::RangeOperation>(&what)) range->only_count = true;
@@ -91,12 +91,12 @@ struct Step {
 };
 
 // Lists the operations that have run.
-void list_steps(const kv::Operations& request, kv::OperationsResult& result, std::vector<Step>& steps) {
+void list_steps(const kv::Txn& request, kv::TxnResult& result, std::vector<Step>& steps) {
   const std::vector<kv::Operation>& branch = result.has_held ? request.then : request.otherwise;
   for (std::size_t at = 0; at < branch.size(); ++at) {
     kv::OperationResult& own = result.results.at(at);
-    if (const auto* inner = std::get_if<kv::Operations>(&branch[at].what)) {
-      list_steps(*inner, std::get<kv::OperationsResult>(own.what), steps);
+    if (const auto* inner = std::get_if<kv::Txn>(&branch[at].what)) {
+      list_steps(*inner, std::get<kv::TxnResult>(own.what), steps);
     } else {
       steps.push_back({.operation = &branch[at], .result = &own});
     }
@@ -110,15 +110,15 @@ bool has_changed_keys(const Step& step) {
 
 }  // namespace
 
-kv::Operations without_bulk(const kv::Operations& request) {
+kv::Txn without_bulk(const kv::Txn& request) {
   const Sources sources = sources_of(request);
-  kv::Operations copy = request;
+  kv::Txn copy = request;
   remove_bulk(request.then, sources, copy.then);
   remove_bulk(request.otherwise, sources, copy.otherwise);
   return copy;
 }
 
-std::vector<Bulk> missing_bulk(const kv::Operations& request, kv::OperationsResult& result) {
+std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result) {
   const Sources sources = sources_of(request);
   std::vector<Step> steps;
   list_steps(request, result, steps);

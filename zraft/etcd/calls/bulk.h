@@ -15,7 +15,7 @@
 namespace zraft::etcd {
 
 // Changes the store exactly as `request` does.
-[[nodiscard]] kv::Operations without_bulk(const kv::Operations& request);
+[[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
 struct Bulk {
   kv::OperationResult* result = nullptr;  // which lacks it
@@ -23,6 +23,6 @@ struct Bulk {
 };
 
 // `result`: that of without_bulk(request). The list is in the order of the results.
-[[nodiscard]] std::vector<Bulk> missing_bulk(const kv::Operations& request, kv::OperationsResult& result);
+[[nodiscard]] std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 }  // namespace zraft::etcd

@@ -24,7 +24,7 @@ bool is_loopback(const std::string& host) { return host.starts_with("127.") || h
 
 }  // namespace
 
-ClientUrls::ClientUrls(Group& group, std::string_view saved, Save save)
+ClientUrls::ClientUrls(GroupClient& group, std::string_view saved, Save save)
     : group_(group), save_(std::move(save)), saved_(saved) {
   // A line without its end may be cut off.
   for (std::size_t end = saved.find('\n'); end != std::string_view::npos; end = saved.find('\n')) {

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 
@@ -22,7 +22,7 @@ class ClientUrls {
   using Save = std::function<bool(const std::string& text)>;
 
   // `saved`: the last text that `save` got; invalid lines are ignored. Requires: the group outlives this object.
-  ClientUrls(Group& group, std::string_view saved, Save save);
+  ClientUrls(GroupClient& group, std::string_view saved, Save save);
 
   // Asks all members now. Calls `then` when all have answered, or after half a second.
   void refresh(std::move_only_function<void()> then);
@@ -34,7 +34,7 @@ class ClientUrls {
   void take(raft::NodeId id, const net::Reply& reply);
   void save();
 
-  Group& group_;
+  GroupClient& group_;
   const Save save_;
   std::map<raft::NodeId, std::string> addresses_;  // empty: the member has said that it has none
   std::string saved_;

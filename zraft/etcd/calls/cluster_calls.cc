@@ -32,7 +32,7 @@ constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON wo
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
-std::vector<pb::AlarmMember> alarms_of(const Group& group) {
+std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   std::vector<pb::AlarmMember> alarms;
   const auto add_alarm = [&alarms](std::uint64_t member, pb::AlarmType type) {
     alarms.emplace_back().set_memberid(member);
@@ -45,7 +45,7 @@ std::vector<pb::AlarmMember> alarms_of(const Group& group) {
   return alarms;
 }
 
-void tell_status(const Group& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
+void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
   const net::PeerStatus& member = group.member();
   pb::StatusResponse answer;
   group.complete(*answer.mutable_header());
@@ -73,7 +73,7 @@ void tell_status(const Group& group, kv::Revision revision, const Reply<pb::Stat
 }
 
 // The read comes first, because it waits for a member that has just started.
-void status(Group& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
+void status(GroupClient& group, const pb::StatusRequest& /*request*/, const Reply<pb::StatusResponse>& reply) {
   group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto* overview = std::get_if<kv::Overview>(&*read);
@@ -84,7 +84,7 @@ void status(Group& group, const pb::StatusRequest& /*request*/, const Reply<pb::
 }
 
 // `etcdctl endpoint health` looks here.
-void list_alarms(Group& group, pb::AlarmType type, const Reply<pb::AlarmResponse>& reply) {
+void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmResponse>& reply) {
   auto then = [&group, reply, type](auto&& read) {
     if (!read) return reply.refuse(read.error());
     pb::AlarmResponse answer;
@@ -102,7 +102,7 @@ void list_alarms(Group& group, pb::AlarmType type, const Reply<pb::AlarmResponse
 }
 
 // The answer names the alarm if it was raised, or has ended.
-void set_alarm(Group& group, const kv::SetAlarm& wanted, const Reply<pb::AlarmResponse>& reply) {
+void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::AlarmResponse>& reply) {
   group.read(nullptr, group.query_of_alarms(), [&group, wanted, reply](auto&& read) {
     if (!read) return reply.refuse(read.error());
     pb::AlarmResponse answer;
@@ -120,7 +120,7 @@ void set_alarm(Group& group, const kv::SetAlarm& wanted, const Reply<pb::AlarmRe
 }
 
 // The alarm of a member ends with its cause, so clients can neither raise nor disarm it.
-void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
+void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
   if (request.action() == pb::AlarmRequest::GET) return list_alarms(group, request.alarm(), reply);
   const bool is_raised = request.action() == pb::AlarmRequest::ACTIVATE;
   if (request.alarm() == pb::NOSPACE) return set_alarm(group, {request.memberid(), is_raised}, reply);
@@ -129,13 +129,13 @@ void alarms(Group& group, const pb::AlarmRequest& request, const Reply<pb::Alarm
   reply(answer);
 }
 
-void move_leader(Group& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
+void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
   if (!group.leads()) return reply.refuse(statuses::not_leader);
   const raft::Member* target = group.member().membership.find({request.targetid()});
   if (target == nullptr) return reply.refuse(statuses::bad_target);
   const std::string& name = group.options().name;
   group.check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
-              [&group, reply, name, peer = target->peer](Result<Group::Audited> may) {
+              [&group, reply, name, peer = target->peer](Result<GroupClient::Audited> may) {
                 if (!may) return reply.refuse(status_of(may.error()));
                 client::transfer_leadership(group.loop(), group.client(), name, peer,
                                             group.loop().now() + transfer_time,
@@ -149,7 +149,7 @@ void move_leader(Group& group, const pb::MoveLeaderRequest& request, const Reply
 
 // A checksum of all keys at a revision, with which members can be compared.
 template <class Answer>
-void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<Answer>& reply) {
+void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Reply<Answer>& reply) {
   group.read_here(reply.caller(), kv::ReadOverview{}, [&group, &reads, revision, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto overview = std::get<kv::Overview>(*read);
@@ -157,9 +157,10 @@ void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<An
     const kv::Revision at = revision > 0 ? revision : overview.revision;
     const auto checksum = std::make_shared<std::uint32_t>(0);
     const auto take = [checksum](const kv::RangeResult& page) {
-      for (const kv::Stored& item : page.items) {
-        const Bytes numbers = std::to_string(item.created.value) + "," + std::to_string(item.changed.value) + "," +
-                              std::to_string(item.writes) + "," + std::to_string(item.owner) + ",";
+      for (const kv::MvccKeyValue& item : page.items) {
+        const Bytes numbers = std::to_string(item.create_revision.value) + "," +
+                              std::to_string(item.mod_revision.value) + "," + std::to_string(item.writes) + "," +
+                              std::to_string(item.owner) + ",";
         *checksum = crc32c(item.value, crc32c(item.key, crc32c(numbers, *checksum)));
       }
     };
@@ -183,7 +184,7 @@ void hash(Group& group, PagedReads& reads, kv::Revision revision, const Reply<An
 
 // For calls that show members: an operator looks whether a change has worked.
 template <class Request, class Answer, class Serve>
-void add_with_new_member(Methods& methods, const std::string& name, Group& group, Serve serve) {
+void add_with_new_member(Methods& methods, const std::string& name, GroupClient& group, Serve serve) {
   add<Request, Answer>(methods, name, [&group, serve](const Request& request, const Reply<Answer>& reply) {
     group.learn_member([&group, serve, request, reply] { serve(group, request, reply); });
   });
@@ -191,7 +192,7 @@ void add_with_new_member(Methods& methods, const std::string& name, Group& group
 
 }  // namespace
 
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads) {
+void add_cluster_calls(Methods& methods, GroupClient& group, PagedReads& reads) {
   add<pb::StatusRequest, pb::StatusResponse>(
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });

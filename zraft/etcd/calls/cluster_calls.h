@@ -4,13 +4,13 @@
 #pragma once
 
 #include "zraft/etcd/calls/paged_reads.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/version.h"
 
 namespace zraft::etcd {
 
 // Requires: the group and the reads outlive the methods and their calls.
-void add_cluster_calls(Methods& methods, Group& group, PagedReads& reads);
+void add_cluster_calls(Methods& methods, GroupClient& group, PagedReads& reads);
 
 }  // namespace zraft::etcd

@@ -24,9 +24,9 @@ EncodedEvents::EncodedEvents(const WatchHub::Page& page, bool with_previous) : s
   for (const kv::ChangeOfKey& change : page.changes) {
     one.clear_events();
     mvccpb::Event& event = *one.add_events();
-    fill(*event.mutable_kv(), kv::Stored(change.now));
+    fill(*event.mutable_kv(), kv::MvccKeyValue(change.now));
     if (change.is_deletion) event.set_type(mvccpb::Event::DELETE);
-    if (with_previous && change.previous) fill(*event.mutable_prev_kv(), kv::Stored(*change.previous));
+    if (with_previous && change.previous) fill(*event.mutable_prev_kv(), kv::MvccKeyValue(*change.previous));
     starts_.push_back(bytes_.size());
     one.AppendToString(&bytes_);
   }

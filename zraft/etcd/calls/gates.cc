@@ -34,7 +34,7 @@ bool is_about_status(const google::protobuf::Message& request) {
 // Gets at most one request, and has nothing to do at its end.
 class GatedCall final : public Call {
  public:
-  GatedCall(Group& group, std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)
+  GatedCall(GroupClient& group, std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)
       : group_(group), answers_(std::move(answers)), behind_(std::move(behind)) {}
 
   void on_message(const google::protobuf::Message& message) override {
@@ -53,7 +53,7 @@ class GatedCall final : public Call {
   void on_drained() override { behind_->on_drained(); }
 
  private:
-  Group& group_;
+  GroupClient& group_;
   const std::shared_ptr<Answers> answers_;
   const std::unique_ptr<Call> behind_;
   bool has_request_ = false;
@@ -62,7 +62,7 @@ class GatedCall final : public Call {
 
 }  // namespace
 
-void add_gates(Methods& methods, Group& group) {
+void add_gates(Methods& methods, GroupClient& group) {
   for (auto& [name, method] : methods) {
     if (!has_gate(name)) continue;
     method.begin = [&group, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {

@@ -4,12 +4,12 @@
 // only after costly work. A gate asks the store about the caller before such a method begins.
 #pragma once
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
 // Puts a gate before each of the methods that needs one. Requires: the group outlives the methods and their calls.
-void add_gates(Methods& methods, Group& group);
+void add_gates(Methods& methods, GroupClient& group);
 
 }  // namespace zraft::etcd

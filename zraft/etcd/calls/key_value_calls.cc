@@ -27,7 +27,7 @@ constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
 enum class Way : std::uint8_t { write, read, read_here, read_newest };
 
 template <class Then>
-void run(Group& group, Way way, const Answers* caller, kv::Operations operations, Then then) {
+void run(GroupClient& group, Way way, const Answers* caller, kv::Txn operations, Then then) {
   if (way == Way::write) return group.write(caller, kv::RevisionCommand(std::move(operations)), std::move(then));
   const kv::RevisionQuery query(std::move(operations));
   if (way == Way::read) return group.read(caller, query, std::move(then));
@@ -50,18 +50,18 @@ bool is_too_large(const std::expected<Outcome, Status>& outcome) {
 }
 
 // For a request whose result was too large, so it has changed nothing. It has passed the check of the roles.
-void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
-                      kv::Operations request, Shape shape) {
-  kv::Operations light = without_bulk(request);
+void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
+                      Shape shape) {
+  kv::Txn light = without_bulk(request);
   run(large.group, way, answers.get(), std::move(light),
       [&large, answers, request = std::move(request), shape](auto outcome) {
-        auto* const result = result_or_end<kv::OperationsResult>(*answers, outcome);
+        auto* const result = result_or_end<kv::TxnResult>(*answers, outcome);
         if (result != nullptr) large.send(answers, request, std::move(*result), shape);
       });
 }
 
 template <class Answer, class Result>
-void answer_with(Group& group, const Reply<Answer>& reply, Result result) {
+void answer_with(GroupClient& group, const Reply<Answer>& reply, Result result) {
   Answer answer;
   fill(answer, std::move(result));
   group.complete(*answer.mutable_header());
@@ -77,14 +77,14 @@ void write_one(const LargeAnswers& large, Operation operation, const Reply<Answe
         if (again != nullptr && is_too_large(outcome)) {
           return run_without_bulk(large, Way::write, reply.answers(), only(std::move(*again)), Shape::only_operation);
         }
-        auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+        auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
         if (result != nullptr) answer_with(large.group, reply, std::get<Result>(std::move(result->results.at(0).what)));
       });
 }
 
 bool is_small(const kv::RangeResult& page) {
   std::size_t bytes = 0;
-  for (const kv::Stored& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
+  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
   return bytes <= small_answer_bytes;
 }
 
@@ -94,10 +94,10 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
   range.revision = std::max<kv::Revision>(range.revision, 0);
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
   const Way way = request.serializable() ? Way::read_here : Way::read;
-  kv::Operations first = only(range);
+  kv::Txn first = only(range);
   run(large.group, way, reply.caller(), std::move(first), [&large, way, reply, range = std::move(range)](auto outcome) {
     if (is_too_large(outcome)) return run_without_bulk(large, way, reply.answers(), only(range), Shape::only_operation);
-    auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+    auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
     if (result == nullptr) return;
     auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
     if (!page.is_cut) {
@@ -129,16 +129,15 @@ bool is_serializable(const pb::TxnRequest& request) {
 
 // `Message`: kv::RevisionCommand or kv::RevisionQuery, which `send` takes. The callback keeps it, so it is not copied.
 template <class Message, class Send>
-void run_transaction(const LargeAnswers& large, Way way, kv::Operations operations, const Reply<pb::TxnResponse>& reply,
+void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
   auto kept = std::make_unique<Message>(std::move(operations));
   const Message& message = *kept;
   (large.group.*send)(reply.caller(), message, [&large, way, reply, kept = std::move(kept)](auto outcome) {
     if (is_too_large(outcome)) {
-      return run_without_bulk(large, way, reply.answers(), std::get<kv::Operations>(std::move(*kept)),
-                              Shape::transaction);
+      return run_without_bulk(large, way, reply.answers(), std::get<kv::Txn>(std::move(*kept)), Shape::transaction);
     }
-    auto* const result = result_or_end<kv::OperationsResult>(*reply.answers(), outcome);
+    auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
     if (result != nullptr) answer_with(large.group, reply, std::move(*result));
   });
 }
@@ -148,17 +147,18 @@ void txn(const LargeAnswers& large, int operations_max, const pb::TxnRequest& re
   if (Status status = check(request, operations_max); status.code != Status::Code::ok) {
     return reply.refuse(std::move(status));
   }
-  kv::Operations operations = operation_of(request);
+  kv::Txn operations = operation_of(request);
   if (!is_read_only(operations)) {
-    run_transaction<kv::RevisionCommand>(large, Way::write, std::move(operations), reply, &Group::write);
+    run_transaction<kv::RevisionCommand>(large, Way::write, std::move(operations), reply, &GroupClient::write);
   } else if (is_serializable(request)) {
-    run_transaction<kv::RevisionQuery>(large, Way::read_newest, std::move(operations), reply, &Group::read_newest);
+    run_transaction<kv::RevisionQuery>(large, Way::read_newest, std::move(operations), reply,
+                                       &GroupClient::read_newest);
   } else {
-    run_transaction<kv::RevisionQuery>(large, Way::read, std::move(operations), reply, &Group::read);
+    run_transaction<kv::RevisionQuery>(large, Way::read, std::move(operations), reply, &GroupClient::read);
   }
 }
 
-void compact(Group& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {
+void compact(GroupClient& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {
   group.write(reply.caller(), kv::Compact{request.revision()}, [&group, reply](auto outcome) {
     const auto* const applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
     if (applied == nullptr) return;
@@ -171,7 +171,7 @@ void compact(Group& group, const pb::CompactionRequest& request, const Reply<pb:
 
 }  // namespace
 
-void add_key_value_calls(Methods& methods, Group& group, PagedReads& reads, const KeyValueLimits& limits) {
+void add_key_value_calls(Methods& methods, GroupClient& group, PagedReads& reads, const KeyValueLimits& limits) {
   const auto large = std::make_shared<const LargeAnswers>(LargeAnswers{.group = group,
                                                                        .reads = reads,
                                                                        .kept_bytes = Allowance(limits.kept_bytes),

@@ -6,7 +6,7 @@
 #include <cstddef>
 
 #include "zraft/etcd/calls/paged_reads.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
@@ -19,6 +19,6 @@ struct KeyValueLimits {
 };
 
 // Requires: the group and the reads outlive the methods and their calls.
-void add_key_value_calls(Methods& methods, Group& group, PagedReads& reads, const KeyValueLimits& limits = {});
+void add_key_value_calls(Methods& methods, GroupClient& group, PagedReads& reads, const KeyValueLimits& limits = {});
 
 }  // namespace zraft::etcd

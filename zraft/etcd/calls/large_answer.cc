@@ -39,14 +39,14 @@ Bytes field_head(int field, std::size_t length) {
 
 std::size_t field_size(std::size_t length) { return 1 + CodedOutputStream::VarintSize64(length) + length; }
 
-std::size_t encoded_size(kv::Stored&& item, mvccpb::KeyValue& scratch) {
+std::size_t encoded_size(kv::MvccKeyValue&& item, mvccpb::KeyValue& scratch) {
   fill(scratch, std::move(item));
   return field_size(scratch.ByteSizeLong());
 }
 
-void append_items(std::vector<kv::Stored>&& items, int field, Bytes& out) {
+void append_items(std::vector<kv::MvccKeyValue>&& items, int field, Bytes& out) {
   mvccpb::KeyValue message;
-  for (kv::Stored& item : items) {
+  for (kv::MvccKeyValue& item : items) {
     fill(message, std::move(item));
     out += field_head(field, message.ByteSizeLong());
     message.AppendToString(&out);
@@ -59,9 +59,9 @@ struct SortedKey {
   std::size_t size = 0;  // encoded, with the value
 };
 
-std::int64_t rank_of(const kv::Stored& item, SortedBy order) {
+std::int64_t rank_of(const kv::MvccKeyValue& item, SortedBy order) {
   if (order == SortedBy::writes) return item.writes;
-  return order == SortedBy::created ? item.created.value : item.changed.value;
+  return order == SortedBy::create_revision ? item.create_revision.value : item.mod_revision.value;
 }
 
 struct KeptPage {
@@ -119,8 +119,8 @@ std::size_t size_of(const Layout& layout) {
 // The callbacks of its reads own it.
 class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
  public:
-  LargeAnswer(LargeAnswers shared, std::shared_ptr<Answers> answers, const kv::Operations& request,
-              kv::OperationsResult result, LargeAnswers::Shape shape)
+  LargeAnswer(LargeAnswers shared, std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result,
+              LargeAnswers::Shape shape)
       : shared_(std::move(shared)),
         answers_(std::move(answers)),
         result_(std::move(result)),
@@ -136,7 +136,7 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   void remember_keys(kv::RangeResult page);
   void begin_sending();
   [[nodiscard]] Layout layout_of(kv::OperationResult& result, bool is_outermost);
-  [[nodiscard]] Layout layout_of(kv::OperationsResult& result, bool is_outermost);
+  [[nodiscard]] Layout layout_of(kv::TxnResult& result, bool is_outermost);
   void send_next();
   void send_kept();
   void send_sorted();
@@ -146,7 +146,7 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
 
   const LargeAnswers shared_;
   const std::shared_ptr<Answers> answers_;
-  kv::OperationsResult result_;
+  kv::TxnResult result_;
   const LargeAnswers::Shape shape_;
   const bool has_written_;
   std::vector<List> lists_;
@@ -191,7 +191,7 @@ void LargeAnswer::measure(kv::RangeResult page) {
   list.has_more = page.has_more;
   if (!list.is_kept) {
     mvccpb::KeyValue scratch;
-    for (kv::Stored& item : page.items) list.size += encoded_size(std::move(item), scratch);
+    for (kv::MvccKeyValue& item : page.items) list.size += encoded_size(std::move(item), scratch);
     return;
   }
   Bytes encoded;
@@ -207,14 +207,14 @@ void LargeAnswer::measure(kv::RangeResult page) {
 void LargeAnswer::remember_keys(kv::RangeResult page) {
   List& list = lists_[at_];
   std::size_t bytes = 0;
-  for (const kv::Stored& item : page.items) bytes += sizeof(SortedKey) + item.key.size();
+  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof(SortedKey) + item.key.size();
   list.shares_of_keys.push_back(shared_.sorted_bytes.take(bytes));
   if (list.shares_of_keys.back() == nullptr) {
     return fail({.code = Status::Code::resource_exhausted,
                  .text = "this node sorts too many keys now: read fewer, or read them in the order of the keys"});
   }
   mvccpb::KeyValue scratch;
-  for (kv::Stored& item : page.items) {
+  for (kv::MvccKeyValue& item : page.items) {
     list.keys.push_back({.key = item.key, .rank = rank_of(item, list.bulk.range.sorted_by)});
     list.keys.back().size = encoded_size(std::move(item), scratch);
   }
@@ -223,7 +223,7 @@ void LargeAnswer::remember_keys(kv::RangeResult page) {
 // --- the layout ---
 
 Layout LargeAnswer::layout_of(kv::OperationResult& result, bool is_outermost) {
-  if (auto* inner = std::get_if<kv::OperationsResult>(&result.what)) return layout_of(*inner, is_outermost);
+  if (auto* inner = std::get_if<kv::TxnResult>(&result.what)) return layout_of(*inner, is_outermost);
   List* const list = at_ < lists_.size() && lists_[at_].bulk.result == &result ? &lists_[at_++] : nullptr;
   Layout layout;
   const auto add = [&](auto response, auto& from) {
@@ -243,7 +243,7 @@ Layout LargeAnswer::layout_of(kv::OperationResult& result, bool is_outermost) {
   return layout;
 }
 
-Layout LargeAnswer::layout_of(kv::OperationsResult& result, bool is_outermost) {
+Layout LargeAnswer::layout_of(kv::TxnResult& result, bool is_outermost) {
   // In the order of the alternatives of kv::OperationResult.
   constexpr std::array<int, 4> fields = {
       pb::ResponseOp::kResponseRangeFieldNumber, pb::ResponseOp::kResponsePutFieldNumber,
@@ -315,7 +315,7 @@ void LargeAnswer::send_kept() {
 void LargeAnswer::send_sorted() {
   List& list = lists_[at_];
   if (list.keys.empty()) return end_list();
-  kv::Operations page;
+  kv::Txn page;
   for (std::size_t bytes = 0; !list.keys.empty() && bytes < range_page_bytes && page.then.size() < keys_per_page_max;
        list.keys.pop_front()) {
     bytes += list.keys.front().size;
@@ -367,7 +367,7 @@ void LargeAnswer::fail(Status why) {
 
 }  // namespace
 
-void LargeAnswers::send(std::shared_ptr<Answers> answers, const kv::Operations& request, kv::OperationsResult result,
+void LargeAnswers::send(std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result,
                         Shape shape) const {
   answers->set_drained([&paged = reads] { paged.resume(); });
   std::make_shared<LargeAnswer>(*this, std::move(answers), request, std::move(result), shape)->measure_next();

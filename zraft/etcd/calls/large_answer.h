@@ -22,10 +22,9 @@ struct LargeAnswers {
   enum class Shape : std::uint8_t { transaction, only_operation };  // whose response the client gets
 
   // Sends the answer and ends the call. `result`: that of without_bulk(request). A range may have its first page.
-  void send(std::shared_ptr<Answers> answers, const kv::Operations& request, kv::OperationsResult result,
-            Shape shape) const;
+  void send(std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result, Shape shape) const;
 
-  Group& group;
+  GroupClient& group;
   PagedReads& reads;
   Allowance kept_bytes;    // of pages; above it, they are read again
   Allowance sorted_bytes;  // of keys; above it, the request is refused

@@ -29,7 +29,7 @@ const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
 
-void grant(Group& group, const pb::LeaseGrantRequest& request, const Reply<pb::LeaseGrantResponse>& reply) {
+void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply<pb::LeaseGrantResponse>& reply) {
   if (request.ttl() > seconds_max) return reply.refuse(statuses::lease_too_long);
   if (!kv::has_own_number(request.id())) return reply.refuse(reserved_id);
   const std::int64_t id = request.id() == 0 ? group.draw_lease() : request.id();
@@ -46,15 +46,15 @@ void grant(Group& group, const pb::LeaseGrantRequest& request, const Reply<pb::L
   });
 }
 
-// Operations that need the same rights as these keys of a lease.
+// A Txn that needs the same rights as these keys of a lease.
 template <class Operation>
-kv::Operations all_of(const auto& keys) {
-  kv::Operations operations;
+kv::Txn all_of(const auto& keys) {
+  kv::Txn operations;
   for (const Bytes& key : keys) operations.then.push_back({Operation{.keys = {.key = key}}});
   return operations;
 }
 
-void revoke_allowed(Group& group, std::int64_t lease, Group::Audited audited,
+void revoke_allowed(GroupClient& group, std::int64_t lease, GroupClient::Audited audited,
                     const Reply<pb::LeaseRevokeResponse>& reply) {
   group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
     if (!outcome) return reply.refuse(outcome.error());
@@ -68,7 +68,7 @@ void revoke_allowed(Group& group, std::int64_t lease, Group::Audited audited,
 
 // The client must be allowed to delete the keys that end with the lease. Whoever adds another one meanwhile has left it
 // to the owner of the lease when it ends.
-void revoke(Group& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
+void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
   const std::int64_t id = request.id();
   if (reply.caller()->client() == nullptr) return revoke_allowed(group, id, nullptr, reply);
   group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply](const auto& read) {
@@ -77,7 +77,7 @@ void revoke(Group& group, const pb::LeaseRevokeRequest& request, const Reply<pb:
     const kv::RevisionCommand wanted =
         all_of<kv::DeleteOperation>(found == nullptr ? std::vector<Bytes>() : found->keys);
     group.check(reply.caller(), net::Propose{group.options().name, encode(wanted)},
-                [&group, id, reply](Result<Group::Audited> may) {
+                [&group, id, reply](Result<GroupClient::Audited> may) {
                   if (!may) return reply.refuse(status_of(may.error()));
                   revoke_allowed(group, id, std::move(*may), reply);
                 });
@@ -85,16 +85,16 @@ void revoke(Group& group, const pb::LeaseRevokeRequest& request, const Reply<pb:
 }
 
 // The client must be allowed to read the keys in the answer.
-void tell_time_to_live(Group& group, pb::LeaseTimeToLiveResponse answer,
+void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const kv::RevisionQuery wanted = all_of<kv::RangeOperation>(answer.keys());
   group.check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
-              [answer = std::move(answer), reply](const Result<Group::Audited>& may) {
+              [answer = std::move(answer), reply](const Result<GroupClient::Audited>& may) {
                 may ? reply(answer) : reply.refuse(status_of(may.error()));
               });
 }
 
-void time_to_live(Group& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
+void time_to_live(GroupClient& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const std::int64_t id = request.id();
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
@@ -122,7 +122,7 @@ struct LeaseList {
 };
 
 // Reads the leases in pages, by their last renewal.
-void list(Group& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
+void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
           const Reply<pb::LeaseLeasesResponse>& reply) {
   group.read_newest(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
     if (!read) return reply.refuse(read.error());
@@ -139,7 +139,7 @@ void list(Group& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
 
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(Group& group, LeaseClock& clock, Allowance renewals, std::shared_ptr<Answers> answers)
+  KeepAliveCall(GroupClient& group, LeaseClock& clock, Allowance renewals, std::shared_ptr<Answers> answers)
       : group_(group), clock_(clock), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
@@ -175,7 +175,7 @@ class KeepAliveCall final : public Call {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());
     group_.check(answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
-                 [this, life = lifetime_.watch(), renewals](const Result<Group::Audited>& may) {
+                 [this, life = lifetime_.watch(), renewals](const Result<GroupClient::Audited>& may) {
                    if (life.is_over()) return;
                    may ? admit(renewals) : answers_->finish(status_of(may.error()));
                  });
@@ -206,7 +206,7 @@ class KeepAliveCall final : public Call {
     });
   }
 
-  Group& group_;
+  GroupClient& group_;
   LeaseClock& clock_;
   const Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
@@ -219,7 +219,7 @@ class KeepAliveCall final : public Call {
 
 }  // namespace
 
-void add_lease_calls(Methods& methods, Group& group, LeaseClock& clock, std::size_t renewals_max) {
+void add_lease_calls(Methods& methods, GroupClient& group, LeaseClock& clock, std::size_t renewals_max) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(
       methods, "/etcdserverpb.Lease/LeaseGrant",
       [&group](const auto& request, const auto& reply) { grant(group, request, reply); });

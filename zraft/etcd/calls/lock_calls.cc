@@ -26,7 +26,7 @@ const Status is_not_leader{Status::Code::unknown, "election: not leader"};
 const Status no_leader_given{Status::Code::unknown, "\"leader\" field must be provided"};
 
 template <class Answer>
-void complete(Answer& answer, const Group& group, kv::Revision revision) {
+void complete(Answer& answer, const GroupClient& group, kv::Revision revision) {
   answer.mutable_header()->set_revision(revision.value);
   group.complete(*answer.mutable_header());
 }
@@ -41,12 +41,13 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   elections::LeaderKey& leader = *answer.mutable_leader();
   leader.set_name(name);
   leader.set_key(std::move(place.key));
-  leader.set_rev(place.created.value);
+  leader.set_rev(place.create_revision.value);
   leader.set_lease(place.lease);
 }
 
 // A call that waits may outlast its token. Its user needs the right all the time.
-void prove_user(Group& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call, node::Task then) {
+void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
+                node::Task then) {
   if (answers->token().empty()) return then();
   group.admit(*answers, {.rank = kv::Needs::Rank::current_user},
               [answers, life = call.watch(), then = std::move(then)](const auto& admitted) mutable {
@@ -61,7 +62,7 @@ void prove_user(Group& group, const std::shared_ptr<Answers>& answers, const nod
 template <class Request, class Answer>
 class QueueCall final : public Call {
  public:
-  QueueCall(Group& group, WatchHub& hub, std::shared_ptr<Answers> answers)
+  QueueCall(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& message) override {
@@ -70,19 +71,20 @@ class QueueCall final : public Call {
 
  private:
   void queue(const Request& request) {
-    candidate_.emplace(group_, hub_, answers_,
-                       Candidate::Wanted{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
-                       [this, name = request.name()](std::expected<Candidate::Won, Status> won) {
-                         if (!won) return answers_->finish(won.error());
-                         Answer answer;
-                         complete(answer, group_, won->revision);
-                         fill_place(answer, name, std::move(won->place));
-                         answers_->send(answer);
-                         answers_->finish({});
-                       });
+    candidate_.emplace(
+        group_, hub_, answers_,
+        Candidate::Campaign{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
+        [this, name = request.name()](std::expected<Candidate::Won, Status> won) {
+          if (!won) return answers_->finish(won.error());
+          Answer answer;
+          complete(answer, group_, won->revision);
+          fill_place(answer, name, std::move(won->place));
+          answers_->send(answer);
+          answers_->finish({});
+        });
   }
 
-  Group& group_;
+  GroupClient& group_;
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
   std::optional<Candidate> candidate_;
@@ -91,11 +93,11 @@ class QueueCall final : public Call {
 
 // Writes the operations. `refusal`: the answer if their condition does not hold; ok: it does not matter.
 template <class Answer>
-void write(Group& group, const kv::Operations& operations, const Status& refusal, const Reply<Answer>& reply) {
+void write(GroupClient& group, const kv::Txn& operations, const Status& refusal, const Reply<Answer>& reply) {
   group.write(reply.caller(), operations, [&group, refusal, reply](const auto& outcome) {
     if (!outcome) return reply.refuse(outcome.error());
     if (const auto* refused = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(refusal_of(*refused));
-    const auto& result = std::get<kv::OperationsResult>(*outcome);
+    const auto& result = std::get<kv::TxnResult>(*outcome);
     if (!result.has_held && refusal.code != Status::Code::ok) return reply.refuse(refusal);
     Answer answer;
     complete(answer, group, result.revision);
@@ -103,12 +105,12 @@ void write(Group& group, const kv::Operations& operations, const Status& refusal
   });
 }
 
-void unlock(Group& group, const locks::UnlockRequest& request, const Reply<locks::UnlockResponse>& reply) {
+void unlock(GroupClient& group, const locks::UnlockRequest& request, const Reply<locks::UnlockResponse>& reply) {
   if (request.key().empty()) return reply.refuse({Status::Code::unknown, statuses::no_key.text});
   write(group, only(kv::DeleteOperation{.keys = {.key = request.key()}}), {}, reply);
 }
 
-void proclaim(Group& group, const elections::ProclaimRequest& request,
+void proclaim(GroupClient& group, const elections::ProclaimRequest& request,
               const Reply<elections::ProclaimResponse>& reply) {
   if (!request.has_leader()) return reply.refuse(no_leader_given);
   const elections::LeaderKey& leader = request.leader();
@@ -116,7 +118,8 @@ void proclaim(Group& group, const elections::ProclaimRequest& request,
   write(group, if_created(leader.key(), leader.rev(), put), is_not_leader, reply);
 }
 
-void resign(Group& group, const elections::ResignRequest& request, const Reply<elections::ResignResponse>& reply) {
+void resign(GroupClient& group, const elections::ResignRequest& request,
+            const Reply<elections::ResignResponse>& reply) {
   if (!request.has_leader()) return reply.refuse(no_leader_given);
   const elections::LeaderKey& leader = request.leader();
   const kv::DeleteOperation deletion{.keys = {.key = leader.key()}};
@@ -125,24 +128,25 @@ void resign(Group& group, const elections::ResignRequest& request, const Reply<e
 
 // Passes the key of the leader to `then`. Null: the answer is `why` instead. Without a leader there is no item.
 using LeaderRead = std::move_only_function<void(kv::RangeResult* found, const Status& why)>;
-void read_leader(Group& group, const Answers* caller, const Bytes& name, LeaderRead then) {
+void read_leader(GroupClient& group, const Answers* caller, const Bytes& name, LeaderRead then) {
   const kv::RangeOperation range{
-      .keys = keys_of_candidates(name), .limit = 1, .sorted_by = kv::RangeOperation::SortedBy::created};
+      .keys = keys_of_candidates(name), .limit = 1, .sorted_by = kv::RangeOperation::SortedBy::create_revision};
   group.read(caller, only(range), [then = std::move(then)](auto answer) mutable {
     if (!answer) return then(nullptr, answer.error());
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return then(nullptr, refusal_of(*refusal));
-    then(&std::get<kv::RangeResult>(std::get<kv::OperationsResult>(*answer).results.at(0).what), {});
+    then(&std::get<kv::RangeResult>(std::get<kv::TxnResult>(*answer).results.at(0).what), {});
   });
 }
 
-elections::LeaderResponse leader_response(const Group& group, kv::RangeResult& found) {
+elections::LeaderResponse leader_response(const GroupClient& group, kv::RangeResult& found) {
   elections::LeaderResponse answer;
   complete(answer, group, found.revision);
   fill(*answer.mutable_kv(), std::move(found.items.front()));
   return answer;
 }
 
-void leader(Group& group, const elections::LeaderRequest& request, const Reply<elections::LeaderResponse>& reply) {
+void leader(GroupClient& group, const elections::LeaderRequest& request,
+            const Reply<elections::LeaderResponse>& reply) {
   read_leader(group, reply.caller(), request.name(), [&group, reply](kv::RangeResult* found, const Status& why) {
     if (found == nullptr) return reply.refuse(why);
     found->items.empty() ? reply.refuse(nobody_leads) : reply(leader_response(group, *found));
@@ -153,7 +157,7 @@ void leader(Group& group, const elections::LeaderRequest& request, const Reply<e
 // one.
 class ObserveCall final : public Call {
  public:
-  ObserveCall(Group& group, WatchHub& hub, std::shared_ptr<Answers> answers)
+  ObserveCall(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& message) override {
@@ -173,15 +177,15 @@ class ObserveCall final : public Call {
                   if (life.is_over()) return;
                   if (found == nullptr) return answers_->finish(why);
                   const kv::Revision seen = found->revision;
-                  if (!found->items.empty() && told_ != found->items.front().changed) {
-                    told_ = found->items.front().changed;
+                  if (!found->items.empty() && told_ != found->items.front().mod_revision) {
+                    told_ = found->items.front().mod_revision;
                     answers_->send(leader_response(group_, *found));
                   }
                   next_change_.emplace(group_, hub_, keys_of_candidates(name_), seen, [this] { look(); });
                 });
   }
 
-  Group& group_;
+  GroupClient& group_;
   WatchHub& hub_;
   const std::shared_ptr<Answers> answers_;
   Bytes name_;
@@ -192,7 +196,7 @@ class ObserveCall final : public Call {
 };
 
 template <class Request, class Answer>
-void add_queue_call(Methods& methods, const std::string& name, Group& group, WatchHub& hub) {
+void add_queue_call(Methods& methods, const std::string& name, GroupClient& group, WatchHub& hub) {
   methods.emplace(name, Method{.request = std::make_unique<Request>(),
                                .answer = std::make_unique<Answer>(),
                                .begin = [&group, &hub](std::shared_ptr<Answers> answers) -> std::unique_ptr<Call> {
@@ -202,7 +206,7 @@ void add_queue_call(Methods& methods, const std::string& name, Group& group, Wat
 
 }  // namespace
 
-void add_lock_calls(Methods& methods, Group& group, WatchHub& hub) {
+void add_lock_calls(Methods& methods, GroupClient& group, WatchHub& hub) {
   const auto with = [&group](auto serve) {
     return [&group, serve](const auto& request, const auto& reply) { serve(group, request, reply); };
   };

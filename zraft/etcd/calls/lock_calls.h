@@ -9,6 +9,6 @@
 namespace zraft::etcd {
 
 // Requires: the group and the hub outlive the methods and their calls.
-void add_lock_calls(Methods& methods, Group& group, WatchHub& hub);
+void add_lock_calls(Methods& methods, GroupClient& group, WatchHub& hub);
 
 }  // namespace zraft::etcd

@@ -18,7 +18,7 @@ namespace pb = ::etcdserverpb;
 
 // What the calls share.
 struct Roster {
-  Group& group;
+  GroupClient& group;
   ClientUrls& urls;
   ChangeRules rules;
 };
@@ -69,12 +69,12 @@ void member_list(const Roster& roster, const pb::MemberListRequest& request,
 }
 
 template <class Answer>
-void change_allowed(Roster roster, const Change& change, Group::Audited audited, const Answer& answer,
+void change_allowed(Roster roster, const Change& change, GroupClient::Audited audited, const Answer& answer,
                     const Reply<Answer>& reply) {
-  Group& group = roster.group;
+  GroupClient& group = roster.group;
   roster.rules.here = group.member();
   MembershipEdit edit{.address = group.options().own_address,
-                      .deadline = std::min(group.loop().now() + Group::request_time, reply.caller()->deadline()),
+                      .deadline = std::min(group.loop().now() + GroupClient::request_time, reply.caller()->deadline()),
                       .change = [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
                         const bool has_left = reply.caller()->has_call_ended();
                         return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
@@ -92,7 +92,7 @@ void change_members(const Roster& roster, const Change& change, const Answer& an
     const net::PeerStatus& here = roster.group.member();
     roster.group.check(reply.caller(),
                        net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership},
-                       [roster, change, answer, reply](Result<Group::Audited> may) {
+                       [roster, change, answer, reply](Result<GroupClient::Audited> may) {
                          if (!may) return reply.refuse(status_of(may.error()));
                          change_allowed(roster, change, std::move(*may), answer, reply);
                        });
@@ -145,7 +145,7 @@ void add_call(Methods& methods, const std::string& name, const Roster& roster,
 
 }  // namespace
 
-void add_member_calls(Methods& methods, Group& group, ClientUrls& urls, const ClusterSettings& settings) {
+void add_member_calls(Methods& methods, GroupClient& group, ClientUrls& urls, const ClusterSettings& settings) {
   const Roster roster{.group = group,
                       .urls = urls,
                       .rules = {.is_strict = settings.has_strict_changes, .learners_max = settings.learners_max}};

@@ -23,14 +23,14 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 
 // A status has only the text of a problem (host::Group::problem). A damaged log is no alarm: a liveness probe would
 // stop the node, which could not start again.
-Health::Alarm alarm_of(const Group& group) {
+Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.has_member()) return Health::Alarm::none;
   const std::string& problem = group.member().problem;
   if (problem.contains(" have different data")) return Health::Alarm::corrupt;
   return problem.contains(" log is full") || !group.alarms().empty() ? Health::Alarm::no_space : Health::Alarm::none;
 }
 
-NodeHealth::NodeHealth(Group& group) : group_(group) {
+NodeHealth::NodeHealth(GroupClient& group) : group_(group) {
   group_.loop().post([this, life = lifetime_.watch()] {
     if (!life.is_over()) look();
   });
@@ -64,13 +64,13 @@ Health NodeHealth::now() {
   return health;
 }
 
-// Group::read() would begin the history, and ask the leader if the member fails.
+// GroupClient::read() would begin the history, and ask the leader if the member fails.
 void NodeHealth::confirm(std::move_only_function<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,
                   .consistency = net::Consistency::follower,
                   .data = encode(kv::RevisionQuery(kv::ReadOverview{}))};
-  group_.client().ask(group_.options().own_address, std::move(read), group_.loop().now() + Group::request_time,
+  group_.client().ask(group_.options().own_address, std::move(read), group_.loop().now() + GroupClient::request_time,
                       [this, life = lifetime_.watch(), then = std::move(then)](const net::Reply& reply) mutable {
                         if (life.is_over()) return;
                         Health health = now();

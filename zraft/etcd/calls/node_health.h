@@ -4,18 +4,18 @@
 // the list of alarms all show this one.
 #pragma once
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/probes.h"
 
 namespace zraft::etcd {
 
 // Of the member on this node.
-[[nodiscard]] Health::Alarm alarm_of(const Group& group);
+[[nodiscard]] Health::Alarm alarm_of(const GroupClient& group);
 
 class NodeHealth {
  public:
   // Requires: the group outlives it.
-  explicit NodeHealth(Group& group);
+  explicit NodeHealth(GroupClient& group);
 
   [[nodiscard]] Health now();
   // The same after the member has served a linearizable read, or has failed to. A node that is cut off still knows a
@@ -25,7 +25,7 @@ class NodeHealth {
  private:
   void look();
 
-  Group& group_;
+  GroupClient& group_;
   raft::NodeId caught_up_;  // the member here, once it has known a leader and had its state
   node::Lifetime lifetime_;
 };

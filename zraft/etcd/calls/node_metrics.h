@@ -22,7 +22,7 @@ class NodeMetrics {
   using Then = std::move_only_function<void(std::string page)>;
 
   // Requires: the first three outlive it.
-  NodeMetrics(host::EmbeddedAccess& access, Group& group, NodeHealth& health, const Methods& methods)
+  NodeMetrics(host::EmbeddedAccess& access, GroupClient& group, NodeHealth& health, const Methods& methods)
       : access_(access), group_(group), health_(health), methods_(counted_methods(methods)) {}
 
   // Calls `then` within seconds, also if the loop of the member is stalled.
@@ -36,7 +36,7 @@ class NodeMetrics {
   void ping(const std::string& address, std::function<void(Duration)> then);
 
   host::EmbeddedAccess& access_;
-  Group& group_;
+  GroupClient& group_;
   NodeHealth& health_;
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();

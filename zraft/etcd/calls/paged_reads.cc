@@ -16,10 +16,10 @@ namespace {
 constexpr std::size_t pages_in_flight_max = 4;
 constexpr Duration room_pause = Duration::milliseconds(10);  // the port does not tell when it has room again
 
-std::expected<kv::OperationsResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
+std::expected<kv::TxnResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
   if (!answer) return std::unexpected(std::move(answer.error()));
   if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return std::unexpected(status_of(*refusal));
-  return std::get<kv::OperationsResult>(std::move(*answer));
+  return std::get<kv::TxnResult>(std::move(*answer));
 }
 
 }  // namespace
@@ -32,7 +32,7 @@ void continue_after(const kv::RangeResult& page, kv::RangeOperation& range) {
 }
 
 void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-                      Group::Then<kv::Revision> then, Pace pace) {
+                      GroupClient::Then<kv::Revision> then, Pace pace) {
   range.revision = std::max<kv::Revision>(range.revision, 0);
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
   auto read = std::make_unique<Read>(Read{.caller = std::move(caller),
@@ -55,7 +55,7 @@ void PagedReads::read_rest(std::unique_ptr<Read> read) {
             [this, read = std::move(read)](auto result) mutable { take_page(std::move(read), std::move(result)); });
 }
 
-void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::OperationsResult, Status> result) {
+void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::TxnResult, Status> result) {
   if (!result) return read->then(std::unexpected(std::move(result.error())));
   auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
   if (read->revision == 0) read->revision = page.revision;
@@ -65,8 +65,8 @@ void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::Operati
   is_cut ? read_rest(std::move(read)) : read->then(read->revision);
 }
 
-void PagedReads::read_page(std::shared_ptr<const Answers> caller, kv::Operations page, Pace pace,
-                           Group::Then<kv::OperationsResult> then) {
+void PagedReads::read_page(std::shared_ptr<const Answers> caller, kv::Txn page, Pace pace,
+                           GroupClient::Then<kv::TxnResult> then) {
   waiting_.push_back({.caller = std::move(caller), .page = std::move(page), .pace = pace, .then = std::move(then)});
   resume();
 }
@@ -79,7 +79,7 @@ void PagedReads::await_client(std::shared_ptr<const Answers> caller, node::Task 
 
 // A callback may add to `waiting_`, so the pages leave it before the first one starts.
 void PagedReads::resume() {
-  std::list<Waiting> ready;
+  std::list<QueuedRead> ready;
   for (auto next = waiting_.begin(); next != waiting_.end() && in_flight_ < pages_in_flight_max;) {
     const auto at = next++;
     const Answers& caller = *at->caller;
@@ -89,7 +89,7 @@ void PagedReads::resume() {
     ready.splice(ready.end(), waiting_, at);
     ++in_flight_;
   }
-  for (Waiting& waiting : ready) start(std::move(waiting));
+  for (QueuedRead& waiting : ready) start(std::move(waiting));
   if (waiting_.empty() || std::exchange(has_timer_, true)) return;
   group_.loop().wake_at(group_.loop().now() + room_pause, [this, life = lifetime_.watch()] {
     if (life.is_over()) return;
@@ -98,7 +98,7 @@ void PagedReads::resume() {
   });
 }
 
-void PagedReads::start(Waiting waiting) {
+void PagedReads::start(QueuedRead waiting) {
   auto then = [this, life = lifetime_.watch(),
                done = std::move(waiting.then)](std::expected<kv::RevisionAnswer, Status> answer) mutable {
     if (life.is_over()) return;
@@ -111,7 +111,7 @@ void PagedReads::start(Waiting waiting) {
     return group_.read_here(waiting.caller.get(), std::move(waiting.page), std::move(then));
   }
   group_.loop().post([has_ended, then = std::move(then)]() mutable {
-    if (!has_ended) return then(kv::OperationsResult{});
+    if (!has_ended) return then(kv::TxnResult{});
     then(std::unexpected(Status{.code = Status::Code::cancelled, .text = "the client has left"}));
   });
 }

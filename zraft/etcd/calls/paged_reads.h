@@ -11,7 +11,7 @@
 #include <list>
 #include <memory>
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 
@@ -24,16 +24,15 @@ class PagedReads {
  public:
   enum class Pace : std::uint8_t { of_store, of_client };
 
-  explicit PagedReads(Group& group) : group_(group) {}
+  explicit PagedReads(GroupClient& group) : group_(group) {}
 
   // `take` gets each page. `then` gets the revision of the store at the first one, or `cancelled` if the call has
   // ended.
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-            Group::Then<kv::Revision> then, Pace pace = Pace::of_store);
+            GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
   // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status.
-  void read_page(std::shared_ptr<const Answers> caller, kv::Operations page, Pace pace,
-                 Group::Then<kv::OperationsResult> then);
+  void read_page(std::shared_ptr<const Answers> caller, kv::Txn page, Pace pace, GroupClient::Then<kv::TxnResult> then);
   // Calls `then` in a task of its own, when the client can take another page. Not if the call ends first.
   void await_client(std::shared_ptr<const Answers> caller, node::Task then);
   // Starts the pages that need not wait any more. Call it when a client has taken its answers.
@@ -45,22 +44,22 @@ class PagedReads {
     kv::RangeOperation range;  // the rest
     Pace pace = Pace::of_store;
     Take take;
-    Group::Then<kv::Revision> then;
+    GroupClient::Then<kv::Revision> then;
     kv::Revision revision = 0;
   };
-  struct Waiting {
+  struct QueuedRead {
     std::shared_ptr<const Answers> caller;
-    kv::Operations page;  // without operations: nothing is read
+    kv::Txn page;  // without operations: nothing is read
     Pace pace = Pace::of_store;
-    Group::Then<kv::OperationsResult> then;
+    GroupClient::Then<kv::TxnResult> then;
   };
 
   void read_rest(std::unique_ptr<Read> read);
-  void take_page(std::unique_ptr<Read> read, std::expected<kv::OperationsResult, Status> result);
-  void start(Waiting waiting);
+  void take_page(std::unique_ptr<Read> read, std::expected<kv::TxnResult, Status> result);
+  void start(QueuedRead waiting);
 
-  Group& group_;
-  std::list<Waiting> waiting_;  // oldest first
+  GroupClient& group_;
+  std::list<QueuedRead> waiting_;  // oldest first
   std::size_t in_flight_ = 0;
   bool has_timer_ = false;
   node::Lifetime lifetime_;

@@ -23,15 +23,15 @@ Status check_order(const kv::RangeOperation& range, const pb::RangeRequest& requ
   if (!is_by_key) {
     return {.code = Status::Code::unimplemented, .text = "RangeStream does not support custom sort orders"};
   }
-  const bool has_filter =
-      range.changed_min != 0 || range.changed_max != 0 || range.created_min != 0 || range.created_max != 0;
+  const bool has_filter = range.min_mod_revision != 0 || range.max_mod_revision != 0 ||
+                          range.min_create_revision != 0 || range.max_create_revision != 0;
   if (has_filter) return {.code = Status::Code::unimplemented, .text = "RangeStream does not support revision filters"};
   return {};
 }
 
 // The pages of the store are the parts. Only the first one has the count.
-void send_parts(Group& group, PagedReads& reads, const std::shared_ptr<Answers>& answers, kv::RangeOperation range,
-                bool is_stale) {
+void send_parts(GroupClient& group, PagedReads& reads, const std::shared_ptr<Answers>& answers,
+                kv::RangeOperation range, bool is_stale) {
   auto take = [&group, answers, first = std::optional<kv::RangeResult>()](kv::RangeResult page) mutable {
     if (!first) first = {.revision = page.revision, .count = page.count};
     const bool is_last = !page.is_cut;
@@ -52,7 +52,7 @@ void send_parts(Group& group, PagedReads& reads, const std::shared_ptr<Answers>&
 
 class RangeStreamCall final : public Call {
  public:
-  RangeStreamCall(Group& group, PagedReads& reads, std::shared_ptr<Answers> answers)
+  RangeStreamCall(GroupClient& group, PagedReads& reads, std::shared_ptr<Answers> answers)
       : group_(group), reads_(reads), answers_(std::move(answers)) {}
   ~RangeStreamCall() override { answers_->end_call(); }
   RangeStreamCall(const RangeStreamCall&) = delete;
@@ -70,14 +70,14 @@ class RangeStreamCall final : public Call {
   void on_drained() override { reads_.resume(); }
 
  private:
-  Group& group_;
+  GroupClient& group_;
   PagedReads& reads_;
   const std::shared_ptr<Answers> answers_;
 };
 
 }  // namespace
 
-void add_range_stream(Methods& methods, Group& group, PagedReads& reads) {
+void add_range_stream(Methods& methods, GroupClient& group, PagedReads& reads) {
   add_answer_stream<pb::RangeRequest, pb::RangeStreamResponse>(
       methods, "/etcdserverpb.KV/RangeStream",
       [&group, &reads](auto answers) { return std::make_unique<RangeStreamCall>(group, reads, std::move(answers)); });

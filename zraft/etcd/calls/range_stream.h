@@ -10,6 +10,6 @@
 namespace zraft::etcd {
 
 // Requires: the group outlives the methods and their calls.
-void add_range_stream(Methods& methods, Group& group, PagedReads& reads);
+void add_range_stream(Methods& methods, GroupClient& group, PagedReads& reads);
 
 }  // namespace zraft::etcd

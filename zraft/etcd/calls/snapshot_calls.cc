@@ -53,7 +53,7 @@ Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
 
 class SnapshotCall final : public Call {
  public:
-  SnapshotCall(Group& group, std::shared_ptr<Answers> answers, Allowance snapshots)
+  SnapshotCall(GroupClient& group, std::shared_ptr<Answers> answers, Allowance snapshots)
       : group_(group), answers_(std::move(answers)), snapshots_(std::move(snapshots)) {}
 
   void on_message(const google::protobuf::Message& request) override;
@@ -64,7 +64,7 @@ class SnapshotCall final : public Call {
  private:
   // A key and its place in the file.
   struct Place {
-    kv::Revision changed;
+    kv::Revision mod_revision;
     std::uint32_t number;  // among the changes of this revision
     std::uint32_t size;    // of the record
     Bytes key;
@@ -74,7 +74,7 @@ class SnapshotCall final : public Call {
   void ask_leader();
   void ask_member();
   void begin_at(kv::Revision revision);
-  [[nodiscard]] Bytes record_of(kv::Stored&& item);
+  [[nodiscard]] Bytes record_of(kv::MvccKeyValue&& item);
   void read_leases(kv::Renewal after);
   void read_keys(Bytes from);
   void plan();
@@ -89,7 +89,7 @@ class SnapshotCall final : public Call {
   template <class Answer, class Then>
   void read(const Answers* caller, const kv::RevisionQuery& query, Then then);
 
-  Group& group_;
+  GroupClient& group_;
   const std::shared_ptr<Answers> answers_;
   const Allowance snapshots_;
   Allowance::Share share_;
@@ -170,7 +170,7 @@ void SnapshotCall::begin_at(kv::Revision revision) {
 // etcd never deletes a key whose lease is not in the file. So the first reading of a key adds a lease if its owner is
 //   1. a session, whose id a lease of a client may have as well, or
 //   2. a lease that has ended between the revision of the snapshot and the reading of the leases.
-Bytes SnapshotCall::record_of(kv::Stored&& item) {
+Bytes SnapshotCall::record_of(kv::MvccKeyValue&& item) {
   const std::uint64_t owner = item.owner;
   mvccpb::KeyValue record;
   fill(record, std::move(item));
@@ -198,10 +198,10 @@ void SnapshotCall::read_keys(Bytes from) {
                                  .revision = revision_,
                                  .without_count = true,
                                  .page_bytes = read_bytes_max};
-  read<kv::OperationsResult>(answers_.get(), only(range), [this](kv::OperationsResult result) {
+  read<kv::TxnResult>(answers_.get(), only(range), [this](kv::TxnResult result) {
     auto& page = std::get<kv::RangeResult>(result.results.at(0).what);
-    for (kv::Stored& item : page.items) {
-      Place place{.changed = item.changed, .number = 0, .size = 0, .key = item.key};
+    for (kv::MvccKeyValue& item : page.items) {
+      Place place{.mod_revision = item.mod_revision, .number = 0, .size = 0, .key = item.key};
       place.size = static_cast<std::uint32_t>(record_of(std::move(item)).size());
       places_.push_back(std::move(place));
     }
@@ -212,9 +212,10 @@ void SnapshotCall::read_keys(Bytes from) {
 // Everything before the keys is small, and sent at once. A million keys need about 0.2 s here, in which this node
 // answers no other client of etcd.
 void SnapshotCall::plan() {
-  std::ranges::sort(places_, {}, [](const Place& place) { return std::pair(place.changed, BytesView(place.key)); });
+  std::ranges::sort(places_, {},
+                    [](const Place& place) { return std::pair(place.mod_revision, BytesView(place.key)); });
   for (std::size_t at = 1; at < places_.size(); ++at) {
-    if (places_[at].changed == places_[at - 1].changed) places_[at].number = places_[at - 1].number + 1;
+    if (places_[at].mod_revision == places_[at - 1].mod_revision) places_[at].number = places_[at - 1].number + 1;
   }
   bolt::Buckets small = records_of(accounts_);
   for (const auto& [lease, seconds] : leases_) {
@@ -238,7 +239,7 @@ void SnapshotCall::plan() {
   }
   keys_ = std::make_unique<bolt::Tree>(
       bolt::first_page + pages.size() / bolt::page_size, places_.size(),
-      [this](std::size_t at) { return key_of_change(places_[at].changed, places_[at].number); },
+      [this](std::size_t at) { return key_of_change(places_[at].mod_revision, places_[at].number); },
       [this](std::size_t at) { return change_key_size + places_[at].size; });
   left_ = keys_->end() * bolt::page_size;
   roots["key"] = keys_->root();
@@ -273,20 +274,20 @@ void SnapshotCall::send_more() {
 void SnapshotCall::send_leaves(std::size_t first, std::size_t end) {
   const auto& leaves = keys_->leaves();
   const std::size_t begin = leaves[first].begin;
-  kv::Operations contents;
+  kv::Txn contents;
   for (std::size_t at = begin; at < leaves[end - 1].end; ++at) {
     contents.then.emplace_back().what.emplace<kv::RangeOperation>().keys.key = places_[at].key;
     std::get<kv::RangeOperation>(contents.then.back().what).revision = revision_;
   }
   // The client may read all keys: that was checked above.
-  read<kv::OperationsResult>(nullptr, contents, [this, first, end, begin](kv::OperationsResult found) {
+  read<kv::TxnResult>(nullptr, contents, [this, first, end, begin](kv::TxnResult found) {
     std::vector<bolt::Item> items;
     for (std::size_t at = begin; at < begin + found.results.size(); ++at) {
       auto& stored = std::get<kv::RangeResult>(found.results[at - begin].what).items;
       const Place& place = places_[at];
       Bytes record = stored.empty() ? Bytes() : record_of(std::move(stored.front()));
       if (record.size() != place.size) return refuse(statuses::compacted);
-      items.push_back({.key = key_of_change(place.changed, place.number), .value = std::move(record)});
+      items.push_back({.key = key_of_change(place.mod_revision, place.number), .value = std::move(record)});
     }
     Bytes part;
     for (const auto& leaf : std::span(keys_->leaves()).subspan(first, end - first)) {
@@ -326,7 +327,7 @@ void SnapshotCall::send_end() {
 
 }  // namespace
 
-void add_snapshot_calls(Methods& methods, Group& group) {
+void add_snapshot_calls(Methods& methods, GroupClient& group) {
   add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
       methods, "/etcdserverpb.Maintenance/Snapshot", [&group, snapshots = Allowance(snapshots_max)](auto answers) {
         return std::make_unique<SnapshotCall>(group, std::move(answers), snapshots);

@@ -4,12 +4,12 @@
 // itself would write it, so etcd's tools can check it, and restore it to a cluster of etcd.
 #pragma once
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
 // Requires: the group outlives the methods and their calls.
-void add_snapshot_calls(Methods& methods, Group& group);
+void add_snapshot_calls(Methods& methods, GroupClient& group);
 
 }  // namespace zraft::etcd

@@ -94,9 +94,9 @@ class OneWatch final : public WatchHub::Watcher {
   kv::Revision last_kept_ = 0;     // of its last event
 };
 
-class WatchCall final : public Call, private Group::AccountReader {
+class WatchCall final : public Call, private GroupClient::AccountReader {
  public:
-  WatchCall(Group& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
+  WatchCall(GroupClient& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
     group_.add_reader(*this);
@@ -149,7 +149,7 @@ class WatchCall final : public Call, private Group::AccountReader {
   }
 
  private:
-  struct Waiting {
+  struct QueuedRequest {
     pb::WatchRequest request;
     Allowance::Share share;
     Result<> may = {};
@@ -171,7 +171,7 @@ class WatchCall final : public Call, private Group::AccountReader {
   [[nodiscard]] bool may_watch(const kv::KeyRange& keys) const;
   void on_accounts_changed() override;
   void serve_batch_at(kv::Revision revision);
-  void serve(const Waiting& waiting, kv::Revision revision);
+  void serve(const QueuedRequest& waiting, kv::Revision revision);
   void create(const pb::WatchCreateRequest& request, kv::Revision revision);
   void refuse(const std::string& why, kv::Revision revision);
   void cancel(std::int64_t id, kv::Revision revision);
@@ -181,13 +181,13 @@ class WatchCall final : public Call, private Group::AccountReader {
   void check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then);
   void arm_check();
 
-  Group& group_;
+  GroupClient& group_;
   WatchHub& hub_;
   const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
   Outbox outbox_{*answers_, hub_};
-  std::vector<Waiting> waiting_;
-  std::vector<Waiting> batch_;         // the requests that are served now
+  std::vector<QueuedRequest> waiting_;
+  std::vector<QueuedRequest> batch_;   // the requests that are served now
   std::size_t unchecked_ = 0;          // of these
   bool was_full_ = false;              // so watches may have paused
   std::optional<kv::Revision> asked_;  // by the newest request for progress, until it is answered
@@ -222,7 +222,7 @@ void WatchCall::serve_waiting() {
 }
 
 bool WatchCall::only_cancels() const {
-  return std::ranges::all_of(batch_, [](const Waiting& waiting) { return waiting.request.has_cancel_request(); });
+  return std::ranges::all_of(batch_, [](const QueuedRequest& waiting) { return waiting.request.has_cancel_request(); });
 }
 
 // A cancellation needs no member that answers.
@@ -251,7 +251,7 @@ void WatchCall::read_revision() {
 
 // A watch outlasts its token, as in etcd. It ends when its user loses the right.
 void WatchCall::identify(kv::Revision revision) {
-  const auto creates = [](const Waiting& waiting) { return waiting.request.has_create_request(); };
+  const auto creates = [](const QueuedRequest& waiting) { return waiting.request.has_create_request(); };
   if (std::ranges::none_of(batch_, creates)) return serve_batch_at(revision);
   const kv::Needs needs{.rank = kv::Needs::Rank::current_user};
   group_.admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
@@ -287,7 +287,7 @@ void WatchCall::on_accounts_changed() {
 }
 
 void WatchCall::serve_batch_at(kv::Revision revision) {
-  for (const Waiting& waiting : batch_) {
+  for (const QueuedRequest& waiting : batch_) {
     // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
     if (!waiting.may && waiting.may.error().code != Code::denied) {
       return answers_->finish(status_of(waiting.may.error()));
@@ -297,7 +297,7 @@ void WatchCall::serve_batch_at(kv::Revision revision) {
   serve_waiting();
 }
 
-void WatchCall::serve(const Waiting& waiting, kv::Revision revision) {
+void WatchCall::serve(const QueuedRequest& waiting, kv::Revision revision) {
   const pb::WatchRequest& request = waiting.request;
   if (!waiting.may) return refuse(status_of(waiting.may.error()).text, revision);
   if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id(), revision);
@@ -310,7 +310,7 @@ void WatchCall::check(const kv::KeyRange& keys, std::move_only_function<void(con
   if (answers_->client() == nullptr) return then({});
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
   group_.check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},
-               [life = lifetime_.watch(), then = std::move(then)](const Result<Group::Audited>& may) mutable {
+               [life = lifetime_.watch(), then = std::move(then)](const Result<GroupClient::Audited>& may) mutable {
                  if (!life.is_over()) then(may ? Result<>() : fail(may));
                });
 }
@@ -465,7 +465,7 @@ OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::
 
 bool OneWatch::on_changes(const WatchHub::Part& part) {
   for (const WatchHub::Run& run : part.runs) {
-    const bool is_of_compacted = part.page.changes[run.begin].now.changed == compacted_at_start;
+    const bool is_of_compacted = part.page.changes[run.begin].now.mod_revision == compacted_at_start;
     if (!without_puts_ && !without_deletions_ && !is_fragmented_ && !is_of_compacted) {
       keep(part.page, run);
       continue;
@@ -490,10 +490,10 @@ bool OneWatch::on_changes(const WatchHub::Part& part) {
 
 // Adds the events to the last response, or begins the next fragment with them.
 void OneWatch::keep(const WatchHub::Page& page, WatchHub::Run run) {
-  const bool has_previous = wants_previous_ && page.changes[run.begin].now.changed != compacted_at_start;
+  const bool has_previous = wants_previous_ && page.changes[run.begin].now.mod_revision != compacted_at_start;
   const auto events = EncodedEvents::of(page, has_previous);
   const BytesView bytes = events->bytes(run);
-  last_kept_ = page.changes[run.end - 1].now.changed;
+  last_kept_ = page.changes[run.end - 1].now.mod_revision;
   if (responses_.empty() || (is_fragmented_ && bytes_ + bytes.size() > fragment_bytes_max)) {
     responses_.emplace_back();
     bytes_ = 0;
@@ -529,7 +529,7 @@ void OneWatch::on_failed(const Status& why) {
 
 }  // namespace
 
-void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits) {
+void add_watch_calls(Methods& methods, GroupClient& group, WatchHub& hub, WatchLimits limits) {
   const Allowances allowances{.watches = Allowance(limits.watches_bytes),
                               .requests = Allowance(limits.requests_bytes),
                               .progress_interval = limits.progress_interval};

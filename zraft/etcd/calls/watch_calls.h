@@ -18,6 +18,6 @@ struct WatchLimits {
 };
 
 // Requires: the group and the hub outlive the methods and their calls.
-void add_watch_calls(Methods& methods, Group& group, WatchHub& hub, WatchLimits limits = {});
+void add_watch_calls(Methods& methods, GroupClient& group, WatchHub& hub, WatchLimits limits = {});
 
 }  // namespace zraft::etcd

@@ -25,15 +25,15 @@ class HistorySize {
   HistorySize(kv::Revision compacted, bool is_compaction_done) : compacted_(compacted), is_done_(is_compaction_done) {}
 
   void add(const kv::ChangeOfKey& change) {
-    const kv::Stored& item = change.now;
+    const kv::MvccKeyValue& item = change.now;
     const std::int64_t whole = machines::quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
-    if (item.changed < compacted_) {
+    if (item.mod_revision < compacted_) {
       const std::int64_t kept = change.is_deletion ? 0 : whole;
       bytes_ += kept - (is_done_ ? 0 : std::exchange(newest_[std::hash<Bytes>()(item.key)], kept));
       return;
     }
     const std::int64_t of_any_key = machines::quota_bytes(0, 0, false);
-    const bool is_first = item.changed == compacted_;  // the store may need a stand-in for the version before it
+    const bool is_first = item.mod_revision == compacted_;  // the store may need a stand-in for the version before it
     bytes_ += std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (change.is_deletion) {
       bytes_ -= is_first ? 0 : of_any_key;
@@ -121,18 +121,18 @@ Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&
   kv::ChangeOfKey change;
   return bolt_.visit("key", [&](BytesView key, BytesView value) -> Result<> {
     change.is_deletion = key.size() == revision_key_size + 1 && key.back() == 't';
-    change.now.changed = kv::revision_of_version(bolt::number_at(key));
+    change.now.mod_revision = kv::revision_of_version(bolt::number_at(key));
     // `etcdutl snapshot restore --bump-revision` writes an empty record.
-    if (value.empty() && change.now.changed <= compacted_) return {};
+    if (value.empty() && change.now.mod_revision <= compacted_) return {};
     if ((change.is_deletion || key.size() == revision_key_size) && parse_into(record, value)) {
       change.now.key.swap(*record.mutable_key());
       change.now.value.swap(*record.mutable_value());
-      change.now.created = record.create_revision();
+      change.now.create_revision = record.create_revision();
       change.now.writes = record.version();
       change.now.owner = kv::owner_of_lease(record.lease());
-      if ((change.is_deletion || record.mod_revision() == change.now.changed) && take(change)) return {};
+      if ((change.is_deletion || record.mod_revision() == change.now.mod_revision) && take(change)) return {};
     }
-    return damaged(name(), "its revision " + std::to_string(change.now.changed.value) +
+    return damaged(name(), "its revision " + std::to_string(change.now.mod_revision.value) +
                                " is invalid, or does not follow from the revisions before it");
   });
 }

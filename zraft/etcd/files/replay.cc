@@ -68,11 +68,11 @@ Result<> apply_request(const etcdfiles::Request& request, Guards& guards, const 
   return apply(std::move(*command), caller_of(request));
 }
 
-std::uint64_t growth_of_puts(const kv::Operations& operations) {  // NOLINT(misc-no-recursion): nested_messages_max
+std::uint64_t growth_of_puts(const kv::Txn& operations) {  // NOLINT(misc-no-recursion): nested_messages_max
   std::uint64_t bytes = 0;
   for (const auto* branch : {&operations.then, &operations.otherwise}) {
     for (const kv::Operation& one : *branch) {
-      if (const auto* inner = std::get_if<kv::Operations>(&one.what)) bytes += growth_of_puts(*inner);
+      if (const auto* inner = std::get_if<kv::Txn>(&one.what)) bytes += growth_of_puts(*inner);
       if (const auto* put = std::get_if<kv::PutOperation>(&one.what)) {
         const bool has_owner = put->lease != 0 || put->keeps_owner;
         bytes += machines::change_bytes +
@@ -113,7 +113,7 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
 }
 
 std::uint64_t growth_of(const kv::RevisionCommand& command) {
-  if (const auto* operations = std::get_if<kv::Operations>(&command)) return growth_of_puts(*operations);
+  if (const auto* operations = std::get_if<kv::Txn>(&command)) return growth_of_puts(*operations);
   return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
 }
 

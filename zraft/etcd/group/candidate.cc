@@ -24,16 +24,16 @@ Bytes in_hexadecimal(std::int64_t number) {
 }
 
 // When the key of a candidate was created, from the result of its first write.
-kv::Revision created_in(const kv::OperationsResult& joined) {
+kv::Revision created_in(const kv::TxnResult& joined) {
   if (joined.has_held) return joined.revision;
-  return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).created;
+  return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).create_revision;
 }
 
 // Deletes the key unless it was written after its creation.
-void leave(Group& group, const Candidate::Place& place) {
-  kv::Operations leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
+void leave(GroupClient& group, const Candidate::Place& place) {
+  kv::Txn leaving = only(kv::DeleteOperation{.keys = {.key = place.key}});
   leaving.comparisons.push_back(
-      {.keys = {.key = place.key}, .of = kv::Comparison::Of::changed, .number = place.created.value});
+      {.keys = {.key = place.key}, .of = kv::Comparison::Of::mod_revision, .number = place.create_revision.value});
   group.write_patiently(nullptr, std::move(leaving), [](const auto&) {});
 }
 
@@ -43,7 +43,7 @@ Status refusal_of(const kv::Refusal& refusal) { return {Status::Code::unknown, s
 
 // --- NextChange ---
 
-NextChange::NextChange(Group& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
+NextChange::NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
                        std::move_only_function<void()> then)
     : loop_(group.loop()),
       hub_(hub),
@@ -68,7 +68,7 @@ void NextChange::tell() {
 
 // --- Candidate ---
 
-Candidate::Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> caller, Wanted wanted, Done done)
+Candidate::Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> caller, Campaign wanted, Done done)
     : group_(group), hub_(hub), caller_(std::move(caller)), wanted_(std::move(wanted)), done_(std::move(done)) {
   place_.lease = wanted_.lease;
   if (place_.lease != 0) {
@@ -96,29 +96,29 @@ kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wa
 
 void Candidate::check_rights() {
   place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
-  kv::Operations wanted = if_created(place_.key, 0, put());
+  kv::Txn wanted = if_created(place_.key, 0, put());
   group_.check(caller_.get(), net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
-               [this, life = lifetime_.watch()](Result<Group::Audited> may) {
+               [this, life = lifetime_.watch()](Result<GroupClient::Audited> may) {
                  if (life.is_over()) return;
                  may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
                });
 }
 
 // The write outlasts the call, because only its outcome tells whether there is a place to give up.
-void Candidate::join(Group::Audited audited) {
+void Candidate::join(GroupClient::Audited audited) {
   const auto is_answered = std::make_shared<bool>(false);
-  group_.loop().wake_at(group_.loop().now() + Group::request_time, [this, life = lifetime_.watch(), is_answered] {
+  group_.loop().wake_at(group_.loop().now() + GroupClient::request_time, [this, life = lifetime_.watch(), is_answered] {
     if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
   });
-  kv::Operations joining = if_created(place_.key, 0, put());
+  kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
   group_.write_patiently(caller_.get(), std::move(joining),
                          [this, life = lifetime_.watch(), &group = group_, place = place_, is_answered,
                           audited = std::move(audited)](const auto& outcome) mutable {
                            *is_answered = true;
                            if (audited) audited(outcome ? Error() : Error{Code::all_failed, outcome.error().text});
-                           const auto* joined = outcome ? std::get_if<kv::OperationsResult>(&*outcome) : nullptr;
-                           if (joined != nullptr) place.created = created_in(*joined);
+                           const auto* joined = outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
+                           if (joined != nullptr) place.create_revision = created_in(*joined);
                            if (life.is_over() || !done_) {
                              if (joined != nullptr && joined->has_held) leave(group, place);
                              return;
@@ -133,11 +133,11 @@ void Candidate::join(Group::Audited audited) {
 }
 
 void Candidate::take_over() {
-  group_.write_allowed(caller_.get(), if_created(place_.key, place_.created, put()), nullptr,
+  group_.write_allowed(caller_.get(), if_created(place_.key, place_.create_revision, put()), nullptr,
                        [this, life = lifetime_.watch()](const auto& outcome) {
                          if (life.is_over()) return;
                          if (!outcome) return end(std::unexpected(outcome.error()));
-                         const auto* taken = std::get_if<kv::OperationsResult>(&*outcome);
+                         const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                          if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
                          // Otherwise the call that made the place has given it up meanwhile.
                          taken->has_held ? look() : join(nullptr);
@@ -146,17 +146,17 @@ void Candidate::take_over() {
 
 // Reads this key and the one before it.
 void Candidate::look() {
-  const kv::Operations reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
-                                                         .limit = 2,
-                                                         .sorted_by = kv::RangeOperation::SortedBy::created,
-                                                         .is_descending = true,
-                                                         .without_values = true,
-                                                         .created_max = place_.created});
+  const kv::Txn reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
+                                                  .limit = 2,
+                                                  .sorted_by = kv::RangeOperation::SortedBy::create_revision,
+                                                  .is_descending = true,
+                                                  .without_values = true,
+                                                  .max_create_revision = place_.create_revision});
   group_.read_allowed(caller_.get(), reading, [this, life = lifetime_.watch()](const auto& answer) {
     if (life.is_over()) return;
     if (!answer) return end(std::unexpected(answer.error()));
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));
-    on_seen(std::get<kv::RangeResult>(std::get<kv::OperationsResult>(*answer).results.at(0).what));
+    on_seen(std::get<kv::RangeResult>(std::get<kv::TxnResult>(*answer).results.at(0).what));
   });
 }
 

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "zraft/client/lock_queue.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/group/watch_hub.h"
 
 namespace zraft::etcd {
@@ -26,7 +26,8 @@ namespace zraft::etcd {
 class NextChange final : private WatchHub::Watcher {
  public:
   // Requires: the group and the hub outlive it.
-  NextChange(Group& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after, std::move_only_function<void()> then);
+  NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
+             std::move_only_function<void()> then);
   ~NextChange() override { hub_.remove(watch_); }
   NextChange(const NextChange&) = delete;
   NextChange& operator=(const NextChange&) = delete;
@@ -46,14 +47,14 @@ class NextChange final : private WatchHub::Watcher {
 
 class Candidate {
  public:
-  struct Wanted {
+  struct Campaign {
     Bytes name = {};         // of the lock or election
     std::int64_t lease = 0;  // 0: a new one, of a minute
     Bytes value = {};
   };
   struct Place {
     Bytes key = {};
-    kv::Revision created = 0;  // 0: the key does not exist
+    kv::Revision create_revision = 0;  // 0: the key does not exist
     std::int64_t lease = 0;
   };
   struct Won {
@@ -64,7 +65,7 @@ class Candidate {
   using Done = std::move_only_function<void(std::expected<Won, Status>)>;
 
   // `caller`: whose rights are checked. Requires: the group and the hub outlive it, and `done` does not destroy it.
-  Candidate(Group& group, WatchHub& hub, std::shared_ptr<Answers> caller, Wanted wanted, Done done);
+  Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> caller, Campaign wanted, Done done);
   // Gives up a place in the queue that it has made, but not what it holds.
   ~Candidate();
   Candidate(const Candidate&) = delete;
@@ -72,17 +73,17 @@ class Candidate {
 
  private:
   void check_rights();
-  void join(Group::Audited audited);
+  void join(GroupClient::Audited audited);
   void take_over();
   [[nodiscard]] kv::PutOperation put() const;
   void look();
   void on_seen(const kv::RangeResult& found);
   void end(std::expected<Won, Status> how);
 
-  Group& group_;
+  GroupClient& group_;
   WatchHub& hub_;
   const std::shared_ptr<Answers> caller_;
-  const Wanted wanted_;
+  const Campaign wanted_;
   Done done_;  // null: it was called
   Place place_;
   bool has_made_ = false;  // the place

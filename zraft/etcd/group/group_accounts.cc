@@ -1,40 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The functions of Group (group.h) about etcd's users. The store checks reads and writes. Only watches are checked
-// here, because the node reads their events once for all clients. For that it keeps a copy of the accounts, and renews
-// the copy before it passes on events that were read after a change of them.
+// The functions of GroupClient (group_client.h) about etcd's users. The store checks reads and writes. Only watches are
+// checked here, because the node reads their events once for all clients. For that it keeps a copy of the accounts, and
+// renews the copy before it passes on events that were read after a change of them.
 #include <utility>
 #include <variant>
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
 
-kv::Caller Group::identify(const Answers* caller) const {
+kv::Caller GroupClient::identify(const Answers* caller) const {
   if (caller == nullptr) return {.kind = kv::Caller::Kind::node};
   return options_.identify ? options_.identify(*caller) : kv::Caller();
 }
 
-bool Group::has_accounts() const {
+bool GroupClient::has_accounts() const {
   return may_have_authentication_ ||
          (member_.version >= kv::version_of_accounts && member_.backend.starts_with("memory"));
 }
 
-bool Group::lacks_accounts(const Status& why) const {
+bool GroupClient::lacks_accounts(const Status& why) const {
   return !why.denial && !has_accounts() &&
          (why.code == Status::Code::invalid_argument || why.code == Status::Code::unimplemented);
 }
 
 // Each denial but those of a change shows that authentication is on. To assume it costs only a signature.
-Status Group::take_denial(const kv::Denied& denied) {
+Status GroupClient::take_denial(const kv::Denied& denied) {
   may_have_authentication_ = may_have_authentication_ || denied.why <= kv::Denial::no_permission;
   return status_of(denied.why);
 }
 
-void Group::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then) {
-  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), deadline_of(&caller), &Group::ask_here,
+void GroupClient::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then) {
+  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), deadline_of(&caller), &GroupClient::ask_here,
          [this, then = std::move(then)](Answer answer) mutable {
            if (!answer && !lacks_accounts(answer.error())) return then(std::unexpected(std::move(answer.error())));
            const auto* admitted = answer ? std::get_if<kv::Admitted>(&*answer) : nullptr;
@@ -43,7 +43,7 @@ void Group::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitt
          });
 }
 
-void Group::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
+void GroupClient::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
   const kv::Needs needs{.rank = kv::Needs::Rank::user};
   const kv::Caller who = identify(&caller);
   const Bytes query = kv::signed_by(who, encode(kv::RevisionQuery(needs)));
@@ -64,13 +64,13 @@ void Group::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
 
 // --- the copy for watches ---
 
-void Group::await_accounts(std::uint64_t changes, Then<void> then) {
+void GroupClient::await_accounts(std::uint64_t changes, Then<void> then) {
   if (changes <= accounts_.accounts().changes) return then({});
   awaiting_accounts_.push_back({changes, std::move(then)});
   if (awaiting_accounts_.size() == 1) read_accounts();
 }
 
-void Group::read_accounts() {
+void GroupClient::read_accounts() {
   read_newest(nullptr, kv::ReadAccounts{}, [this, asked_for = awaiting_accounts_.size()](Answer answer) {
     auto* read = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr;
     auto table = read == nullptr ? std::nullopt : kv::AccountTable::of(std::move(read->accounts));
@@ -87,7 +87,7 @@ void Group::read_accounts() {
   });
 }
 
-Group::Then<kv::RevisionAnswer> Group::after_accounts(Then<kv::RevisionAnswer> then) {
+GroupClient::Then<kv::RevisionAnswer> GroupClient::after_accounts(Then<kv::RevisionAnswer> then) {
   return [this, then = std::move(then)](Answer answer) mutable {
     const auto* changes = answer ? std::get_if<kv::Changes>(&*answer) : nullptr;
     const std::uint64_t needed = changes == nullptr ? 0 : changes->account_changes;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The functions of Group (group.h) that read changes for watches. A member waits for an entry of the log, and a watch
-// for a revision. The two are different numbers, so only an earlier answer tells which entry to wait after.
+// The functions of GroupClient (group_client.h) that read changes for watches. A member waits for an entry of the log,
+// and a watch for a revision. The two are different numbers, so only an earlier answer tells which entry to wait after.
 #include <utility>
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
@@ -17,7 +17,7 @@ bool is_of_this_node(Code code) { return code == Code::not_found || code == Code
 
 // Builds before group version 7 cannot decode ReadChanges::passed. So `read` is repeated without it where possible.
 template <class Read>
-void read_at_any_build(kv::ReadChanges query, Group::Then<kv::RevisionAnswer> then, Read read) {
+void read_at_any_build(kv::ReadChanges query, GroupClient::Then<kv::RevisionAnswer> then, Read read) {
   const kv::RevisionQuery first = query;
   read(first, [query = std::move(query), then = std::move(then), read](auto answer) mutable {
     const bool is_refused = !answer && (answer.error().code == Status::Code::invalid_argument ||
@@ -30,7 +30,7 @@ void read_at_any_build(kv::ReadChanges query, Group::Then<kv::RevisionAnswer> th
 
 }  // namespace
 
-void Group::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
+void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   read_at_any_build(std::move(query), after_accounts(std::move(then)),
                     [this](const kv::RevisionQuery& each, Then<kv::RevisionAnswer> done) {
                       read_here(nullptr, each, std::move(done));
@@ -38,7 +38,7 @@ void Group::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
 }
 
 // A member that has restarted knows no entry with a change, so it would wait although it has the revision.
-void Group::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
+void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= answered_.revision) return read_changes(std::move(query), std::move(then));
   read_at_any_build(std::move(query), after_accounts(std::move(then)),
                     [this, after = answered_.index](const kv::RevisionQuery& each, Then<kv::RevisionAnswer> done) {
@@ -50,7 +50,7 @@ void Group::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) 
 }
 
 // Asks this node, and then the leader.
-void Group::ask_after(raft::Index after, Bytes query, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_after(raft::Index after, Bytes query, Then<kv::RevisionAnswer> then) {
   const net::QueryChanges request{.group = options_.name, .after = after, .data = std::move(query)};
   const Instant deadline = loop_.now() + wait_for_change;
   const bool cannot_follow = has_member_ && (!is_current_ || is_stalled_ || !member_.problem.empty());

@@ -31,7 +31,7 @@ std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
 // --- renewals ---
 
 // Renewals that arrive while one write is under way share the next one.
-void LeaseClock::renew(std::int64_t lease, Group::Then<Renewed> then) {
+void LeaseClock::renew(std::int64_t lease, GroupClient::Then<Renewed> then) {
   waiting_.push_back({.lease = lease, .then = std::move(then)});
   if (is_renewing_) return;
   is_renewing_ = true;
@@ -44,17 +44,17 @@ void LeaseClock::renew_waiting() {
   is_renewing_ = !waiting_.empty();
   if (!is_renewing_) return;
   const std::size_t count = std::min(waiting_.size(), renewed_at_once);
-  std::vector<Waiting> all(std::make_move_iterator(waiting_.begin()),
-                           std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
+  std::vector<QueuedRenewal> all(std::make_move_iterator(waiting_.begin()),
+                                 std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
   kv::RenewLeases command;
-  for (const Waiting& one : all) command.leases.push_back(one.lease);
+  for (const QueuedRenewal& one : all) command.leases.push_back(one.lease);
   group_.write(nullptr, std::move(command),
                [this, life = lifetime_.watch(), all = std::move(all)](auto outcome) mutable {
                  if (life.is_over()) return;
                  // The renewals that wait would fail too, but only after twice the time of a request.
                  if (!outcome) {
-                   for (Waiting& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
+                   for (QueuedRenewal& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
                  }
                  const auto* renewed = outcome ? std::get_if<kv::Renewed>(&*outcome) : nullptr;
                  for (std::size_t i = 0; i < all.size(); ++i) {

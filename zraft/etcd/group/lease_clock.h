@@ -14,19 +14,19 @@
 #include <map>
 #include <vector>
 
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 
 class LeaseClock {
  public:
-  explicit LeaseClock(Group& group) : group_(group) { look_later(); }
+  explicit LeaseClock(GroupClient& group) : group_(group) { look_later(); }
 
   struct Renewed {
     kv::Revision revision = 0;  // of the store
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
-  void renew(std::int64_t lease, Group::Then<Renewed> then);
+  void renew(std::int64_t lease, GroupClient::Then<Renewed> then);
   // Full seconds until the lease ends, if it is not renewed, by the clock of this node.
   [[nodiscard]] std::int64_t left(const kv::LeaseState& lease) const;
   // The same by the clock of the leader, which ends the lease. A leader before version 6 does not tell it.
@@ -39,9 +39,9 @@ class LeaseClock {
     Duration seen;          // on the clock
     bool is_listed = true;  // false: the list of all leases that is being read has not had it yet
   };
-  struct Waiting {
+  struct QueuedRenewal {
     std::int64_t lease = 0;
-    Group::Then<Renewed> then;
+    GroupClient::Then<Renewed> then;
   };
 
   void renew_waiting();
@@ -52,8 +52,8 @@ class LeaseClock {
   void forget_ended(std::size_t count);
   void end_overdue();
 
-  Group& group_;
-  std::vector<Waiting> waiting_;
+  GroupClient& group_;
+  std::vector<QueuedRenewal> waiting_;
   bool is_renewing_ = false;
   std::map<std::int64_t, Known> leases_;  // also some that have ended
   bool is_listing_ = false;               // all leases are read again

@@ -10,17 +10,18 @@
 namespace zraft::etcd {
 
 template <class Operation>
-[[nodiscard]] kv::Operations only(Operation operation) {
-  kv::Operations operations;
+[[nodiscard]] kv::Txn only(Operation operation) {
+  kv::Txn operations;
   operations.then.emplace_back().what.template emplace<Operation>(std::move(operation));
   return operations;
 }
 
 // Does the operation if the key exists since this revision. 0: if it does not exist.
 template <class Operation>
-[[nodiscard]] kv::Operations if_created(const Bytes& key, kv::Revision created, Operation operation) {
-  kv::Operations operations = only(std::move(operation));
-  operations.comparisons.push_back({.keys = {.key = key}, .of = kv::Comparison::Of::created, .number = created.value});
+[[nodiscard]] kv::Txn if_created(const Bytes& key, kv::Revision create_revision, Operation operation) {
+  kv::Txn operations = only(std::move(operation));
+  operations.comparisons.push_back(
+      {.keys = {.key = key}, .of = kv::Comparison::Of::create_revision, .number = create_revision.value});
   return operations;
 }
 

@@ -24,7 +24,7 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // A change with a previous value may be encoded twice: with it and without.
 std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
-  const auto size_of = [](const kv::Stored& one) { return one.key.size() + one.value.size() + stored_overhead; };
+  const auto size_of = [](const kv::MvccKeyValue& one) { return one.key.size() + one.value.size() + stored_overhead; };
   std::size_t bytes = 0;
   for (const kv::ChangeOfKey& change : changes) {
     bytes += change.previous ? 2 * size_of(change.now) + size_of(*change.previous) : size_of(change.now);
@@ -34,7 +34,7 @@ std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
 
 // The number of changes before this revision.
 std::size_t count_before(const std::vector<kv::ChangeOfKey>& changes, kv::Revision revision) {
-  const auto is_before = [revision](const kv::ChangeOfKey& change) { return change.now.changed < revision; };
+  const auto is_before = [revision](const kv::ChangeOfKey& change) { return change.now.mod_revision < revision; };
   return static_cast<std::size_t>(std::ranges::partition_point(changes, is_before) - changes.begin());
 }
 
@@ -60,12 +60,12 @@ bool WatchHub::Order::operator()(const kv::KeyRange& left, const kv::KeyRange& r
   return std::tie(left.key, left.end) < std::tie(right.key, right.end);
 }
 
-bool WatchHub::Order::operator()(const Wanted& left, const Wanted& right) const {
+bool WatchHub::Order::operator()(const Subscription& left, const Subscription& right) const {
   return std::tie(left.next, left.wants_previous, left.keys.key, left.keys.end) <
          std::tie(right.next, right.wants_previous, right.keys.key, right.keys.end);
 }
 
-std::uint64_t WatchHub::add(Wanted wanted, Watcher& watcher) {
+std::uint64_t WatchHub::add(Subscription wanted, Watcher& watcher) {
   end_watches_of_former_group();
   const std::uint64_t number = ++last_;
   watches_.emplace(number, Watch{.wanted = std::move(wanted), .watcher = &watcher});

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
-#include "zraft/etcd/group/group.h"
+#include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
 
@@ -72,7 +72,7 @@ class WatchHub {
     // This node stops, and all changes up to `reached` were reported. The history begins at `compacted`.
     virtual void on_farewell(kv::Revision /*reached*/, kv::Revision /*compacted*/) {}
   };
-  struct Wanted {
+  struct Subscription {
     kv::KeyRange keys;
     kv::Revision next = 0;  // the first revision to report
     bool wants_previous = false;
@@ -80,11 +80,11 @@ class WatchHub {
 
   static constexpr Duration patience = Duration::seconds(30);
 
-  explicit WatchHub(Group& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
+  explicit WatchHub(GroupClient& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
 
   // Returns a number for the other functions. The watcher must exist until remove(), or until the watch has ended.
   // No function of it is called before this one has returned.
-  std::uint64_t add(Wanted wanted, Watcher& watcher);
+  std::uint64_t add(Subscription wanted, Watcher& watcher);
   void remove(std::uint64_t watch);
   void resume(std::uint64_t watch);
   // All changes up to this revision were reported to the watch. 0: it reads the history, or has ended.
@@ -99,7 +99,7 @@ class WatchHub {
   using Numbers = std::set<std::uint64_t>;  // of watches
   struct Order {
     bool operator()(const kv::KeyRange& left, const kv::KeyRange& right) const;
-    bool operator()(const Wanted& left, const Wanted& right) const;
+    bool operator()(const Subscription& left, const Subscription& right) const;
   };
   // The position of the feed, or of a reader of the history.
   struct Cursor {
@@ -110,12 +110,12 @@ class WatchHub {
     std::optional<Instant> failing_since = {};
   };
   struct Reader {
-    Wanted wanted;
+    Subscription wanted;
     Cursor cursor;
     Numbers watches = {};
   };
   struct Watch {
-    Wanted wanted;
+    Subscription wanted;
     Watcher* watcher = nullptr;
     kv::Revision read = 0;                // from the history, all changes up to this revision
     std::shared_ptr<Reader> reader = {};  // null: it is fed, or paused
@@ -152,7 +152,7 @@ class WatchHub {
   [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
   void give_feed(const std::vector<Audience>& audiences, kv::Changes read);
 
-  Group& group_;
+  GroupClient& group_;
   const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
@@ -160,11 +160,11 @@ class WatchHub {
   const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages
   Instant next_warning_;
 
-  std::map<Wanted, std::shared_ptr<Reader>, Order> open_;  // readers that further watches can join
-  std::deque<std::shared_ptr<Reader>> ready_;              // for their next read
-  std::deque<std::shared_ptr<Reader>> starved_;            // wait for memory
-  std::weak_ptr<Reader> inside_;                           // the only one that may have unfinished watches
-  std::size_t reads_ = 0;                                  // of the history, under way
+  std::map<Subscription, std::shared_ptr<Reader>, Order> open_;  // readers that further watches can join
+  std::deque<std::shared_ptr<Reader>> ready_;                    // for their next read
+  std::deque<std::shared_ptr<Reader>> starved_;                  // wait for memory
+  std::weak_ptr<Reader> inside_;                                 // the only one that may have unfinished watches
+  std::size_t reads_ = 0;                                        // of the history, under way
   bool is_watching_memory_ = false;
 
   std::optional<Cursor> feed_;  // has a value while it reads or pauses

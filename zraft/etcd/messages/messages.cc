@@ -112,11 +112,11 @@ kv::Comparison comparison_of(const pb::Compare& compare) {
   comparison.is = static_cast<kv::Comparison::Is>(compare.result());
   switch (compare.target()) {
     case pb::Compare::CREATE:
-      comparison.of = kv::Comparison::Of::created;
+      comparison.of = kv::Comparison::Of::create_revision;
       comparison.number = compare.create_revision();
       break;
     case pb::Compare::MOD:
-      comparison.of = kv::Comparison::Of::changed;
+      comparison.of = kv::Comparison::Of::mod_revision;
       comparison.number = compare.mod_revision();
       break;
     case pb::Compare::VALUE:
@@ -199,10 +199,10 @@ kv::RangeOperation operation_of(const pb::RangeRequest& request) {
       .has_limit_first = request.sort_order() == pb::RangeRequest::NONE && !has_filters,
       .without_values = request.keys_only(),
       .only_count = request.count_only(),
-      .changed_min = request.min_mod_revision(),
-      .changed_max = request.max_mod_revision(),
-      .created_min = request.min_create_revision(),
-      .created_max = request.max_create_revision()};
+      .min_mod_revision = request.min_mod_revision(),
+      .max_mod_revision = request.max_mod_revision(),
+      .min_create_revision = request.min_create_revision(),
+      .max_create_revision = request.max_create_revision()};
 }
 
 kv::PutOperation operation_of(const pb::PutRequest& request) {
@@ -218,8 +218,8 @@ kv::DeleteOperation operation_of(const pb::DeleteRangeRequest& request) {
   return {.keys = range_of(request.key(), request.range_end()), .wants_previous = request.prev_kv()};
 }
 
-kv::Operations operation_of(const pb::TxnRequest& request) {
-  kv::Operations operations;
+kv::Txn operation_of(const pb::TxnRequest& request) {
+  kv::Txn operations;
   for (const pb::Compare& compare : request.compare()) {
     if (has_effect(compare)) operations.comparisons.push_back(comparison_of(compare));
   }
@@ -228,18 +228,18 @@ kv::Operations operation_of(const pb::TxnRequest& request) {
   return operations;
 }
 
-void fill(mvccpb::KeyValue& to, kv::Stored&& from) {
+void fill(mvccpb::KeyValue& to, kv::MvccKeyValue&& from) {
   to.set_key(std::move(from.key));
   to.set_value(std::move(from.value));
-  to.set_create_revision(from.created.value);
-  to.set_mod_revision(from.changed.value);
+  to.set_create_revision(from.create_revision.value);
+  to.set_mod_revision(from.mod_revision.value);
   to.set_version(from.writes);
   to.set_lease(kv::id_of_owner(from.owner));
 }
 
 void fill(pb::RangeResponse& to, kv::RangeResult&& from) {
   to.mutable_header()->set_revision(from.revision.value);
-  for (kv::Stored& item : from.items) fill(*to.add_kvs(), std::move(item));
+  for (kv::MvccKeyValue& item : from.items) fill(*to.add_kvs(), std::move(item));
   to.set_count(from.count);
   to.set_more(from.has_more);
 }
@@ -252,10 +252,10 @@ void fill(pb::PutResponse& to, kv::PutResult&& from) {
 void fill(pb::DeleteRangeResponse& to, kv::DeleteResult&& from) {
   to.mutable_header()->set_revision(from.revision.value);
   to.set_deleted(from.deleted);
-  for (kv::Stored& item : from.previous) fill(*to.add_prev_kvs(), std::move(item));
+  for (kv::MvccKeyValue& item : from.previous) fill(*to.add_prev_kvs(), std::move(item));
 }
 
-void fill(pb::TxnResponse& to, kv::OperationsResult&& from) {
+void fill(pb::TxnResponse& to, kv::TxnResult&& from) {
   to.mutable_header()->set_revision(from.revision.value);
   to.set_succeeded(from.has_held);
   for (kv::OperationResult& result : from.results) {
@@ -268,7 +268,7 @@ void fill(pb::TxnResponse& to, kv::OperationsResult&& from) {
       fill(*response.mutable_response_delete_range(), std::move(*erase));
     } else {
       // An inner transaction has a header without a revision.
-      auto& inner = std::get<kv::OperationsResult>(result.what);
+      auto& inner = std::get<kv::TxnResult>(result.what);
       fill(*response.mutable_response_txn(), std::move(inner));
       response.mutable_response_txn()->mutable_header()->set_revision(0);
     }

@@ -26,12 +26,12 @@ namespace pb = ::etcdserverpb;
 [[nodiscard]] kv::RangeOperation operation_of(const pb::RangeRequest& request);
 [[nodiscard]] kv::PutOperation operation_of(const pb::PutRequest& request);
 [[nodiscard]] kv::DeleteOperation operation_of(const pb::DeleteRangeRequest& request);
-[[nodiscard]] kv::Operations operation_of(const pb::TxnRequest& request);
+[[nodiscard]] kv::Txn operation_of(const pb::TxnRequest& request);
 
-void fill(mvccpb::KeyValue& to, kv::Stored&& from);
+void fill(mvccpb::KeyValue& to, kv::MvccKeyValue&& from);
 void fill(pb::RangeResponse& to, kv::RangeResult&& from);
 void fill(pb::PutResponse& to, kv::PutResult&& from);
 void fill(pb::DeleteRangeResponse& to, kv::DeleteResult&& from);
-void fill(pb::TxnResponse& to, kv::OperationsResult&& from);
+void fill(pb::TxnResponse& to, kv::TxnResult&& from);
 
 }  // namespace zraft::etcd

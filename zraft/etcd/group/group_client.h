@@ -37,7 +37,7 @@
 
 namespace zraft::etcd {
 
-class Group {
+class GroupClient {
  public:
   // Takes the outcome of a request, for the audit log. Null: the log does not include it.
   using Audited = std::move_only_function<void(const Error& outcome)>;
@@ -58,7 +58,7 @@ class Group {
   using Then = std::move_only_function<void(std::expected<Value, Status>)>;
 
   // The loop and the network must outlive it.
-  Group(node::Loop& loop, node::Network& network, Options options, Random random);
+  GroupClient(node::Loop& loop, node::Network& network, Options options, Random random);
 
   // A request that takes longer ends with `Unavailable`, so that its client asks another node. etcd takes 7 seconds.
   static constexpr Duration request_time = Duration::milliseconds(6'500);
@@ -178,7 +178,7 @@ class Group {
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then);
   void raise_alarm(Instant deadline, std::move_only_function<void()> then);
   // A way to the store for a read.
-  using Ask = void (Group::*)(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  using Ask = void (GroupClient::*)(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
   void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask, Then<kv::RevisionAnswer> then);
   void ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then);
   void ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);

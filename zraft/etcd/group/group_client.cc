@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See group.h.
-#include "zraft/etcd/group/group.h"
+// See group_client.h.
+#include "zraft/etcd/group/group_client.h"
 
 #include <algorithm>
 #include <utility>
@@ -45,7 +45,7 @@ Error caller_has_left() { return {Code::cancelled, "the client has left before t
 
 }  // namespace
 
-Group::Group(node::Loop& loop, node::Network& network, Options options, Random random)
+GroupClient::Group(node::Loop& loop, node::Network& network, Options options, Random random)
     : loop_(loop),
       options_(std::move(options)),
       client_(loop, network,
@@ -62,27 +62,27 @@ Group::Group(node::Loop& loop, node::Network& network, Options options, Random r
   });
 }
 
-Instant Group::deadline_of(const Answers* caller) const {
+Instant GroupClient::deadline_of(const Answers* caller) const {
   const Instant usual = loop_.now() + request_time;
   return caller == nullptr ? usual : std::min(usual, caller->deadline());
 }
 
-Instant Group::deadline_of_member(Instant deadline) const {
+Instant GroupClient::deadline_of_member(Instant deadline) const {
   const Instant now = loop_.now();
   return now + std::min(is_current_ ? time_to_catch_up : time_of_lagging_member, (deadline - now) / 2);
 }
 
-std::int64_t Group::draw_lease() { return random_.between(1, INT64_MAX - 1); }
+std::int64_t GroupClient::draw_lease() { return random_.between(1, INT64_MAX - 1); }
 
-void Group::check(const Answers* caller, net::RequestBody request,
-                  std::move_only_function<void(Result<Audited>)> then) {
+void GroupClient::check(const Answers* caller, net::RequestBody request,
+                        std::move_only_function<void(Result<Audited>)> then) {
   const node::Principal* client = caller == nullptr ? nullptr : caller->client();
   if (client == nullptr || options_.authorise == nullptr) return then(nullptr);
   options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
 }
 
 // A member knows the version of its group only when its state is confirmed. So this reads first.
-void Group::begin(Instant deadline, Then<void> then) {
+void GroupClient::begin(Instant deadline, Then<void> then) {
   if (has_begun_) return then({});
   is_used_ = true;
   ask_here(encode(kv::RevisionQuery(kv::ReadOverview{})), deadline,
@@ -100,7 +100,7 @@ void Group::begin(Instant deadline, Then<void> then) {
            });
 }
 
-void Group::begin_history(Instant deadline, Then<void> then) {
+void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const bool is_old = member_.version != 0 && member_.version < kv::version_of_revisions;
   // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
   const Instant until = is_old ? std::min(deadline, loop_.now() + time_to_catch_up) : deadline;
@@ -119,7 +119,7 @@ void Group::begin_history(Instant deadline, Then<void> then) {
                 });
 }
 
-Error Group::too_old() const {
+Error GroupClient::too_old() const {
   const std::string needed = std::to_string(kv::version_of_revisions);
   return {Code::unsupported, "the group " + options_.name + " has version " + std::to_string(member_.version) +
                                  ", and clients of etcd need version " + needed +
@@ -128,7 +128,7 @@ Error Group::too_old() const {
 
 // --- writes ---
 
-void Group::write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+void GroupClient::write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
   if (caller == nullptr || caller->client() == nullptr || options_.authorise == nullptr) {
     return write_allowed(caller, command, nullptr, std::move(then));
   }
@@ -148,17 +148,18 @@ void Group::write(const Answers* caller, const kv::RevisionCommand& command, The
         });
 }
 
-void Group::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
-                          Then<kv::RevisionOutcome> then) {
+void GroupClient::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
+                                Then<kv::RevisionOutcome> then) {
   send(caller, identify(caller), encode(command), deadline_of(caller), std::move(audited), std::move(then));
 }
 
-void Group::write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
+void GroupClient::write_patiently(const Answers* caller, const kv::RevisionCommand& command,
+                                  Then<kv::RevisionOutcome> then) {
   send(nullptr, identify(caller), encode(command), loop_.now() + patient_time, nullptr, std::move(then));
 }
 
-void Group::send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
-                 Then<kv::RevisionOutcome> then) {
+void GroupClient::send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
+                       Then<kv::RevisionOutcome> then) {
   struct Progress {
     bool has_left = false;
     std::uint64_t number = 0;  // in `writes_`
@@ -192,7 +193,7 @@ void Group::send(const Answers* caller, kv::Caller who, Bytes command, Instant d
   });
 }
 
-void Group::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then) {
+void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then) {
   if (outcome.error.code != Code::ok) {
     ++failed_writes_;
     return then(std::unexpected(status_of(outcome.error)));
@@ -209,7 +210,7 @@ void Group::take_outcome(const client::Outcome& outcome, Instant deadline, Then<
   await_applied(revision, deadline, std::move(answer));
 }
 
-void Group::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
+void GroupClient::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
   const kv::SetAlarm alarm{.member = member_.self.value, .is_raised = true};
   send(nullptr, identify(nullptr), encode(kv::RevisionCommand(alarm)), deadline, nullptr,
        [this, alarm, then = std::move(then)](const auto& outcome) mutable {
@@ -219,7 +220,7 @@ void Group::raise_alarm(Instant deadline, std::move_only_function<void()> then) 
 }
 
 // The answer is told only afterwards, so reads of this member need not wait for it.
-void Group::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
+void GroupClient::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
   const bool has_time = loop_.now() + time_of_lagging_member < deadline;
   if (revision <= applied_here_ || !has_member_ || leads() || !has_time) {
     told_ = std::max(told_, revision);
@@ -230,7 +231,7 @@ void Group::await_applied(kv::Revision revision, Instant deadline, std::move_onl
 }
 
 // A follower learns with the next heartbeat that a write is committed. A read makes the leader send one now.
-void Group::catch_up() {
+void GroupClient::catch_up() {
   is_catching_up_ = true;
   ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::follower, loop_.now() + request_time,
              [this, asked_for = unapplied_.size()](const std::optional<Answer>& answer) {
@@ -250,24 +251,24 @@ void Group::catch_up() {
 
 // --- reads ---
 
-void Group::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &Group::ask_linearizable, std::move(then));
+void GroupClient::read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_and_ask(caller, query, &GroupClient::ask_linearizable, std::move(then));
 }
 
-void Group::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  ask_as(identify(caller), encode(query), deadline_of(caller), &Group::ask_linearizable, std::move(then));
+void GroupClient::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  ask_as(identify(caller), encode(query), deadline_of(caller), &GroupClient::ask_linearizable, std::move(then));
 }
 
-void Group::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &Group::ask_here, std::move(then));
+void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_and_ask(caller, query, &GroupClient::ask_here, std::move(then));
 }
 
-void Group::read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &Group::ask_newest_or_here, std::move(then));
+void GroupClient::read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
+  check_and_ask(caller, query, &GroupClient::ask_newest_or_here, std::move(then));
 }
 
-void Group::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask,
-                          Then<kv::RevisionAnswer> then) {
+void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask,
+                                Then<kv::RevisionAnswer> then) {
   Bytes data = encode(query);
   const Instant deadline = deadline_of(caller);
   if (caller == nullptr || caller->client() == nullptr) {
@@ -282,21 +283,21 @@ void Group::check_and_ask(const Answers* caller, const kv::RevisionQuery& query,
         });
 }
 
-void Group::ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then) {
   const auto send = [this, deadline, ask](Bytes message, Then<kv::RevisionAnswer> done) {
     (this->*ask)(std::move(message), deadline, std::move(done));
   };
   send_as<kv::RevisionAnswer>(who, std::move(query), send, std::move(then));
 }
 
-void Group::ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
     ask_newest(std::move(query), deadline, std::move(then));
   });
 }
 
-void Group::ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
     ask_member(query, net::Consistency::follower, deadline,
@@ -306,7 +307,7 @@ void Group::ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionA
   });
 }
 
-void Group::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!has_member_ || leads()) return ask_leader(std::move(query), deadline, std::move(then));
   ask_member(query, net::Consistency::follower, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
@@ -316,7 +317,7 @@ void Group::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> t
 
 // A bounded read with the longest bound asks the leader once after the start of the member. A token may be
 // newer than the member.
-void Group::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   ask_member(query, net::Consistency::bounded, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
                if (answer && !*answer && answer->error().denial == kv::Denial::invalid_token) answer.reset();
@@ -324,8 +325,8 @@ void Group::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> the
              });
 }
 
-void Group::ask_member(Bytes query, net::Consistency consistency, Instant deadline,
-                       std::move_only_function<void(std::optional<Answer>)> then) {
+void GroupClient::ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+                             std::move_only_function<void(std::optional<Answer>)> then) {
   net::Query request{.group = options_.name,
                      .consistency = consistency,
                      .data = std::move(query),
@@ -343,14 +344,14 @@ void Group::ask_member(Bytes query, net::Consistency consistency, Instant deadli
               });
 }
 
-void Group::ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
   client_.query(std::move(query), net::Consistency::linearizable, deadline,
                 [this, then = std::move(then)](const client::Outcome& outcome) mutable {
                   then(take_answer(outcome.error, outcome.data));
                 });
 }
 
-Group::Answer Group::take_answer(const Error& error, BytesView data) {
+GroupClient::Answer GroupClient::take_answer(const Error& error, BytesView data) {
   if (error.code != Code::ok) return std::unexpected(status_of(error));
   Answer answer = result_of(kv::decode_revision_answer(data));
   if (const auto* denied = answer ? std::get_if<kv::Denied>(&*answer) : nullptr) {
@@ -361,7 +362,7 @@ Group::Answer Group::take_answer(const Error& error, BytesView data) {
   return answer;
 }
 
-Group::Answer Group::take_answer(const net::Reply& reply) {
+GroupClient::Answer GroupClient::take_answer(const net::Reply& reply) {
   const auto* data = std::get_if<net::Data>(&reply.body);
   Answer answer = take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
   const kv::Revision revision = answer ? revision_of(*answer) : 0;
@@ -373,7 +374,7 @@ Group::Answer Group::take_answer(const net::Reply& reply) {
 
 // --- this member ---
 
-void Group::learn_member(std::move_only_function<void()> then) {
+void GroupClient::learn_member(std::move_only_function<void()> then) {
   const Instant deadline = loop_.now() + refresh_interval;
   const auto take = [this](const net::Reply& reply) {
     const auto* status = std::get_if<net::Status>(&reply.body);
@@ -419,18 +420,18 @@ void Group::learn_member(std::move_only_function<void()> then) {
 
 // The leader, or the next one of the other known nodes, if the leader is unknown or its node has no member either.
 // Empty: no other node is known.
-std::string Group::another_node() {
+std::string GroupClient::another_node() {
   if (does_leader_tell_ && !client_.leader().empty()) return client_.leader();
   const std::vector<std::string>& nodes = client_.hosts();  // the first is this one
   return nodes.size() == 1 ? std::string() : nodes[1 + next_node_++ % (nodes.size() - 1)];
 }
 
-kv::RevisionQuery Group::query_of_alarms() const {
+kv::RevisionQuery GroupClient::query_of_alarms() const {
   const bool has_alarms = member_.version >= kv::version_of_alarms && member_.backend.starts_with("memory");
   return has_alarms ? kv::RevisionQuery(kv::ReadAlarms{}) : kv::ReadOverview{};
 }
 
-void Group::await_ready(std::move_only_function<void()> then) {
+void GroupClient::await_ready(std::move_only_function<void()> then) {
   learn_member([this, then = std::move(then)]() mutable {
     read(nullptr, query_of_alarms(), [this, then = std::move(then)](const auto& /*answer*/) mutable {
       read_here(nullptr, kv::ReadOverview{}, [this, then = std::move(then)](const auto& /*answer*/) mutable {
@@ -444,7 +445,7 @@ void Group::await_ready(std::move_only_function<void()> then) {
   });
 }
 
-void Group::refresh() {
+void GroupClient::refresh() {
   const auto again = [this] {
     const bool is_lagging = has_member_ && !is_current_ && !member_.leader.empty();
     loop_.wake_at(loop_.now() + (is_lagging ? refresh_interval_while_lagging : refresh_interval),
@@ -472,14 +473,14 @@ void Group::refresh() {
   });
 }
 
-std::string Group::leader_problem() const {
+std::string GroupClient::leader_problem() const {
   if (learnt_ == Instant{} || loop_.now() - learnt_ > silence_max) {
     return "no member of the group " + options_.name + " answers";
   }
   return member_.leader.empty() ? "the group " + options_.name + " has no leader" : "";
 }
 
-std::string Group::problem() const {
+std::string GroupClient::problem() const {
   if (std::string why = leader_problem(); !why.empty()) return why;
   return has_member_ && !is_current_ ? "this member of the group " + options_.name + " is catching up" : "";
 }
