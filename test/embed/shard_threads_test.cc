@@ -65,7 +65,7 @@ class SecondShard : public testing::Test {
     is_blocked.wait();
   }
   void send(node::FrameKind kind, const Bytes& body) {
-    loop_.on_loop([&] { link_->send_bytes(kind, body); });
+    loop_.on_loop([&] { link_->send(kind, {piece_of(body)}); });
   }
   void request(std::uint64_t id, net::RequestBody body) {
     send(node::FrameKind::request, net::encode(net::Request{.id = id, .timeout_ms = 20'000, .body = std::move(body)}));

@@ -224,11 +224,11 @@ TEST(SendQueue, ReturnsFilesAndBytesInTheOrderOfTheirAddition) {
   }
 }
 
-TEST(SendQueue, FramesPlainBytesOfAnySize) {
+TEST(SendQueue, FramesBodiesOfAnySize) {
   SendQueue queue;
   Bytes expected;
   for (const std::size_t size : {std::size_t{0}, SendQueue::copied_max, SendQueue::copied_max + 1, std::size_t{1}}) {
-    queue.push_bytes(FrameKind::reply, Bytes(size, 'x'));
+    queue.push(FrameKind::reply, {piece_of(Bytes(size, 'x'))});
     expected += encode_frame(FrameKind::reply, Bytes(size, 'x'));
   }
   EXPECT_EQ(drain(queue, 4, 100), expected);

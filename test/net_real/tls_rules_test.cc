@@ -82,7 +82,7 @@ class TlsRulesTest : public testing::Test {
         links.push_back(std::move(link));
       });
       links.push_back(client_network->connect(host + listener->address().substr(9), &at_client));
-      for (const char* body : {"one", "two"}) links.front()->send_bytes(node::FrameKind::hello, body);
+      for (const char* body : {"one", "two"}) links.front()->send(node::FrameKind::hello, {piece_of(body)});
     });
     const auto told = at_server.told.wait([](const auto& now) { return now.frames.size() == 2 || now.closed; });
     loop_.on_loop([&] {

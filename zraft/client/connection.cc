@@ -81,7 +81,7 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
     if (owed_.empty()) owes_since_ = now;
     owed_.insert(request.id);
   }
-  link_->send_bytes(node::FrameKind::request, std::move(body));
+  link_->send(node::FrameKind::request, {piece_of(std::move(body))});
 }
 
 void AsyncClient::Connection::avoid() {

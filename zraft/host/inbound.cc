@@ -330,7 +330,7 @@ void Host::Inbound::end_request(const net::Reply& reply) {
 void Host::Inbound::answer(const net::Reply& reply) {
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  link_->send_bytes(node::FrameKind::reply, frame_of(reply, version_));
+  link_->send(node::FrameKind::reply, {piece_of(frame_of(reply, version_))});
 }
 
 }  // namespace zraft::host

@@ -169,7 +169,7 @@ void Host::MovedLink::end_request(const net::Reply& reply) {
   --known_.load->requests;
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  link_->send_bytes(node::FrameKind::reply, frame_of(reply, known_.version));
+  link_->send(node::FrameKind::reply, {piece_of(frame_of(reply, known_.version))});
   publish_queue();
 }
 

@@ -33,7 +33,6 @@ constexpr int rounds_per_turn = 4;
 // After this time the loop looks at the sockets again, however many timers and tasks are left. With thousands of
 // groups, it would otherwise take other hosts for lost whose heartbeats have arrived.
 constexpr Duration turn_max = Duration::milliseconds(5);
-constexpr std::size_t spare_tasks_max = 4096;
 
 std::unexpected<Error> failed(const std::string& what) {
   return fail(Code::io, what + ": " + std::system_category().message(errno));
@@ -94,7 +93,6 @@ struct EventLoop::Impl {
   std::vector<node::Task> inbox;
   bool is_asleep = false;
 
-  std::vector<node::Task> spare;  // empty; its memory serves the next inbox
   std::map<TimerKey, node::Task> timers;
   std::uint64_t last_timer = 0;
 
@@ -187,8 +185,7 @@ bool EventLoop::Impl::run_posted(Instant end) {
   std::vector<node::Task> tasks;
   {
     const std::lock_guard lock(mutex);
-    if (inbox.empty()) return false;
-    tasks = std::exchange(inbox, std::exchange(spare, {}));
+    tasks.swap(inbox);
   }
   for (std::size_t at = 0; at < tasks.size(); ++at) {
     if (is_stopped || end < EventLoop::read_clock()) {
@@ -197,9 +194,7 @@ bool EventLoop::Impl::run_posted(Instant end) {
     }
     std::exchange(tasks[at], nullptr)();
   }
-  tasks.clear();
-  if (tasks.capacity() <= spare_tasks_max) spare = std::move(tasks);
-  return true;
+  return !tasks.empty();
 }
 
 // Keeps the remaining tasks: until the next turn, or of a stopped loop until it is destroyed, because other objects may

@@ -47,10 +47,6 @@ FrameHeader frame_header(node::FrameKind kind, const Pieces& body) {
   return make_header(kind, size_of(body), checksum);
 }
 
-FrameHeader frame_header_of_bytes(node::FrameKind kind, BytesView body) {
-  return make_header(kind, body.size(), crc32c(body));
-}
-
 FrameHeader frame_header(node::FrameKind kind, BytesView head, const node::FilePart& part) {
   return make_header(kind, head.size() + part.length, crc32c_combine(crc32c(head), part.checksum, part.length));
 }

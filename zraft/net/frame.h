@@ -31,7 +31,6 @@ using FrameHeader = std::array<char, frame_header_size>;
 
 // Requires: the body is shorter than 4 GiB.
 [[nodiscard]] FrameHeader frame_header(node::FrameKind kind, const Pieces& body);
-[[nodiscard]] FrameHeader frame_header_of_bytes(node::FrameKind kind, BytesView body);
 // For a body that consists of `head` and a part of a file. Does not read the file.
 [[nodiscard]] FrameHeader frame_header(node::FrameKind kind, BytesView head, const node::FilePart& part);
 

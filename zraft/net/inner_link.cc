@@ -89,11 +89,7 @@ void InnerLink::send(node::FrameKind kind, Pieces body) {
   Bytes whole;
   whole.reserve(size_of(body));
   for (const Piece& piece : body) whole += piece.bytes;
-  send_bytes(kind, std::move(whole));
-}
-
-void InnerLink::send_bytes(node::FrameKind kind, Bytes body) {
-  auto shared = std::make_shared<const Bytes>(std::move(body));
+  auto shared = std::make_shared<const Bytes>(std::move(whole));
   const std::lock_guard lock(out_->mutex);
   if (out_->is_left) return;
   out_->bytes += shared->size();

@@ -34,7 +34,6 @@ class InnerLink final : public node::Link {
 
   void set_handler(node::LinkHandler* handler) override { handler_ = handler; }
   void send(node::FrameKind kind, Pieces body) override;
-  void send_bytes(node::FrameKind kind, Bytes body) override;
   [[nodiscard]] std::size_t queued_bytes() const override;
   [[nodiscard]] std::string remote() const override { return "this process"; }
   [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }

@@ -47,14 +47,6 @@ void SendQueue::push(node::FrameKind kind, Pieces body) {
   }
 }
 
-void SendQueue::push_bytes(node::FrameKind kind, Bytes body) {
-  if (body.size() > copied_max) return push(kind, {piece_of(std::move(body))});
-  const FrameHeader header = frame_header_of_bytes(kind, body);
-  bytes_ += header.size() + body.size();
-  copy({header.data(), header.size()}, body.size());
-  copy(body);
-}
-
 void SendQueue::push(Bytes bytes) {
   bytes_ += bytes.size();
   parts_.emplace_back(std::move(bytes));

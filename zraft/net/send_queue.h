@@ -27,7 +27,6 @@ class SendQueue {
   };
 
   void push(node::FrameKind kind, Pieces body);
-  void push_bytes(node::FrameKind kind, Bytes body);
   void push(Bytes bytes);  // as they are. Requires: they are not empty
   void push_file(node::FrameKind kind, Bytes head, node::FilePart part);
 

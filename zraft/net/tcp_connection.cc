@@ -140,7 +140,6 @@ void TcpConnection::read_soon() {
 std::vector<std::shared_ptr<TcpConnection>> TcpConnection::take_some(
     std::span<const std::weak_ptr<TcpConnection>>& waiting) {
   std::vector<std::shared_ptr<TcpConnection>> taken;
-  taken.reserve(std::min(waiting.size(), TcpCalls::calls_max));
   while (!waiting.empty() && taken.size() < TcpCalls::calls_max) {
     auto connection = waiting.front().lock();
     if (connection && connection->is_open()) taken.push_back(std::move(connection));
@@ -151,11 +150,9 @@ std::vector<std::shared_ptr<TcpConnection>> TcpConnection::take_some(
 
 void TcpConnection::flush_together(TcpConnections& shared) {
   const auto all = std::exchange(shared.to_flush, {});
-  shared.to_flush.reserve(std::min(all.size(), TcpCalls::calls_max));
   for (std::span<const std::weak_ptr<TcpConnection>> waiting = all; !waiting.empty();) {
     const auto connections = take_some(waiting);
     std::vector<TcpConnection*> senders;
-    senders.reserve(connections.size());
     for (const auto& one : connections) {
       if (one->prepare_send()) senders.push_back(one.get());
     }
@@ -169,7 +166,6 @@ void TcpConnection::flush_together(TcpConnections& shared) {
 
 void TcpConnection::read_together(TcpConnections& shared) {
   const auto all = std::exchange(shared.to_read, {});
-  shared.to_read.reserve(std::min(all.size(), TcpCalls::calls_max));
   for (std::span<const std::weak_ptr<TcpConnection>> waiting = all; !waiting.empty();) {
     const auto connections = take_some(waiting);
     for (const auto& one : connections) one->is_read_wanted_ = false;

@@ -30,7 +30,6 @@ class FrameConnection final : public TcpConnection {
   [[nodiscard]] bool has_handler() const { return handler_ != nullptr; }
   void set_frame_bytes_max(std::size_t size) { reader_.set_body_max(std::min(size, size_max_)); }
   void send(node::FrameKind kind, Pieces body);
-  void send_bytes(node::FrameKind kind, Bytes body);
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part);
   void release() {  // the Link was destroyed
     handler_ = nullptr;
@@ -67,13 +66,6 @@ class FrameConnection final : public TcpConnection {
 void FrameConnection::send(node::FrameKind kind, Pieces body) {
   if (!may_send(size_of(body))) return;
   queue().push(kind, std::move(body));
-  count_memory();
-  flush_soon();
-}
-
-void FrameConnection::send_bytes(node::FrameKind kind, Bytes body) {
-  if (!may_send(body.size())) return;
-  queue().push_bytes(kind, std::move(body));
   count_memory();
   flush_soon();
 }
@@ -142,7 +134,6 @@ class TcpNetwork::TcpLink final : public node::Link {
   void set_handler(node::LinkHandler* handler) override { connection_->set_handler(handler); }
   void set_frame_bytes_max(std::size_t size) override { connection_->set_frame_bytes_max(size); }
   void send(node::FrameKind kind, Pieces body) override { connection_->send(kind, std::move(body)); }
-  void send_bytes(node::FrameKind kind, Bytes body) override { connection_->send_bytes(kind, std::move(body)); }
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part) override {
     connection_->send_file(kind, std::move(head), std::move(part));
   }

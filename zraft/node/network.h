@@ -97,8 +97,6 @@ class Link {
   // Never blocks. Frames that the other side does not receive yet are queued. The caller checks queued_bytes() and
   // pauses.
   virtual void send(FrameKind kind, Pieces body) = 0;
-  // The same for a body that nobody shares, which needs fewer allocations.
-  virtual void send_bytes(FrameKind kind, Bytes body) { send(kind, {piece_of(std::move(body))}); }
   // Sends one frame that consists of `head` and a part of a file. If the system allows it, the file goes from the disk
   // to the socket without being copied into this process.
   virtual void send_file(FrameKind kind, Bytes head, FilePart part) {

@@ -10,12 +10,6 @@
 #include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
-namespace {
-
-constexpr std::uint64_t entries_reserved_max = 256;  // in a message
-
-}  // namespace
-
 // --- the leader ---
 
 void Core::become(BecomeLeader) {
@@ -137,7 +131,6 @@ void Core::send_entries(Progress& progress) {
   Append append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}};
   std::size_t bytes = 0;
   Index index = progress.next();
-  append.entries.reserve(std::min(log_.last().index - previous, entries_reserved_max));
   for (; index <= log_.last().index; index = next(index)) {
     const Record& record = log_.at(index);
     if (bytes > 0 && bytes + record.size() > config_.replication.append_bytes_max) break;
