@@ -20,6 +20,9 @@ function(zraft_layer name)
     # In such code, GCC otherwise inlines no function that another shared library could replace. A profile of the load
     # (PGO) adds up to 4 % more writes, but needs two builds.
     target_compile_options(zraft_${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
+    # With its default of 40 %, GCC stops inlining before it has reached the moves of strings and the decoders.
+    target_compile_options(zraft_${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=150>
+      -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
   endif()
   target_include_directories(zraft_${name} ${scope}
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)

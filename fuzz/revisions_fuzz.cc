@@ -127,6 +127,8 @@ void run(BytesView input) {
   expect_one_form(input, kv::decode_revision_outcome);
   expect_one_form(input, kv::decode_revision_query);
   expect_one_form(input, kv::decode_revision_answer);
+  CHECK(kv::decode_revision_command(input).has_value() == kv::decode_revision_command_without_values(input).has_value(),
+        "the values do not decide whether a command is valid");
   CHECK(kv::is_revision_command(input) || !kv::decode_revision_command(input), "a command can be told from others");
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
   run_stores(input, machines::Revisions::index, kv::version_of_restores);

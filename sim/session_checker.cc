@@ -144,7 +144,7 @@ void SessionChecker::check_sessions(const std::string& where, const session::Ses
     bool is_same = state.acknowledged == model.acknowledged && state.replies.size() == model.answers.size();
     for (const auto& [sequence, reply] : state.replies) {
       const auto answer = model.answers.find(sequence);
-      is_same = is_same && answer != model.answers.end() && answer->second == reply->result;
+      is_same = is_same && answer != model.answers.end() && answer->second == reply.result;
     }
     if (!is_same) broken("I27: " + where + " would answer differently in " + name_of(session) + " than before");
   }

@@ -58,9 +58,9 @@ class SmallHost {
       if (const auto* cancel = std::get_if<net::CancelWatch>(&request->body)) std::erase(watches, cancel->watch);
       if (const auto* propose = std::get_if<net::Propose>(&request->body)) reply.body = net::Data{propose->data};
       const auto* write = std::get_if<net::SessionWrite>(&request->body);
-      if (write != nullptr) reply.body = net::Data{write->data};
+      if (write != nullptr) reply.body = net::Data{Bytes(write->data.bytes)};
       send(node::FrameKind::reply, net::encode(reply));
-      if (write != nullptr) tell(write->data);
+      if (write != nullptr) tell(Bytes(write->data.bytes));
     }
     void tell(const Bytes& event) {
       ++host.index;

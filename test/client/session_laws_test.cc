@@ -135,8 +135,8 @@ class SessionLawsTest : public LongBench {
       return {.error = {Code::bad_request, "acknowledged"}, .leader = {}, .body = {}};
     }
     if (!replies_.contains(write.sequence)) {
-      replies_[write.sequence] = "r" + write.data;
-      applied_.push_back(write.data);
+      replies_[write.sequence] = "r" + Bytes(write.data.bytes);
+      applied_.push_back(Bytes(write.data.bytes));
       tell_watches();
     }
     return {.error = {}, .leader = {}, .body = net::Data{replies_[write.sequence]}};

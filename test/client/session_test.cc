@@ -28,7 +28,7 @@ TEST_F(SessionTest, OpensWithItsTimeoutAndThenSendsTheWaitingWrites) {
   const Ask sent = only();
   EXPECT_EQ(sent.body<net::SessionWrite>().session.value, 9U);
   EXPECT_EQ(sent.body<net::SessionWrite>().sequence, 1U);
-  EXPECT_EQ(sent.body<net::SessionWrite>().data, "x");
+  EXPECT_EQ(sent.body<net::SessionWrite>().data.bytes, "x");
   reply(sent, net::Data{"done"});
   EXPECT_EQ(told(0), "x: done");
 }
@@ -90,14 +90,14 @@ TEST_F(SessionTest, InAFixedOrderAWriteIsSentWhenTheOneBeforeHasEnded) {
   write("y", 5000);
   write("z", 5000);
   reply(only(), net::SessionOpened{{9}});
-  EXPECT_EQ(only().body<net::SessionWrite>().data, "x");
+  EXPECT_EQ(only().body<net::SessionWrite>().data.bytes, "x");
   wait_ms(120);
   EXPECT_EQ(told(0), "x: timeout_unknown_outcome");
   const Ask second = only();
-  EXPECT_EQ(second.body<net::SessionWrite>().data, "y");
+  EXPECT_EQ(second.body<net::SessionWrite>().data.bytes, "y");
   EXPECT_EQ(second.body<net::SessionWrite>().acknowledged, 1U);
   reply(second, net::Data{"done"});
-  EXPECT_EQ(only().body<net::SessionWrite>().data, "z");
+  EXPECT_EQ(only().body<net::SessionWrite>().data.bytes, "z");
 }
 
 TEST_F(SessionTest, ManyWritesCanBeInFlight) {
@@ -270,7 +270,7 @@ TEST_F(SessionTest, WritesBeyondTheWindowWaitForTheOldestAnswer) {
   EXPECT_EQ(told(1), "late: timeout");
   reply(asks.front(), net::Data{"1"});
   const Ask next = only();
-  EXPECT_EQ(next.body<net::SessionWrite>().data, "beyond");
+  EXPECT_EQ(next.body<net::SessionWrite>().data.bytes, "beyond");
   EXPECT_EQ(next.body<net::SessionWrite>().sequence, session_window + 1);
   reply(next, net::Data{"2"});
   EXPECT_EQ(told(3), "beyond: 2");

@@ -157,6 +157,16 @@ TEST_F(AccessToHost, FollowsTheRolesAtOnceWhereTheirGroupHasAFollower) {
   }
 }
 
+TEST_F(AccessToHost, TellsFrontEndsWhileTheyNeedNotAsk) {
+  const auto allows_all_keys = world_.host().allows_all_keys();
+  EXPECT_TRUE(*allows_all_keys);
+  create(roles::roles_group, 78);
+  set_roles("ops admin\nalice none\n");
+  EXPECT_FALSE(*allows_all_keys);
+  world_.restart();
+  EXPECT_FALSE(*world_.host().allows_all_keys()) << "the roles are not read yet";
+}
+
 // A node that moved had a member at its former address.
 TEST_F(AccessToHost, IsLimitedWhileOneMemberOfTheRolesIsHere) {
   const raft::Membership both = raft::membership_of({{{101}, "p1@n1:1"}, {{102}, "p2@n1:1"}});
@@ -207,7 +217,7 @@ TEST_F(AccessToHost, ToSessionsIsForTheirOwnersAndAdmins) {
   ASSERT_EQ(opened.error.code, Code::ok) << opened.error.text;
   const node::SessionId session = std::get<net::SessionOpened>(opened.body).session;
 
-  const net::SessionWrite write{.group = "locks", .session = session, .sequence = 1, .data = "x"};
+  const net::SessionWrite write{.group = "locks", .session = session, .sequence = 1, .data = piece_of("x")};
   bob.request(1, net::CloseSession{"locks", session});
   EXPECT_EQ(bob.reply_to(1).error.code, Code::denied);
   bob.request(2, write);

@@ -142,7 +142,7 @@ net::Reply RecoverWorld::told(std::size_t n, net::RequestBody body) {
   }
   net::Request request{.id = 1, .timeout_ms = 10'000, .body = std::move(body)};
   world.at(world.now(), machine.process, sim::EventKind::task, 0, [&machine, answered, request = std::move(request)] {
-    machine.host->serve(request, [answered](net::Reply reply) { *answered = std::move(reply); });
+    machine.host->serve(net::Request(request), [answered](net::Reply reply) { *answered = std::move(reply); });
   });
   const Instant until = world.now() + Duration::seconds(20);
   while (!*answered && world.run_one(until)) {

@@ -42,7 +42,7 @@ class HostSessions : public ::testing::Test {
                                 .sequence = sequence,
                                 .acknowledged = 0,
                                 .is_ephemeral = is_ephemeral,
-                                .data = std::move(data)})
+                                .data = piece_of(std::move(data))})
         .error.code;
   }
   Code keep_alive(node::SessionId session) {
@@ -88,7 +88,7 @@ TEST_F(HostSessions, W22_W24_EndAfterTheirTimeoutAndNotBefore) {
   {
     Caller caller(world_);
     caller.greet();
-    caller.request(1, net::SessionWrite{"kv", session, 1, 0, true, put("mine", "x")});
+    caller.request(1, net::SessionWrite{"kv", session, 1, 0, true, piece_of(put("mine", "x"))});
     EXPECT_EQ(caller.reply_to(1).error.code, Code::ok);
   }
   world_.run(Duration::milliseconds(900));

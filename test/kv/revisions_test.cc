@@ -9,6 +9,7 @@
 #include <set>
 
 #include "test/seeds.h"
+#include "zraft/kv/put_view.h"
 
 namespace zraft::kv {
 namespace {
@@ -117,6 +118,37 @@ TEST(RevisionMessages, DecodeToTheSameValueAndOnlyIfTheyAreComplete) {
   check(revision_outcomes(), decode_revision_outcome);
   check(revision_queries(), decode_revision_query);
   check(revision_answers(), decode_revision_answer);
+}
+
+TEST(RevisionMessages, APlainPutAndItsOutcomeHaveTheBytesOfTheirTypes) {
+  EXPECT_EQ(encode_put_txn({"k", "v"}),
+            encode(RevisionCommand(Txn{.then = {{PutOperation{.key = "k", .value = "v"}}}})));
+  const TxnResult result{.revision = 7, .has_held = true, .results = {{PutResult{.revision = 7}}}};
+  EXPECT_EQ(encode_put_outcome(7), encode(RevisionOutcome(result)));
+}
+
+TEST(RevisionMessages, ACommandWithoutValuesLacksNothingElse) {
+  Txn expected = transaction();
+  std::get<PutOperation>(expected.then.at(0).what).value.clear();
+  const Bytes bytes = encode(RevisionCommand(transaction()));
+  EXPECT_EQ(decode_revision_command_without_values(bytes).value(), RevisionCommand(expected));
+  EXPECT_FALSE(decode_revision_command_without_values(bytes + "x"));
+}
+
+TEST(RevisionMessages, AReadOfOneKeyHasNoRangeAndNoOtherOperation) {
+  const Operation one{RangeOperation{.keys = {.key = "k"}, .revision = 3}};
+  const Operation many{RangeOperation{.keys = folder}};
+  const auto is_one = [](Txn txn) { return is_read_of_one_key(encode(RevisionQuery(std::move(txn)))); };
+  EXPECT_TRUE(is_one({.then = {one}}));
+  EXPECT_FALSE(is_one({.then = {many}}));
+  EXPECT_FALSE(is_one({.then = {one, many}}));
+  EXPECT_FALSE(is_one({.then = {one}, .otherwise = {many}}));
+  EXPECT_FALSE(is_one({.comparisons = {{.keys = folder}}, .then = {one}}));
+}
+
+TEST(RevisionMessages, TheRangesOfChangesComeAfterThePosition) {
+  const RevisionQuery query = ReadChanges{.from = 2, .passed = 0, .among = {folder, {.key = "k"}}};
+  EXPECT_EQ(decode_revision_query(encode(query)).value(), query);
 }
 
 TEST(RevisionMessages, TheCorpusOfTheFuzzerMatchesTheSamples) {

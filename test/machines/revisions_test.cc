@@ -269,6 +269,16 @@ TEST_F(LargeResults, DoNotIncludeWhatIsLeftOut) {
   EXPECT_EQ(member_.read(oldest).items.back().key, "b10");
 }
 
+TEST_F(LargeResults, RangesWithALimitSeeTheWritesBeforeThemOnly) {
+  const Operation first{RangeOperation{.keys = all, .limit = 1}};
+  const Operation count{RangeOperation{.keys = all, .limit = 1, .only_count = true}};
+  const TxnResult result = member_.run({.then = {count, first, put("a", "new").then[0], first}});
+  EXPECT_EQ(std::get<RangeResult>(result.results.at(0).what).items.size(), 0U);
+  EXPECT_EQ(std::get<RangeResult>(result.results.at(1).what).items.at(0).key, "a10");
+  EXPECT_EQ(std::get<RangeResult>(result.results.at(1).what).count, 80);
+  EXPECT_EQ(std::get<RangeResult>(result.results.at(3).what).items.at(0).key, "a");
+}
+
 // --- leases ---
 
 TEST(Revisions, ALeaseEndsWithItsKeysUnlessItWasRenewedMeanwhile) {

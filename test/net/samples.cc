@@ -129,7 +129,8 @@ std::vector<Sample> requests() {
       {"open_session", request(OpenSession{.group = "kv", .nonce = {5, 6}, .session_timeout_ms = 3000})},
       {"session_write",
        request(SessionWrite{
-           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .is_ephemeral = true, .data = "set x"})},
+           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .is_ephemeral = true,
+           .data = piece_of("set x")})},
       {"keep_alive", request(KeepAlive{.group = "kv", .session = {9}, .acknowledged = 3})},
       {"close_session", request(CloseSession{.group = "kv", .session = {9}})},
       {"watch", request(Watch{.group = "kv",

@@ -32,6 +32,9 @@ class InnerLinkTest : public testing::Test {
       told.change([&](Told& all) { all.frames.push_back(*body); });
       if (leaves_after == *body) link.reset();
     }
+    void on_object(std::any& object) override {
+      told.change([&](Told& all) { all.frames.push_back(std::any_cast<std::string>(object)); });
+    }
     void on_closed(const Error& /*why*/) override {
       link.reset();
       told.change([](Told& all) { all.is_closed = true; });
@@ -74,6 +77,17 @@ TEST_F(InnerLinkTest, DeliversInOrderAlsoWhatWasSentBeforeTheOtherSideCame) {
   EXPECT_EQ(near_.loop.on_loop([this] { return near_.link->queued_bytes(); }), 0);
   send(far_, "d");
   near_.told.wait([](const Told& all) { return all.frames.size() == 1; });
+}
+
+TEST_F(InnerLinkTest, CarriesObjectsInOrderWithFrames) {
+  begin(near_);
+  send(near_, "a");
+  near_.loop.on_loop([this] { near_.link->send_object(std::string("object"), 100); });
+  send(near_, "b");
+  EXPECT_EQ(near_.loop.on_loop([this] { return near_.link->queued_bytes(); }), 104);
+  begin(far_);
+  const Told told = far_.told.wait([](const Told& all) { return all.frames.size() == 3; });
+  EXPECT_EQ(told.frames, (std::vector<std::string>{"a!", "object", "b!"}));
 }
 
 TEST_F(InnerLinkTest, TellsTheOtherSideWhenOneLeaves) {

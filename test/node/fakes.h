@@ -90,7 +90,7 @@ class FakeMachine final : public Machine {
     if (data == "expired") outcome.refusal = {Code::session_expired, "it is over"};
     return outcome;
   }
-  [[nodiscard]] Result<> admit(raft::EntryType, BytesView command) const override {
+  [[nodiscard]] Result<> admit(raft::EntryType, BytesView command, BytesView) const override {
     if (command == "throw at the door") throw std::runtime_error("told to");
     if (command.starts_with("bad")) return fail(Code::bad_request, "that is bad");
     return {};

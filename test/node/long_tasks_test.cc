@@ -30,7 +30,9 @@ class MachineWithLongTasks final : public Machine, public LargeState {
       return Queried{copy};
     };
   }
-  [[nodiscard]] Result<> admit(raft::EntryType /*type*/, BytesView /*data*/) const override { return {}; }
+  [[nodiscard]] Result<> admit(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const override {
+    return {};
+  }
   Result<SnapshotTask> snapshot() override { return fail(Code::unsupported, "none"); }
   Result<> restore(SnapshotReader& /*reader*/) override { return {}; }
   [[nodiscard]] bool may_block() const override { return false; }

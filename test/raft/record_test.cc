@@ -61,6 +61,10 @@ TEST(Record, HasTheDocumentedLayout) {
   EXPECT_EQ(sample().bytes(), expected);
 }
 
+TEST(Record, APayloadInTwoPartsGivesTheSameBytes) {
+  EXPECT_EQ(Record::make({9}, at(3, 7), EntryType::command, {-5}, "put col", "our blue").bytes(), sample().bytes());
+}
+
 TEST(Record, AnEmptyPayloadIsARecord) {
   const auto record = parse(Record::make({9}, at(1, 1), EntryType::noop, {}, {}).bytes());
   ASSERT_TRUE(record);

@@ -55,13 +55,13 @@ TEST_F(SessionOwners, AreKeptInSnapshotsAndOnDisk) {
 
 TEST_F(SessionOwners, NeedAGroupWhoseMembersAllKnowThem) {
   const Bytes entry = encode(Open{.nonce = {1, 1}, .timeout_ms = 1'000}, "alice");
-  const Result<> early = machine_->admit(raft::EntryType::session, entry);
+  const Result<> early = machine_->admit(raft::EntryType::session, entry, {});
   ASSERT_FALSE(early.has_value());
   EXPECT_EQ(early.error().code, Code::unsupported);
   const Bytes before = machine_->table().encode();
   EXPECT_EQ(before.substr(0, 2), Bytes("\x01\x00", 2)) << "older builds can read the table";
   set_version(version_of_clients);
-  EXPECT_TRUE(machine_->admit(raft::EntryType::session, entry).has_value());
+  EXPECT_TRUE(machine_->admit(raft::EntryType::session, entry, {}).has_value());
 }
 
 TEST_F(SessionOwners, EachTableHasOnlyOneEncoding) {
@@ -78,7 +78,7 @@ TEST_F(SessionOwners, AnInvalidClientIsRefused) {
   const Bytes nested = encode(Close{{1}}, "alice");
   const Bytes twice = Bytes("\x07\x01\x00\x00\x00x", 6) + nested;
   for (const Bytes& bytes : {nobody, twice, nested.substr(0, 8)}) {
-    EXPECT_EQ(machine_->admit(raft::EntryType::session, bytes).error().code, Code::bad_request);
+    EXPECT_EQ(machine_->admit(raft::EntryType::session, bytes, {}).error().code, Code::bad_request);
   }
 }
 

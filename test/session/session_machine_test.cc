@@ -125,16 +125,19 @@ TEST_F(Sessions, CommandsOutsideSessionsReachTheStateMachineUnchanged) {
 
 TEST_F(Sessions, InvalidEntriesAreRefusedBeforeAndInTheLog) {
   for (const Bytes& bytes : {Bytes(), Bytes("\x09"), Bytes("\x01short"), encode(Entry(Close{{1}})) + "x"}) {
-    EXPECT_EQ(machine_->admit(raft::EntryType::session, bytes).error().code, Code::bad_request);
+    EXPECT_EQ(machine_->admit(raft::EntryType::session, bytes, {}).error().code, Code::bad_request);
     EXPECT_EQ(give(raft::EntryType::session, bytes).refusal.code, Code::bad_request);
   }
-  const auto door = [&](const Entry& entry) { return machine_->admit(raft::EntryType::session, encode(entry)); };
+  const auto door = [&](const Entry& entry) { return machine_->admit(raft::EntryType::session, encode(entry), {}); };
   EXPECT_FALSE(door(Open{.nonce = {}, .timeout_ms = 1}));
   EXPECT_FALSE(door(Open{.nonce = {}, .timeout_ms = UINT32_MAX}));
   EXPECT_TRUE(door(Open{.nonce = {}, .timeout_ms = 200}));
   EXPECT_FALSE(door(Write{{1}, 1, 1, false, "a"}));
   EXPECT_FALSE(door(Write{{1}, 1, 0, false, "bad"})) << "refused by the state machine";
   EXPECT_TRUE(door(Write{{1}, 1, 0, false, "a"}));
+  const Bytes without_command = encode(Entry(Write{{1}, 1, 0, false, ""}));
+  EXPECT_FALSE(machine_->admit(raft::EntryType::session, without_command, "bad"));
+  EXPECT_TRUE(machine_->admit(raft::EntryType::session, without_command, "a"));
 }
 
 // --- the life of a session ---

@@ -90,7 +90,8 @@ __attribute__((target("sse4.2,pclmul"))) void take_blocks(const char*& at, std::
   for (; left >= 3 * stream_size; at += 2 * stream_size, left -= 3 * stream_size) {
     std::uint64_t second = 0;
     std::uint64_t third = 0;
-    for (const char* const end = at + stream_size; at != end; at += 8) {
+#pragma GCC unroll 8
+    for (std::size_t word = 0; word < stream_size / 8; ++word, at += 8) {
       crc = _mm_crc32_u64(crc, word_at(at));
       second = _mm_crc32_u64(second, word_at(at + stream_size));
       third = _mm_crc32_u64(third, word_at(at + 2 * stream_size));
@@ -107,6 +108,12 @@ __attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView 
   take_blocks<40>(at, left, crc);
   for (; left >= 8; at += 8, left -= 8) crc = _mm_crc32_u64(crc, word_at(at));
   auto crc32 = static_cast<std::uint32_t>(crc);
+  if (left >= 4) {
+    std::uint32_t half = 0;
+    std::memcpy(&half, at, sizeof half);
+    crc32 = _mm_crc32_u32(crc32, half);
+    at += 4, left -= 4;
+  }
   for (; left > 0; ++at, --left) crc32 = _mm_crc32_u8(crc32, static_cast<unsigned char>(*at));
   return ~crc32;
 }

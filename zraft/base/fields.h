@@ -46,6 +46,15 @@ constexpr auto& number_in(T& one) {
   return one.ns;
 }
 
+// `to = from` with a third of its instructions. Requires: the two do not overlap.
+inline void assign(Bytes& to, BytesView from) {
+  to.clear();
+  to.resize_and_overwrite(from.size(), [from](char* memory, std::size_t /*room*/) {
+    std::copy_n(from.data(), from.size(), memory);
+    return from.size();
+  });
+}
+
 // For messages that list their fields themselves.
 struct OwnFields {
   static void list(auto& message, auto& fields) { message.list(message, fields); }
@@ -157,7 +166,7 @@ class FieldReader {
   // Messages may contain each other. Without a limit, a few bytes for each level could exhaust the stack.
   static constexpr int depth_max = 200;
 
-  void take(Bytes& value) { value = in_.bytes(); }
+  void take(Bytes& value) { assign(value, in_.bytes()); }
   void take(BytesView& value) { value = in_.bytes(); }
   void take(Error& error) { (*this)(error.code, error.text); }
   template <class Number>

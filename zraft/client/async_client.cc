@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/fields.h"
 #include "zraft/client/connection.h"
 
 namespace zraft::client {
@@ -28,7 +29,7 @@ std::uint32_t staleness_ms(const net::ReadChoice& choice) {
 }
 
 std::move_only_function<void(Repeated)> with_outcome(Done done) {
-  return [done = std::move(done)](Repeated ended) mutable {
+  return [done = std::move(done)](Repeated&& ended) mutable {
     auto* data = std::get_if<net::Data>(&ended.reply.body);
     done({.error = std::move(ended.reply.error),
           .data = data == nullptr ? Bytes{} : std::move(data->data),
@@ -50,63 +51,60 @@ AsyncClient::~AsyncClient() { loop_.cancel(sweep_timer_); }
 // --- requests ---
 
 RequestNumber AsyncClient::propose(Bytes command, Instant deadline, Done done) {
-  Request request;
-  request.body = net::Propose{settings_.group, std::move(command)};
+  Request& request = begin(net::Propose{settings_.group, std::move(command)}, deadline);
   request.is_write = true;
-  request.deadline = deadline;
   request.done = with_outcome(std::move(done));
-  return begin(std::move(request));
+  return {last_id_};
 }
 
 RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant deadline, Done done) {
-  Request request;
-  request.body = net::Query{.group = settings_.group,
-                            .consistency = choice.consistency,
-                            .data = std::move(query),
-                            .staleness_max_ms = staleness_ms(choice),
-                            .after = {choice.index}};
+  Request& request = begin(net::Query{.group = settings_.group,
+                                      .consistency = choice.consistency,
+                                      .data = std::move(query),
+                                      .staleness_max_ms = staleness_ms(choice),
+                                      .after = {choice.index}},
+                           deadline);
   request.is_local = choice.consistency == net::Consistency::stale ||
                      choice.consistency == net::Consistency::bounded || choice.consistency == net::Consistency::after;
-  request.deadline = deadline;
   request.done = with_outcome(std::move(done));
-  return begin(std::move(request));
+  return {last_id_};
 }
 
 void AsyncClient::ask(const std::string& address, net::RequestBody body, Instant deadline,
                       std::move_only_function<void(net::Reply)> done) {
-  Request request;
-  request.body = std::move(body);
-  request.deadline = deadline;
-  request.done = [done = std::move(done)](Repeated ended) mutable { done(std::move(ended.reply)); };
+  Request& request = begin(std::move(body), deadline);
+  request.done = [done = std::move(done)](Repeated&& ended) mutable { done(std::move(ended.reply)); };
   request.is_pinned = true;
   request.host = address;
-  begin(std::move(request));
 }
 
-RequestNumber AsyncClient::repeat(Repeat repeat) {
-  Request request;
-  request.body = std::move(repeat.body);
-  request.deadline = repeat.deadline;
+RequestNumber AsyncClient::repeat(Repeat&& repeat) {
+  Request& request = begin(std::move(repeat.body), repeat.deadline);
   request.attempt_timeout = repeat.attempt_timeout;
   request.refresh = std::move(repeat.refresh);
   request.done = std::move(repeat.done);
   request.is_repeatable = true;
-  const bool is_watch = std::holds_alternative<net::Watch>(request.body);
-  const RequestNumber number = begin(std::move(request));
-  return is_watch ? RequestNumber{} : number;
+  return std::holds_alternative<net::Watch>(request.body) ? RequestNumber{} : RequestNumber{last_id_};
 }
 
-RequestNumber AsyncClient::begin(Request&& request) {
-  const std::uint64_t id = ++last_id_;
-  const bool is_too_many = requests_.size() >= settings_.requests_max;
-  requests_.emplace(id, std::move(request));
+AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
+  Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
+  request.is_too_many = requests_.size() > settings_.requests_max;
   arm_sweep();
-  loop_.post([this, id, is_too_many, life = lifetime_.watch()] {
-    if (life.is_over()) return;
-    if (is_too_many) return end(id, Code::busy, "this client has too many requests in flight (requests_max)");
-    attempt(id);
+  new_.push_back(last_id_);
+  if (new_.size() > 1) return request;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) attempt_new();
   });
-  return {id};
+  return request;
+}
+
+// The callback of a request that ends here may destroy this client.
+void AsyncClient::attempt_new() {
+  const auto life = lifetime_.watch();
+  for (const std::uint64_t id : std::exchange(new_, {})) {
+    if (!life.is_over()) attempt(id);
+  }
 }
 
 void AsyncClient::cancel(RequestNumber number) {
@@ -138,15 +136,17 @@ AsyncClient::Connection& AsyncClient::connection(const std::string& host) {
 
 bool AsyncClient::is_usable(const std::string& host) { return connection(host).is_usable(loop_.now()); }
 
-// Returns the leader if it is known, otherwise the hosts in turn. Empty: all hosts have failed recently.
-std::string AsyncClient::choose(const Request& request) {
-  if (request.is_pinned) return request.host;
-  if (!request.is_local && !leader().empty() && is_usable(leader())) return leader();
-  for (std::size_t tried = 0; tried < hosts_.all().size(); ++tried) {
-    const std::string& host = hosts_.next();
-    if (is_usable(host)) return host;
+// Returns the leader if it is known, otherwise the hosts in turn. Null: all hosts have failed recently.
+AsyncClient::Connection* AsyncClient::choose(const Request& request) {
+  if (request.is_pinned) return request.host.empty() ? nullptr : &connection(request.host);
+  const Instant now = loop_.now();
+  if (!request.is_local && !leader().empty()) {
+    if (Connection& to = connection(leader()); to.is_usable(now)) return &to;
   }
-  return {};
+  for (std::size_t tried = 0; tried < hosts_.all().size(); ++tried) {
+    if (Connection& to = connection(hosts_.next()); to.is_usable(now)) return &to;
+  }
+  return nullptr;
 }
 
 // --- attempts ---
@@ -155,13 +155,13 @@ void AsyncClient::attempt(std::uint64_t id) {
   const auto found = requests_.find(id);
   if (found == requests_.end()) return;
   Request& request = found->second;
-  const std::string host = choose(request);
-  if (host.empty()) return try_again(id, request.last_failure, settings_.pause_min);
-  request.host = host;
-  Connection& to = connection(host);
-  if (to.is_up()) return send(id, to);
-  to.set_waiting(id);
-  to.open();
+  if (request.is_too_many) return end(id, Code::busy, "this client has too many requests in flight (requests_max)");
+  Connection* const to = choose(request);
+  if (to == nullptr) return try_again(id, request.last_failure, settings_.pause_min);
+  assign(request.host, to->host());
+  if (to->is_up()) return send(id, *to);
+  to->set_waiting(id);
+  to->open();
 }
 
 void AsyncClient::send(std::uint64_t id, Connection& to) {
@@ -217,11 +217,11 @@ void AsyncClient::wake_waiting() {
   }
 }
 
-void AsyncClient::end(std::uint64_t id, net::Reply reply) {
+void AsyncClient::end(std::uint64_t id, net::Reply&& reply) {
   if (const auto taken = requests_.extract(id)) tell(taken.mapped(), std::move(reply));
 }
 
-void AsyncClient::tell(Request& request, net::Reply reply) {
+void AsyncClient::tell(Request& request, net::Reply&& reply) {
   request.done({.reply = std::move(reply),
                 .is_in_doubt = request.is_in_doubt,
                 .sent = request.first_sent,
@@ -240,15 +240,15 @@ void AsyncClient::on_up(Connection& connection) {
   }
 }
 
-void AsyncClient::on_reply(const std::string& host, net::Reply reply) {
+void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
-  look_for_wrong_nodes(reply);
+  if (!reply.leader.empty() || std::holds_alternative<net::Status>(reply.body)) look_for_wrong_nodes(reply);
   const std::uint64_t id = reply.id;
   const auto found = requests_.find(id);
   // A late success is valid, even if the request was sent to another host meanwhile.
   if (found != requests_.end() && !found->second.is_pinned && !found->second.is_write &&
       reply.error.code == Code::ok) {
-    found->second.host = host;
+    if (found->second.host != host) found->second.host = host;
     found->second.is_local ? learn_members(host) : on_served(host);
     return end(id, std::move(reply));
   }
@@ -265,12 +265,12 @@ void AsyncClient::on_reply(const std::string& host, net::Reply reply) {
 }
 
 void AsyncClient::on_served(const std::string& leader) {
-  hosts_.set_leader(leader);
+  if (leader != hosts_.leader()) hosts_.set_leader(leader);
   learn_members(leader);
 }
 
 // All codes that are retried mean that nothing was applied, or that the request is safe to repeat.
-void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply reply) {
+void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply&& reply) {
   if (std::holds_alternative<net::Data>(reply.body)) return end(id, std::move(reply));  // an error of the state machine
   ++request.refusals;
   const bool is_first = request.refusals <= refusals_at_once;

@@ -93,7 +93,7 @@ class AsyncClient {
     std::move_only_function<void(Repeated)> done;
   };
   // Returns 0 for a Watch, which cannot be cancelled this way, because each attempt has its own id.
-  RequestNumber repeat(Repeat repeat);
+  RequestNumber repeat(Repeat&& repeat);
 
   // Requires: the sink is removed before it is destroyed.
   void add_sink(EventSink* sink) { sinks_.push_back(sink); }
@@ -117,6 +117,8 @@ class AsyncClient {
  private:
   class Connection;
   struct Request {
+    Request(net::RequestBody&& what, Instant until) : body(std::move(what)), deadline(until) {}
+
     net::RequestBody body;
     Instant deadline;
     std::move_only_function<void(Repeated)> done;
@@ -127,6 +129,7 @@ class AsyncClient {
     bool is_in_doubt = false;  // an attempt was sent and not answered
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
+    bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
     std::string host;
     Instant sent;
@@ -136,18 +139,20 @@ class AsyncClient {
     Error last_failure;             // of the newest attempt
   };
 
-  RequestNumber begin(Request&& request);
+  // Returns a new request, whose first attempt follows when the present task has ended.
+  Request& begin(net::RequestBody&& body, Instant deadline);
+  void attempt_new();
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);
   void try_again(std::uint64_t id, Error why, Duration pause);
-  void end(std::uint64_t id, net::Reply reply);
+  void end(std::uint64_t id, net::Reply&& reply);
   void end(std::uint64_t id, Code code, std::string text);
-  static void tell(Request& request, net::Reply reply);
-  void on_reply(const std::string& host, net::Reply reply);
+  static void tell(Request& request, net::Reply&& reply);
+  void on_reply(const std::string& host, net::Reply&& reply);
   void on_served(const std::string& leader);
   void learn_members(const std::string& host);
   void on_event(const std::string& host, net::WatchEvent event);
-  void on_refusal(std::uint64_t id, Request& request, net::Reply reply);
+  void on_refusal(std::uint64_t id, Request& request, net::Reply&& reply);
   void on_up(Connection& connection);
   void on_lost(Connection& connection, const Error& why);
   void look_around(Instant now, Instant overdue_since);
@@ -156,7 +161,7 @@ class AsyncClient {
   void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
   [[nodiscard]] bool is_usable(const std::string& host);
-  [[nodiscard]] std::string choose(const Request& request);
+  [[nodiscard]] Connection* choose(const Request& request);
   [[nodiscard]] Duration pause_after(std::size_t refusals);
   [[nodiscard]] static bool may_be_done(const Request& request);
   [[nodiscard]] static bool waits_long(const Request& request);
@@ -176,6 +181,7 @@ class AsyncClient {
   Instant next_learning_;  // next update of the list of members
   std::map<std::string, std::unique_ptr<Connection>> connections_;
   std::uint64_t last_id_ = 0;
+  std::vector<std::uint64_t> new_;  // requests before their first attempt
   std::map<std::uint64_t, Request> requests_;
   std::multimap<Instant, std::uint64_t> waiting_;  // requests to retry, by time
   std::vector<EventSink*> sinks_;

@@ -126,6 +126,10 @@ Error Session::why_over() const {
 }
 
 std::uint64_t Session::write(Bytes command, bool is_ephemeral, Instant deadline, Done done) {
+  return write_shared(piece_of(std::move(command)), is_ephemeral, deadline, std::move(done));
+}
+
+std::uint64_t Session::write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done) {
   if (is_over() || was_closed_) {
     refuse(why_over(), std::move(done));
     return 0;
@@ -136,13 +140,15 @@ std::uint64_t Session::write(Bytes command, bool is_ephemeral, Instant deadline,
     return 0;
   }
   const std::uint64_t sequence = reserve();
-  write_as(sequence, std::move(command), is_ephemeral, deadline, std::move(done));
+  begin_write(sequence, writes_.rbegin()->second,
+              {.command = std::move(command), .is_ephemeral = is_ephemeral, .deadline = deadline,
+               .done = std::move(done)});
   return sequence;
 }
 
 std::uint64_t Session::reserve() {
   if (is_over() || was_closed_ || writes_.size() >= options_.writes_max) return 0;
-  writes_[++last_sequence_];
+  writes_.try_emplace(writes_.end(), ++last_sequence_);
   return last_sequence_;
 }
 
@@ -153,14 +159,16 @@ void Session::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral,
     return refuse({Code::bad_request, "the sequence number " + std::to_string(sequence) + " is not reserved"},
                   std::move(done));
   }
-  Write& write = found->second;
-  write.command = std::move(command);
-  write.is_ephemeral = is_ephemeral;
-  write.deadline = deadline;
-  write.done = std::move(done);
+  begin_write(sequence, found->second,
+              {.command = piece_of(std::move(command)), .is_ephemeral = is_ephemeral, .deadline = deadline,
+               .done = std::move(done)});
+}
+
+void Session::begin_write(std::uint64_t sequence, Write& write, Write&& wanted) {
+  write = std::move(wanted);
   next_to_send_ = std::min(next_to_send_, sequence);
   send_waiting();
-  if (!write.is_sent) write.timer = loop_.wake_at(deadline, [this, sequence] { on_late(sequence); });
+  if (!write.is_sent) write.timer = loop_.wake_at(write.deadline, [this, sequence] { on_late(sequence); });
 }
 
 // The deadline of a write has passed before it was sent.
@@ -182,7 +190,7 @@ void Session::send_waiting() {
   const std::uint64_t last = acknowledged() + (options_.keeps_order ? 1 : session_window);
   for (auto next = writes_.lower_bound(next_to_send_); next != writes_.end() && next->first <= last; ++next) {
     next_to_send_ = next->first + 1;
-    if (!next->second.is_sent && next->second.done) send(next->first);
+    if (!next->second.is_sent && next->second.done) send(next->first, next->second);
   }
 }
 
@@ -192,9 +200,8 @@ void Session::refuse(Error error, Done done) {
   });
 }
 
-void Session::send(std::uint64_t sequence) {
-  Write& write = writes_.at(sequence);
-  loop_.cancel(std::exchange(write.timer, {}));
+void Session::send(std::uint64_t sequence, Write& write) {
+  if (write.timer != node::TimerId{}) loop_.cancel(std::exchange(write.timer, {}));
   write.is_sent = true;
   const auto life = lifetime_.watch();
   write.request = light_.repeat(
@@ -210,15 +217,15 @@ void Session::send(std::uint64_t sequence) {
              if (!life.is_over()) std::get<net::SessionWrite>(body).acknowledged = acknowledged();
            },
        .done =
-           [this, life, sequence](Repeated answer) {
+           [this, life, sequence](Repeated&& answer) {
              if (!life.is_over()) on_written(sequence, std::move(answer));
            }});
 }
 
 // A refusal concerns only one attempt. If another attempt is in doubt, it may have applied the write, even if the
 // session has ended since.
-void Session::on_written(std::uint64_t sequence, Repeated answer) {
-  Error error = std::move(answer.reply.error);
+void Session::on_written(std::uint64_t sequence, Repeated&& answer) {
+  Error& error = answer.reply.error;
   auto* data = std::get_if<net::Data>(&answer.reply.body);
   if (error.code == Code::ok && data == nullptr) {
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
@@ -235,11 +242,11 @@ void Session::on_written(std::uint64_t sequence, Repeated answer) {
   tell(sequence, {.error = std::move(error), .data = std::move(data->data), .index = data->index.value});
 }
 
-void Session::tell(std::uint64_t sequence, Outcome outcome) {
+void Session::tell(std::uint64_t sequence, Outcome&& outcome) {
   const auto found = writes_.find(sequence);
   if (found == writes_.end()) return;
   Done done = std::move(found->second.done);
-  loop_.cancel(found->second.timer);
+  if (found->second.timer != node::TimerId{}) loop_.cancel(found->second.timer);
   writes_.erase(found);
   send_waiting();
   if (done) done(std::move(outcome));
@@ -297,7 +304,10 @@ void Session::on_kept_alive(const Repeated& answer) {
   is_keeping_alive_ = false;
   if (is_over() || was_closed_) return;
   if (answer.reply.error.code == Code::session_expired) return on_expired(answer.reply.error);
-  if (answer.reply.error.code == Code::ok) return on_renewed(answer.sent);
+  if (answer.reply.error.code == Code::ok) {
+    loop_.cancel(std::exchange(timer_, {}));  // it does not wait for the next keep-alive
+    return on_renewed(answer.sent);
+  }
   next_keep_alive_ = loop_.now() + std::min(interval() / 4, keep_alive_pause);
   arm();
 }
@@ -306,7 +316,7 @@ void Session::on_renewed(Instant sent) {
   if (is_over()) return;
   renewed_ = std::max(renewed_, sent);
   next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
-  arm();
+  if (timer_ == node::TimerId{}) arm();  // otherwise it rings too early, and is armed again
   // An answer to an old request does not show that the session is connected now.
   const bool is_fresh = loop_.now() < renewed_ + interval() * 4 / 3;
   if (state_ != SessionState::suspended || !is_fresh) return;

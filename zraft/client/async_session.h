@@ -37,6 +37,8 @@ class Session {
   //   stopped                   not applied; the session is closed
   //   cancelled                 not applied; see cancel_write()
   std::uint64_t write(Bytes command, bool is_ephemeral, Instant deadline, Done done);
+  // The same for a caller that keeps the command.
+  std::uint64_t write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done);
   // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.
   // 0: the session has ended, or too many writes are in flight.
   std::uint64_t reserve();
@@ -67,7 +69,7 @@ class Session {
 
  private:
   struct Write {
-    Bytes command;  // until it is sent
+    Piece command;  // until it is sent
     bool is_ephemeral = false;
     bool is_sent = false;
     Instant deadline;
@@ -87,11 +89,12 @@ class Session {
   [[nodiscard]] Error why_over() const;
   void open();
   void on_opened(Repeated answer);
-  void send(std::uint64_t sequence);
+  void begin_write(std::uint64_t sequence, Write& write, Write&& wanted);
+  void send(std::uint64_t sequence, Write& write);
   void send_waiting();
   void on_late(std::uint64_t sequence);
-  void on_written(std::uint64_t sequence, Repeated answer);
-  void tell(std::uint64_t sequence, Outcome outcome);
+  void on_written(std::uint64_t sequence, Repeated&& answer);
+  void tell(std::uint64_t sequence, Outcome&& outcome);
   void refuse(Error error, Done done);
   void keep_alive();
   void on_kept_alive(const Repeated& answer);

@@ -70,7 +70,9 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
                                                       " supports only version " + std::to_string(newest_) +
                                                       "; first upgrade zraft on this node"});
   }
-  Bytes body = net::encode(request, version_);
+  const bool may_be_object = link_->carries_objects() && version_ == net::wire_version;
+  const auto object_size = may_be_object ? net::size_as_object(request) : std::nullopt;
+  Bytes body = object_size ? Bytes() : net::encode(request, version_);
   if (body.size() > net::frame_body_max) {
     return refuse(request.id, {Code::too_large, "the request has " + std::to_string(body.size()) +
                                                     " bytes, and a message can have at most " +
@@ -79,8 +81,9 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
   if (expects != Expects::nothing && !asked_at_) asked_at_ = now;
   if (expects == Expects::service) {
     if (owed_.empty()) owes_since_ = now;
-    owed_.insert(request.id);
+    owed_.insert(owed_.end(), request.id);
   }
+  if (object_size) return link_->send_object(request, *object_size);
   link_->send(node::FrameKind::request, {piece_of(std::move(body))});
 }
 
@@ -148,11 +151,20 @@ void AsyncClient::Connection::on_frame(node::FrameKind kind, const SharedBytes& 
   if (kind != node::FrameKind::reply) return close({Code::corrupt, host_ + " sent a frame of an unexpected kind"});
   auto reply = net::decode_reply(*body, version_);
   if (!reply) return close({reply.error().code, host_ + " sent an invalid " + reply.error().text});
-  if (owed_.erase(reply->id) > 0) owes_since_ = session_.loop_.now();
-  reply->newest = newest_;
+  on_reply(std::move(*reply));
+}
+
+void AsyncClient::Connection::on_object(std::any& object) {
+  asked_at_.reset();
+  on_reply(std::any_cast<net::Reply&&>(std::move(object)));
+}
+
+void AsyncClient::Connection::on_reply(net::Reply&& reply) {
+  if (owed_.extract(reply.id)) owes_since_ = session_.loop_.now();
+  reply.newest = newest_;
   pause_ = {};  // the host answers requests, and not only accepts connections
   usable_from_ = {};
-  session_.on_reply(host_, std::move(*reply));
+  session_.on_reply(host_, std::move(reply));
 }
 
 }  // namespace zraft::client

@@ -60,6 +60,8 @@ class AsyncClient::Connection final : private node::LinkHandler {
 
  private:
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_object(std::any& object) override;
+  void on_reply(net::Reply&& reply);
   void on_closed(const Error& why) override { close(why); }
 
   [[nodiscard]] Result<> greet(node::FrameKind kind, const SharedBytes& body);

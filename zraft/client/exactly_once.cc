@@ -21,24 +21,22 @@ bool is_of_the_session(Code code) {
 
 std::uint64_t ExactlyOnce::write(Bytes command, Instant deadline, Done done) {
   const std::uint64_t number = ++last_;
-  writes_.emplace(number, Write{.command = std::move(command), .deadline = deadline, .done = std::move(done)});
-  begin(number);
+  Write write{.command = piece_of(std::move(command)), .deadline = deadline, .done = std::move(done)};
+  begin(number, writes_.emplace_hint(writes_.end(), number, std::move(write))->second);
   return number;
 }
 
-void ExactlyOnce::begin(std::uint64_t number) {
+void ExactlyOnce::begin(std::uint64_t number, Write& write) {
   if (session_ == nullptr || is_over(*session_)) open();
-  Write& write = writes_.at(number);
   write.session = session_.get();
-  // Keeps a copy of the command, to repeat it if the session has ended.
-  write.sequence = session_->write(write.command, /*is_ephemeral=*/false, write.deadline,
-                                   [this, number](Outcome outcome) { on_written(number, std::move(outcome)); });
+  const auto done = [this, number](Outcome&& outcome) { on_written(number, std::move(outcome)); };
+  write.sequence = session_->write_shared(write.command, /*is_ephemeral=*/false, write.deadline, done);
 }
 
-void ExactlyOnce::on_written(std::uint64_t number, Outcome outcome) {
+void ExactlyOnce::on_written(std::uint64_t number, Outcome&& outcome) {
   const auto found = writes_.find(number);
   const bool is_lost = is_over(*found->second.session) && is_of_the_session(outcome.error.code);
-  if (is_lost && loop_.now() < found->second.deadline) return begin(number);
+  if (is_lost && loop_.now() < found->second.deadline) return begin(number, found->second);
   Done done = std::move(found->second.done);
   writes_.erase(found);
   done(std::move(outcome));

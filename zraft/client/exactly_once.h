@@ -34,15 +34,15 @@ class ExactlyOnce {
 
  private:
   struct Write {
-    Bytes command;
+    Piece command;  // to repeat it if the session ends
     Instant deadline;
     Done done;
     std::uint64_t sequence = 0;  // in `session`
     Session* session = nullptr;
   };
 
-  void begin(std::uint64_t number);
-  void on_written(std::uint64_t number, Outcome outcome);
+  void begin(std::uint64_t number, Write& write);
+  void on_written(std::uint64_t number, Outcome&& outcome);
   void open();
 
   node::Loop& loop_;

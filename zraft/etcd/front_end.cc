@@ -201,6 +201,9 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                    then(may ? Result<GroupClient::Audited>(std::move(may->audited)) : fail(may));
                  });
   };
+  const auto allows_all_keys = [&access = *world->access, group = options.group] {
+    return access.allows_all_keys(group);
+  };
   const auto identify = [&all = *world](const Answers& call) { return all.credentials->caller_of(call); };
   world->group =
       std::make_unique<GroupClient>(*world->loop, *world->network,
@@ -210,6 +213,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                                                          .raises_alarm = options.cluster.quota_bytes != 0,
                                                          .needs_own_member = !options.cluster.initial_cluster.empty(),
                                                          .authorise = authorise,
+                                                         .allows_all_keys = allows_all_keys,
                                                          .identify = identify},
                                     Random(net::seed_of_the_system()));
   world->network->set_own([&group = *world->group](const std::string& address) {

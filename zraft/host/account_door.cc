@@ -20,10 +20,9 @@ kv::Caller caller_of(const node::Principal& client) {
   return {.kind = kv::Caller::Kind::user, .name = client.common_name};
 }
 
-// The command or query in the request. Null: it has none.
+// The command or query in a request other than a SessionWrite. Null: it has none.
 Bytes* message_in(net::RequestBody& request) {
   if (auto* propose = std::get_if<net::Propose>(&request)) return &propose->data;
-  if (auto* write = std::get_if<net::SessionWrite>(&request)) return &write->data;
   if (auto* query = std::get_if<net::Query>(&request)) return &query->data;
   if (auto* query = std::get_if<net::QueryChanges>(&request)) return &query->data;
   auto* watch = std::get_if<net::Watch>(&request);
@@ -60,10 +59,20 @@ bool is_trusted(node::Node& member, const node::Principal& client, const std::st
 // This member may lag, so a signature is removed also while authentication seems to be off.
 Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
-  Bytes* const message = message_in(request);
-  if (message != nullptr && kv::is_signed(*message)) {
-    *message = Bytes(kv::split_signed(*message).message);
-    if (kv::is_signed(*message)) return fail(Code::denied, "only a node may send a request in the name of a user");
+  auto* const write = std::get_if<net::SessionWrite>(&request);
+  Bytes* const plain = message_in(request);
+  const auto message = [&] { return write != nullptr ? write->data.bytes : BytesView(*plain); };
+  const auto replace = [&](Bytes other) {
+    if (write != nullptr) {
+      write->data = piece_of(std::move(other));
+    } else {
+      *plain = std::move(other);
+    }
+  };
+  const bool has_message = write != nullptr || plain != nullptr;
+  if (has_message && kv::is_signed(message())) {
+    replace(Bytes(kv::split_signed(message()).message));
+    if (kv::is_signed(message())) return fail(Code::denied, "only a node may send a request in the name of a user");
   }
   if (store.account_changes == 0) return std::nullopt;
   const kv::Caller caller = caller_of(client);
@@ -71,8 +80,8 @@ Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, c
     return std::unexpected(kv::error_of(kv::Denial::no_user));
   }
   roles::limit_to_own_sessions(client, request);
-  if (message == nullptr) return needs_without_message(request);
-  *message = kv::signed_by(caller, *message);
+  if (!has_message) return needs_without_message(request);
+  replace(kv::signed_by(caller, message()));
   return std::nullopt;
 }
 

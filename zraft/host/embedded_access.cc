@@ -28,8 +28,15 @@ void EmbeddedAccess::check(const node::Principal& client, std::string from, net:
         auto audited = host.authorise(client, from, request);
         Result<Allowed> answer =
             audited ? Result<Allowed>({std::move(request), host_.from_any_thread(std::move(*audited))}) : fail(audited);
-        loop_.post([answer = std::move(answer), then = std::move(then)]() mutable { then(std::move(answer)); });
+        loop_.post([this, flag = host.allows_all_keys(), answer = std::move(answer), then = std::move(then)]() mutable {
+          allows_all_keys_ = std::move(flag);
+          then(std::move(answer));
+        });
       });
+}
+
+bool EmbeddedAccess::allows_all_keys(const std::string& group) const {
+  return allows_all_keys_ != nullptr && *allows_all_keys_ && group != roles::roles_group;
 }
 
 // Another shard may answer after this object has gone.

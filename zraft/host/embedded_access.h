@@ -4,6 +4,7 @@
 // the loop of the front end. The same holds for the numbers of a member.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -34,12 +35,16 @@ class EmbeddedAccess {
   // Errors: those of Host::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
              std::move_only_function<void(Result<Allowed>)> then);
+  // See Host::allows_all_keys(). A caller that skips check() then saves two changes of the thread. False until the
+  // first check() has ended.
+  [[nodiscard]] bool allows_all_keys(const std::string& group) const;
   // Nothing: no member of the group runs here.
   void read_load(std::string group, std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then);
 
  private:
   EmbeddedHost& host_;
   net::EventLoop& loop_;
+  std::shared_ptr<const std::atomic<bool>> allows_all_keys_;
   const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // for the loop of the host only
 };
 

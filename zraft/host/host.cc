@@ -170,6 +170,7 @@ Result<> Host::open_shards() {
       is_roles_member_awaited_ = true;
     }
   }
+  update_allows_all_keys();
   for (std::size_t number = 0; number < shards_.size(); ++number) {
     for (const directories::CatalogueEntry& entry : shards_[number]->catalogue()) {
       places_.try_emplace(entry.group, Place{.shard = number, .ids = {}}).first->second.ids.insert(entry.group_id);
@@ -370,7 +371,7 @@ void Host::settle(const std::string& group, std::set<raft::GroupId> there) {
 
 // --- requests ---
 
-void Host::serve(net::Request request, Answer answer) {
+void Host::serve(net::Request&& request, Answer answer) {
   if (is_loading() && is_of_creation(request.body)) return answer(still_loading());
   if (const auto* asked = std::get_if<net::GetStatus>(&request.body)) {
     answer = [this, life = lifetime_.watch(), of = asked->group, answer = std::move(answer)](net::Reply reply) mutable {

@@ -15,6 +15,7 @@
 // All methods run on the loop of the first shard. For a process with real threads, files and sockets see embed.h.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <set>
@@ -46,7 +47,7 @@ class Host {
   using Answer = Shard::Answer;
   // Serves one request from the network or from this process. The caller sets the id of the reply.
   // Watches need a connection.
-  void serve(net::Request request, Answer answer);
+  void serve(net::Request&& request, Answer answer);
 
   // Serves a connection. Connections from this process need no socket: see embedded_network.h.
   void accept(std::unique_ptr<node::Link> link);
@@ -55,6 +56,9 @@ class Host {
   // client. `from`: the address of the client, for the audit log. The caller reports the outcome. Errors: see access.h.
   [[nodiscard]] Result<Audited> authorise(const node::Principal& client, const std::string& from,
                                           net::RequestBody& request);
+  // True while authorise() would allow every read and write outside the group `_roles`, and log none of them. Any
+  // thread may read the flag.
+  [[nodiscard]] std::shared_ptr<const std::atomic<bool>> allows_all_keys() const { return allows_all_keys_; }
 
   // Called before the host stops: hands the leadership of its groups to other members and redirects clients to them.
   // `done` is called when this is finished, or after two election timeouts.
@@ -156,6 +160,7 @@ class Host {
   [[nodiscard]] Result<KeyFinder> keys_of(const net::RequestBody& request) const;
   [[nodiscard]] std::size_t shard_of(raft::GroupId group) const;
   [[nodiscard]] Answer to_here(std::size_t shard, Answer answer);
+  void update_allows_all_keys();
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
@@ -190,6 +195,7 @@ class Host {
   };
   std::optional<CallOfEtcd> call_of_etcd_;  // the last one
   roles::KnownRoles roles_;
+  const std::shared_ptr<std::atomic<bool>> allows_all_keys_ = std::make_shared<std::atomic<bool>>(false);
   bool is_roles_member_awaited_ = false;  // it has not reported since the start
   AuditLog audit_;
   snapshots::RateLimiter bulk_rate_;

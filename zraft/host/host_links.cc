@@ -72,6 +72,12 @@ Result<Audited> Host::authorise(const node::Principal& client, const std::string
   return audited;
 }
 
+void Host::update_allows_all_keys() {
+  const node::Principal anybody;
+  const bool has_roles = roles_.state != roles::KnownRoles::State::off;
+  *allows_all_keys_ = !has_roles && !audit_.includes(&anybody, net::Propose{});
+}
+
 Audited Host::audited(const node::Principal& client, const std::string& from, const net::RequestBody& request) {
   return [this, life = lifetime_.watch(), client = text_of(client), from,
           what = roles::describe(request, keys_of(request))](const Error& outcome) {
@@ -84,6 +90,7 @@ void Host::set_roles(roles::KnownRoles roles) {
   if (roles.state == State::unknown && roles_.state == State::known) return;  // a second member has started
   is_roles_member_awaited_ = false;
   roles_ = std::move(roles);
+  update_allows_all_keys();
   for (const auto& [id, inbound] : inbound_) inbound->update_rights();
 }
 

@@ -50,6 +50,12 @@ void Host::Inbound::on_frame(node::FrameKind kind, const SharedBytes& body) {
   if (const Result<> taken = take(kind, body); !taken) refuse(taken.error().text);
 }
 
+// Only the client library sends objects, after its hello.
+void Host::Inbound::on_object(std::any& object) {
+  takes_objects_ = true;
+  serve(std::any_cast<net::Request&&>(std::move(object)));
+}
+
 void Host::Inbound::on_closed(const Error& why) {
   if (why.text.ends_with(net::sent_by_etcd)) {
     host_.on_call_of_etcd(remote_);
@@ -79,7 +85,12 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
     return fail(Code::corrupt, "the first frame is not a hello; the sender is not zraft, or its data is corrupt");
   }
   const bool is_host = theirs_->role == net::Hello::Role::host;
-  if (kind == node::FrameKind::request && !is_host) return serve(body);
+  if (kind == node::FrameKind::request && !is_host) {
+    auto request = net::decode_request(*body, body);
+    if (!request) return fail(request);
+    serve(std::move(*request));
+    return {};
+  }
   if (kind == node::FrameKind::bulk) return serve_bulk(body);
   if (kind == node::FrameKind::beat && is_host) {
     const auto beat = net::decode_beat(*body);
@@ -149,10 +160,8 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   return {};
 }
 
-Result<> Host::Inbound::serve(const SharedBytes& body) {
-  auto request = net::decode_request(*body);
-  if (!request) return fail(request);
-  const std::uint64_t id = request->id;
+void Host::Inbound::serve(net::Request&& request) {
+  const std::uint64_t id = request.id;
   if (load_->requests >= host_.options_.requests_per_link_max) {
     answer(
         {.id = id,
@@ -160,45 +169,44 @@ Result<> Host::Inbound::serve(const SharedBytes& body) {
                                    std::to_string(host_.options_.requests_per_link_max) + "); wait for answers first"},
          .leader = {},
          .body = {}});
-    return {};
+    return;
   }
-  if (const auto* cancel = std::get_if<net::CancelWatch>(&request->body)) {
+  if (const auto* cancel = std::get_if<net::CancelWatch>(&request.body)) {
     cancel_watch(cancel->watch, id);
-    return {};
+    return;
   }
-  Result<> allowed = is_open_to_all(request->body) ? Result<>() : check_peers_only();
-  if (allowed) allowed = host_.check(rights_, link_->principal(), remote_, request->body);
+  Result<> allowed = is_open_to_all(request.body) ? Result<>() : check_peers_only();
+  if (allowed) allowed = host_.check(rights_, link_->principal(), remote_, request.body);
   if (!allowed) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
-    return {};
+    return;
   }
-  roles::sign(rights_, link_->principal(), request->body);
-  request->outsider = outsider_;
-  const bool is_watch = std::holds_alternative<net::Watch>(request->body);
-  if (!is_placed_ && (is_watch || is_for_member(request->body))) place(host_.shard_of(roles::group_of(request->body)));
+  roles::sign(rights_, link_->principal(), request.body);
+  request.outsider = outsider_;
+  const bool is_watch = std::holds_alternative<net::Watch>(request.body);
+  if (!is_placed_ && (is_watch || is_for_member(request.body))) place(host_.shard_of(roles::group_of(request.body)));
   ++load_->requests;
   if (is_watch) {
-    watch(std::move(*request));
-    return {};
+    watch(std::move(request));
+    return;
   }
-  Answer done = [this, id, life = lifetime_.watch()](net::Reply reply) {
+  Answer done = [this, id, life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    end_request(reply);
+    end_request(std::move(reply));
   };
-  if (host_.audit_.includes(link_->principal(), request->body) && !is_front_end()) {
-    done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request->body)](
+  if (host_.audit_.includes(link_->principal(), request.body) && !is_front_end()) {
+    done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request.body)](
                net::Reply reply) mutable {
       audited(reply.error);
       answer(std::move(reply));
     };
   }
-  if (auto* peer = std::get_if<net::RestorePeer>(&request->body)) {
+  if (auto* peer = std::get_if<net::RestorePeer>(&request.body)) {
     restore(std::move(*peer), std::move(done));
   } else {
-    host_.serve(std::move(*request), std::move(done));
+    host_.serve(std::move(request), std::move(done));
   }
-  return {};
 }
 
 bool Host::Inbound::is_front_end() const {
@@ -322,15 +330,15 @@ void Host::Inbound::send(node::FrameKind kind, Pieces body) {
   if (link_ != nullptr) link_->send(kind, std::move(body));
 }
 
-void Host::Inbound::end_request(const net::Reply& reply) {
+void Host::Inbound::end_request(net::Reply&& reply) {
   --load_->requests;
-  answer(reply);
+  answer(std::move(reply));
 }
 
-void Host::Inbound::answer(const net::Reply& reply) {
+void Host::Inbound::answer(net::Reply&& reply) {
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  link_->send(node::FrameKind::reply, {piece_of(frame_of(reply, version_))});
+  send_reply(*link_, std::move(reply), version_, takes_objects_);
 }
 
 }  // namespace zraft::host

@@ -25,6 +25,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   ~Inbound() override { host_.seams_.front().loop.cancel(hello_timer_); }
 
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_object(std::any& object) override;
   void on_closed(const Error& why) override;
   [[nodiscard]] bool is_open() const { return link_ != nullptr; }
   // Closes the connection and logs the reason.
@@ -48,7 +49,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
  private:
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
-  [[nodiscard]] Result<> serve(const SharedBytes& body);
+  void serve(net::Request&& request);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
@@ -61,8 +62,8 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   void watch(net::Request request);
   void cancel_watch(std::uint64_t watch, std::uint64_t request);
   void send(node::FrameKind kind, Pieces body) override;
-  void end_request(const net::Reply& reply) override;
-  void answer(const net::Reply& reply);
+  void end_request(net::Reply&& reply) override;
+  void answer(net::Reply&& reply);
   void close();
 
   Host& host_;
@@ -79,6 +80,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   std::optional<net::UndoPeer> restoring_;  // how to undo the restore if the connection closes before the answer
   std::unique_ptr<snapshots::InboundFetch> fetch_;  // null: not started
   const std::shared_ptr<LinkLoad> load_ = std::make_shared<LinkLoad>();
+  bool takes_objects_ = false;  // the client has sent one
   bool is_placed_ = false;  // the shard for this connection is chosen
   std::size_t shard_ = 0;   // where its socket is
   std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending

@@ -18,7 +18,9 @@ bool is_for_member(const net::RequestBody& request) {
          std::holds_alternative<net::CloseSession>(request);
 }
 
-Bytes frame_of(const net::Reply& reply, std::uint16_t version) {
+void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects) {
+  const auto size = takes_objects && link.carries_objects() ? net::size_as_object(reply) : std::nullopt;
+  if (size) return link.send_object(std::move(reply), *size);
   Bytes body = net::encode(reply, version);
   if (body.size() > net::frame_body_max) {
     // The empty data tells the client that a retry does not help.
@@ -28,7 +30,7 @@ Bytes frame_of(const net::Reply& reply, std::uint16_t version) {
                                          "; ask for less at a time. If this was a write, it was applied"};
     body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version);
   }
-  return body;
+  link.send(node::FrameKind::reply, {piece_of(std::move(body))});
 }
 
 }  // namespace zraft::host

@@ -25,7 +25,7 @@ constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_
 // True for the requests that a running member serves by itself: reads, writes and those of sessions.
 [[nodiscard]] bool is_for_member(const net::RequestBody& request);
 
-// The body of a frame with this reply, or with an error if the reply is too large for one.
-[[nodiscard]] Bytes frame_of(const net::Reply& reply, std::uint16_t version);
+// Sends the reply, or an error if the reply is too large for a frame. `takes_objects`: the client has sent one.
+void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects);
 
 }  // namespace zraft::host

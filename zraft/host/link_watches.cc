@@ -60,12 +60,12 @@ void Host::LinkWatches::set(net::Request request, std::size_t shard) {
   Answer answer = [&host = host_, life = host_.lifetime_.watch(), place, watch](net::Reply reply) {
     if (life.is_over()) return;
     reply.id = watch.request;
-    reach(host, place.shard, watch.link, [&host, place, watch, reply = std::move(reply)](LinkWatches* watches) {
+    reach(host, place.shard, watch.link, [&host, place, watch, reply = std::move(reply)](LinkWatches* watches) mutable {
       const bool is_set = reply.error.code == Code::ok;
       if (watches == nullptr) return is_set ? unwatch_later(host, place, watch) : void();
       --watches->unanswered_;
       if (is_set) watches->places_.insert_or_assign(watch.request, place);
-      watches->connection_.end_request(reply);
+      watches->connection_.end_request(std::move(reply));
     });
   };
   at(shard, [request = std::move(request), answer = std::move(answer), link = link_](Shard& there) mutable {

@@ -25,8 +25,8 @@ class Host::LinkWatches {
     virtual ~Connection() = default;
     [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
     virtual void send(node::FrameKind kind, Pieces body) = 0;
-    virtual void end_request(const net::Reply& reply) = 0;  // answers one that counts as in progress
-    virtual void refuse(const std::string& why) = 0;        // closes the connection
+    virtual void end_request(net::Reply&& reply) = 0;  // answers one that counts as in progress
+    virtual void refuse(const std::string& why) = 0;   // closes the connection
   };
   using Task = std::move_only_function<void(LinkWatches*)>;  // null: the connection is closed
 

@@ -109,9 +109,18 @@ void Host::MovedLink::at_inbound(std::move_only_function<void(Inbound&)> task) {
 }
 
 void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
-  const bool is_done =
-      known_.is_host ? kind == node::FrameKind::peer && receive(body) : kind == node::FrameKind::request && serve(body);
-  if (!is_done) pass_on(kind, body);
+  if (known_.is_host && kind == node::FrameKind::peer && receive(body)) return;
+  if (!known_.is_host && kind == node::FrameKind::request) {
+    auto request = net::decode_request(*body, body);
+    if (request && serve(*request)) return;
+  }
+  pass_on(kind, body);
+}
+
+void Host::MovedLink::on_object(std::any& object) {
+  takes_objects_ = true;
+  auto& request = std::any_cast<net::Request&>(object);
+  if (!serve(request)) pass_on(node::FrameKind::request, std::make_shared<const Bytes>(net::encode(request)));
 }
 
 void Host::MovedLink::on_closed(const Error& why) {
@@ -126,18 +135,17 @@ bool Host::MovedLink::receive(const SharedBytes& body) {
   return true;
 }
 
-bool Host::MovedLink::serve(const SharedBytes& body) {
-  auto request = net::decode_request(*body);
-  if (!request || !may_serve(request->body)) return false;
-  roles::sign(known_.rights, link_->principal(), request->body);
-  request->outsider = known_.outsider;
+bool Host::MovedLink::serve(net::Request& request) {
+  if (!may_serve(request.body)) return false;
+  roles::sign(known_.rights, link_->principal(), request.body);
+  request.outsider = known_.outsider;
   ++known_.load->requests;
-  Answer done = [this, id = request->id, life = lifetime_.watch()](net::Reply reply) {
+  Answer done = [this, id = request.id, life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    end_request(reply);
+    end_request(std::move(reply));
   };
-  shard_.serve(std::move(*request), std::move(done));
+  shard_.serve(std::move(request), std::move(done));
   return true;
 }
 
@@ -165,11 +173,11 @@ void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
   });
 }
 
-void Host::MovedLink::end_request(const net::Reply& reply) {
+void Host::MovedLink::end_request(net::Reply&& reply) {
   --known_.load->requests;
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
-  link_->send(node::FrameKind::reply, {piece_of(frame_of(reply, known_.version))});
+  send_reply(*link_, std::move(reply), known_.version, takes_objects_);
   publish_queue();
 }
 

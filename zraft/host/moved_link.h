@@ -56,16 +56,17 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   void at_inbound(std::move_only_function<void(Inbound&)> task);
 
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+  void on_object(std::any& object) override;
   void on_closed(const Error& why) override;
 
   // Both return false if the frame is for the host.
   [[nodiscard]] bool receive(const SharedBytes& body);
-  [[nodiscard]] bool serve(const SharedBytes& body);
+  [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
   [[nodiscard]] bool may_serve(const net::RequestBody& request);
   void pass_on(node::FrameKind kind, const SharedBytes& body);
   [[nodiscard]] std::size_t queued_bytes() const override { return link_ == nullptr ? 0 : link_->queued_bytes(); }
   void send(node::FrameKind kind, Pieces body) override;
-  void end_request(const net::Reply& reply) override;
+  void end_request(net::Reply&& reply) override;
   void publish_queue();
   void refuse(const std::string& why) override;
 
@@ -74,6 +75,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   Shard& shard_;
   std::unique_ptr<node::Link> link_;  // null: closed. The Inbound then removes this object
   Known known_;
+  bool takes_objects_ = false;  // the client has sent one
   LinkWatches watches_{host_, number_, known_.id, known_.remote, *this};
   node::TimerId queue_timer_;
   node::Lifetime lifetime_;

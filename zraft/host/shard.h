@@ -98,7 +98,7 @@ class Shard {
 
   // `link`: the connection of the request, for watches. Requests that create or remove a member require that the shard
   // is loaded.
-  void serve(net::Request request, Answer answer, std::uint64_t link = 0);
+  void serve(net::Request&& request, Answer answer, std::uint64_t link = 0);
   // Serves a ChangeMembers, unless it would add one of `without_roles` to the group.
   void change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer);
   // Cancels a watch. Events that were sent before may still arrive.
@@ -197,7 +197,8 @@ class Shard {
   void on(net::CloseSession&& body, Instant deadline, Answer answer);
   void on(net::CancelWatch&& body, Instant deadline, Answer answer);
   void watch(net::Watch&& body, session::WatchId id, Instant deadline, Answer answer);
-  void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer);
+  void propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline, Answer answer,
+               Piece command = {});
   [[nodiscard]] Group* find(const std::string& group);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
   // Calls `then` once the store of the group, which may be null, has said whether the client may do everything.

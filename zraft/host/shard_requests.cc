@@ -24,10 +24,10 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 
 // Converts the reply of a node to a reply for the client. `group` is null if the member is gone: then the leader is
 // unknown.
-net::Reply reply_of(node::Reply from, const Group* group) {
+net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
   if (reply.error.code == Code::ok) {
-    reply.body = net::Data{std::move(from.data), from.index, from.term, from.time};
+    reply.body.emplace<net::Data>(std::move(from.data), from.index, from.term, from.time);
   } else if (from.is_of_machine) {
     reply.body = net::Data{};  // tells the client that a retry does not help
   } else if (group != nullptr) {
@@ -70,7 +70,7 @@ Shard::Answer without_data(Shard::Answer answer) {
 
 }  // namespace
 
-void Shard::serve(net::Request request, Answer answer, std::uint64_t link) {
+void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
   const Instant deadline = seams_.loop.now() + timeout;
@@ -174,7 +174,7 @@ net::Reply Shard::refusal(const std::string& group) {
 // The member may be gone when the node replies.
 node::Done Shard::reply_later(const Group& group, Answer answer) {
   const directories::PeerKey key{group.entry().group_id, group.entry().self};
-  return [this, key, life = lifetime_.watch(), answer = std::move(answer)](node::Reply reply) mutable {
+  return [this, key, life = lifetime_.watch(), answer = std::move(answer)](node::Reply&& reply) mutable {
     if (life.is_over()) return;
     const auto found = reply.error.code == Code::ok ? peers_.end() : peers_.find(key);  // to name the leader
     answer(reply_of(std::move(reply), found == peers_.end() ? nullptr : found->second.get()));
@@ -351,13 +351,13 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
 
 // --- sessions and watches ---
 
-// Proposes an entry that is limited to the sessions of this client.
+// Proposes an entry that is limited to the sessions of this client. `command`: of a Write.
 void Shard::propose(Group& group, const session::Entry& entry, const std::string& client, Instant deadline,
-                    Answer answer) {
+                    Answer answer, Piece command) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
   group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline,
-                       reply_later(group, std::move(answer)));
+                       reply_later(group, std::move(answer)), std::move(command));
 }
 
 void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
@@ -385,8 +385,8 @@ void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
                              .sequence = body.sequence,
                              .acknowledged = body.acknowledged,
                              .is_ephemeral = body.is_ephemeral,
-                             .command = body.data};
-  propose(*group, write, body.client, deadline, std::move(answer));
+                             .command = {}};
+  propose(*group, write, body.client, deadline, std::move(answer), std::move(body.data));
 }
 
 void Shard::on(net::KeepAlive&& body, Instant deadline, Answer answer) {

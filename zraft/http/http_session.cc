@@ -67,7 +67,7 @@ void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Resul
                             .session = session_.session,
                             .sequence = number,
                             .is_ephemeral = true,
-                            .data = command,
+                            .data = piece_of(command),
                             .client = session_.client};
   auto end = [self = *this, command = std::move(command), ahead, number, caller,
               then = std::move(then)](client::Repeated answered) mutable {

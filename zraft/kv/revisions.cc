@@ -17,20 +17,48 @@ constexpr char command_tag = 6;
 constexpr char query_tag = 4;
 constexpr char result_tag = 4;
 
+// The numbers of alternatives, and the lengths of lists, for messages that are read or written without their types.
+constexpr std::uint8_t native_put_number = 1;
+constexpr std::uint8_t txn_number = 1;
+constexpr std::uint8_t txn_result_number = 2;
+constexpr std::uint8_t range_operation_number = 1;
+constexpr std::uint8_t put_operation_number = 2;
+constexpr std::uint32_t no_element = 0;
+constexpr std::uint32_t one_element = 1;
+static_assert(is_alternative<native_put_number, Command, Put> && is_alternative<txn_number, RevisionCommand, Txn> &&
+              is_alternative<txn_number, RevisionQuery, Txn> &&
+              is_alternative<txn_result_number, RevisionOutcome, TxnResult> &&
+              is_alternative<range_operation_number, decltype(Operation::what), RangeOperation> &&
+              is_alternative<put_operation_number, decltype(Operation::what), PutOperation> &&
+              is_alternative<put_operation_number, decltype(OperationResult::what), PutResult>);
+
+// Reads the start of a Txn, after its tag. True if it has no comparison, and `then` is one operation of this kind.
+bool begins_lone_operation(Decoder& in, std::uint8_t number) {
+  return in.u8() == txn_number && in.u32() == no_element && in.u32() == one_element && in.u8() == number;
+}
+
+struct FieldsWithoutValues {
+  static void list(auto& message, auto& fields) { message.list(message, fields); }
+  static void list(PutOperation& put, auto& fields) {
+    BytesView value;
+    PutOperation::list(put, value, fields);
+  }
+};
+
 template <class Message>
 Bytes encode_as(char tag, const Message& message) {
   return encode_fields<OwnFields>(tag, message);
 }
 
-template <class Message>
+template <class Message, class Lists = OwnFields>
 Result<Message> decode_as(char tag, BytesView bytes, const char* kind, Code code) {
-  if (bytes.starts_with(tag)) {
-    Message message;
-    if (decode_fields<OwnFields>(bytes.substr(1), message)) return message;
+  Result<Message> message;
+  if (!bytes.starts_with(tag) || !decode_fields<Lists>(bytes.substr(1), *message)) {
+    const std::string side = code == Code::bad_request ? "client" : "server";
+    message = fail(code, std::string("cannot decode the ") + kind + " about revisions: check whether the " + side +
+                             " has a newer version");
   }
-  const std::string side = code == Code::bad_request ? "client" : "server";
-  return fail(code, std::string("cannot decode the ") + kind + " about revisions: check whether the " + side +
-                        " has a newer version");
+  return message;
 }
 
 }  // namespace
@@ -68,22 +96,38 @@ Bytes encode(const RevisionQuery& query) { return encode_as(query_tag, query); }
 Bytes encode(const RevisionAnswer& answer) { return encode_as(result_tag, answer); }
 
 std::optional<PutView> view_put(BytesView bytes) {
-  constexpr std::uint8_t put_number = 1;
-  constexpr std::uint8_t operations_number = 1;
-  constexpr std::uint8_t put_operation_number = 2;
-  static_assert(is_alternative<put_number, Command, Put> && is_alternative<operations_number, RevisionCommand, Txn> &&
-                is_alternative<put_operation_number, decltype(Operation::what), PutOperation>);
   Decoder in(bytes);
   const std::uint8_t tag = in.u8();
-  const bool is_native = tag == put_number;
-  const bool is_one_put = is_native || (tag == command_tag && in.u8() == operations_number && in.u32() == 0 &&
-                                        in.u32() == 1 && in.u8() == put_operation_number);
+  const bool is_native = tag == native_put_number;
+  const bool is_one_put = is_native || (tag == command_tag && begins_lone_operation(in, put_operation_number));
   if (!is_one_put) return std::nullopt;
   const BytesView key = in.bytes();
   const BytesView value = in.bytes();
   const bool is_plain =
       is_native || (in.i64() == 0 && !in.boolean() && !in.boolean() && !in.boolean() && in.u32() == 0);
   return is_plain && in.ok() && !key.empty() ? std::optional(PutView{key, value}) : std::nullopt;
+}
+
+Bytes encode_put_txn(PutView put) {
+  return encode_listed<OwnFields>([put](auto fields) {
+    const PutOperation options;
+    fields(command_tag, txn_number, no_element, one_element, put_operation_number, put.key, put.value);
+    fields(options.lease, options.keeps_value, options.keeps_owner, options.wants_previous, no_element);
+  });
+}
+
+Bytes encode_put_outcome(std::int64_t revision) {
+  constexpr bool has_held = true;
+  return encode_fields<OwnFields>(result_tag, txn_result_number, revision, has_held, one_element, put_operation_number,
+                                  PutResult{.revision = revision});
+}
+
+bool is_read_of_one_key(BytesView bytes) {
+  static const std::size_t size_without_key =
+      encode(RevisionQuery(Txn{.then = std::vector<Operation>(1), .otherwise = {}})).size();
+  Decoder in(bytes);
+  if (in.u8() != query_tag || !begins_lone_operation(in, range_operation_number)) return false;
+  return bytes.size() == size_without_key + in.bytes().size();  // so the range has no end, and nothing follows
 }
 
 bool is_configure(BytesView bytes) {
@@ -110,6 +154,9 @@ bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 
 Result<RevisionCommand> decode_revision_command(BytesView bytes) {
   return decode_as<RevisionCommand>(command_tag, bytes, "command", Code::bad_request);
+}
+Result<RevisionCommand> decode_revision_command_without_values(BytesView bytes) {
+  return decode_as<RevisionCommand, FieldsWithoutValues>(command_tag, bytes, "command", Code::bad_request);
 }
 Result<RevisionOutcome> decode_revision_outcome(BytesView bytes) {
   return decode_as<RevisionOutcome>(result_tag, bytes, "outcome", Code::corrupt);

@@ -138,8 +138,9 @@ struct PutOperation {
   bool keeps_value = false;  // writes the present value again. Refused if the key does not exist, like the next one
   bool keeps_owner = false;
   bool wants_previous = false;
-  static void list(auto& self, auto& fields) {
-    fields(self.key, self.value, self.lease, self.keeps_value, self.keeps_owner, self.wants_previous);
+  static void list(auto& self, auto& fields) { list(self, self.value, fields); }
+  static void list(auto& self, auto& its_value, auto& fields) {
+    fields(self.key, its_value, self.lease, self.keeps_value, self.keeps_owner, self.wants_previous);
   }
   friend bool operator==(const PutOperation&, const PutOperation&) = default;
 };
@@ -354,9 +355,13 @@ struct ReadChanges {
   // With one, the answer leaves out so many changes of the revision `from`, and may end inside a revision. Builds
   // before group version 7 refuse a value.
   std::optional<std::uint64_t> passed = {};
+  // Unless it is empty, only keys in these ranges are reported. They ascend, and do not overlap. Requires: `passed` has
+  // a value. Builds before group version 10 refuse ranges.
+  std::vector<KeyRange> among = {};
   static void list(auto& self, auto& fields) {
     fields(self.from, self.keys, self.wants_previous, self.page_bytes);
     fields.ending(self.passed, [](const auto& passed) { return passed.has_value(); });
+    fields.ending(self.among, [](const auto& among) { return !among.empty(); });
   }
   friend bool operator==(const ReadChanges&, const ReadChanges&) = default;
 };
@@ -495,6 +500,8 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);
+// The same, but the values of puts stay empty, which saves their copies.
+[[nodiscard]] Result<RevisionCommand> decode_revision_command_without_values(BytesView bytes);
 [[nodiscard]] Result<RevisionOutcome> decode_revision_outcome(BytesView bytes);
 [[nodiscard]] Result<RevisionQuery> decode_revision_query(BytesView bytes);
 [[nodiscard]] Result<RevisionAnswer> decode_revision_answer(BytesView bytes);

@@ -49,6 +49,8 @@ std::int64_t quota_bytes_of(const KvItem& item) {
   return quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
 }
 
+bool may_be_large(const kv::RangeOperation& range) { return !range.only_count && range.page_bytes == 0; }
+
 bool needs_item_before(const kv::PutOperation& put) { return put.keeps_value || put.keeps_owner || put.wants_previous; }
 
 }  // namespace
@@ -103,7 +105,7 @@ void Evaluator::erase_keys_of(std::span<const std::uint64_t> owners) {
   erase_changed_from(first, true);
 }
 
-Result<node::Applied> Evaluator::finish(Bytes result) {
+Result<node::Applied> Evaluator::finish(Bytes&& result) {
   if (!state_) return fail(state_);
   return node::Applied{.result = std::move(result), .changes = std::move(changes_)};
 }
@@ -140,7 +142,12 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::RangeOperation& range) 
   if (range.revision != 0 && range.revision > store_.revision()) return Why::future_revision;
   if (range.revision != 0 && range.revision < store_.compacted()) return Why::compacted;
   ++plan_.ranges;
-  if (!range.only_count && range.page_bytes == 0) add_size(range);
+  if (!may_be_large(range)) return std::nullopt;
+  if (range.limit <= 0 || plan_.has_written) {
+    add_size(range);
+  } else if (plan_.bytes_read <= result_bytes_max) {
+    plan_.read_early.push_back(take(read_within(store_, range, result_bytes_max, plan_.bytes_read)));
+  }
   return std::nullopt;
 }
 
@@ -164,7 +171,7 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::DeleteOperation& erase)
 
 void Evaluator::add_size(const kv::RangeOperation& range) {
   if (plan_.bytes_read > result_bytes_max) return;
-  plan_.bytes_read += take(result_size(store_, range, plan_.has_written, result_bytes_max - plan_.bytes_read));
+  plan_.bytes_read += take(result_size(store_, range, result_bytes_max - plan_.bytes_read));
 }
 
 // Looks for the items that are replaced or deleted only if the store is nearly full.
@@ -202,7 +209,10 @@ kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
   return result;
 }
 
-kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) { return take(read(store_, range)); }
+kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) {
+  const bool was_read = may_be_large(range) && range.limit > 0 && plan_.next_read < plan_.read_early.size();
+  return was_read ? std::move(plan_.read_early[plan_.next_read++]) : take(read(store_, range));
+}
 
 kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   kv::PutResult result;

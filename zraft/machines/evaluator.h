@@ -47,7 +47,7 @@ class Evaluator {
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
   // Adds a kv::Event for each change to the result. Errors: the first one of the store.
-  [[nodiscard]] Result<node::Applied> finish(Bytes result);
+  [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
   // What the chosen operations will do.
@@ -58,6 +58,9 @@ class Evaluator {
     std::size_t bytes_written = 0;
     std::size_t ranges = 0;
     bool has_written = false;
+    // The results of the ranges with a limit before the first write. They are read when their size is checked.
+    std::vector<kv::RangeResult> read_early = {};
+    std::size_t next_read = 0;
   };
 
   bool holds(const kv::Comparison& comparison);

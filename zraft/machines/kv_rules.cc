@@ -187,7 +187,9 @@ Result<> admit_command(BytesView command, const KvLimits& limits) {
     const Result<Txn> operations = operations_of(command);
     return operations ? check_sizes(*operations, wanted, true) : fail(operations);
   }
-  const auto decoded = decode_revision_command(command);
+  const bool may_have_large_value = command.size() > wanted.value_bytes_max;
+  const auto decoded =
+      may_have_large_value ? decode_revision_command(command) : decode_revision_command_without_values(command);
   if (!decoded) return fail(decoded);
   const auto* operations = std::get_if<Txn>(&*decoded);
   return operations == nullptr ? Result<>() : check_sizes(*operations, wanted, false);

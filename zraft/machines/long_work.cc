@@ -71,7 +71,7 @@ bool LongWork::is_long_command(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command)) return false;
   if (!kv::is_revision_command(command)) return is_long_native(command);
-  const auto decoded = kv::decode_revision_command(command);
+  const auto decoded = kv::decode_revision_command_without_values(command);
   if (!decoded) return false;
   std::uint64_t steps = 0;
   if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(*operations, steps);
@@ -88,7 +88,7 @@ bool LongWork::is_long_expiry(node::SessionId session) const {
 
 bool LongWork::is_long_query(BytesView query) const {
   query = kv::split_signed(query).message;
-  if (!kv::is_revision_query(query)) return false;
+  if (!kv::is_revision_query(query) || kv::is_read_of_one_key(query)) return false;
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded) return false;
   std::uint64_t steps = 0;

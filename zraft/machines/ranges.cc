@@ -104,6 +104,33 @@ Result<Rest> take_chosen(const KvStore& store, const kv::RangeOperation& range, 
   return take_sorted(store, range, range.has_limit_first, is_before, take);
 }
 
+std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
+  return size_of(item) - (range.without_values ? item.value.size() : 0);
+}
+
+// Copies only the chosen items for which `fits` returns true. A key that was found needs no second search to count it.
+template <class Fits>
+Result<kv::RangeResult> read_while(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead,
+                                   Fits fits) {
+  kv::RangeResult result{.revision = store.revision()};
+  if (!range.only_count) {
+    const Result<Rest> rest = take_chosen(store, range, overhead, [&](const KvItem& item) {
+      if (!fits(item)) return false;
+      result.items.push_back(stored_of(item, range.without_values));
+      return true;
+    });
+    if (!rest) return fail(rest);
+    result.has_more = rest->has_more;
+    result.is_cut = rest->is_cut;
+  }
+  if (range.without_count) return result;
+  const bool is_found = range.keys.end.empty() && !result.items.empty();
+  const Result<std::int64_t> count = is_found ? 1 : store.count(range.keys, revision_of(store, range));
+  if (!count) return fail(count);
+  result.count = *count;
+  return result;
+}
+
 }  // namespace
 
 kv::MvccKeyValue stored_of(const KvItem& item, bool without_value) {
@@ -118,34 +145,21 @@ kv::MvccKeyValue stored_of(const KvItem& item, bool without_value) {
 std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value.size(); }
 
 Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead) {
-  kv::RangeResult result{.revision = store.revision()};
-  if (!range.without_count) {
-    const Result<std::int64_t> count = store.count(range.keys, revision_of(store, range));
-    if (!count) return fail(count);
-    result.count = *count;
-  }
-  if (range.only_count) return result;
-  const Result<Rest> rest = take_chosen(store, range, overhead, [&](const KvItem& item) {
-    result.items.push_back(stored_of(item, range.without_values));
-    return true;
-  });
-  if (!rest) return fail(rest);
-  result.has_more = rest->has_more;
-  result.is_cut = rest->is_cut;
-  return result;
+  return read_while(store, range, overhead, [](const KvItem&) { return true; });
 }
 
-Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range, bool may_change,
-                                std::size_t enough) {
-  const auto size = [&range](const KvItem& item) {
-    return size_of(item) - (range.without_values ? item.value.size() : 0);
-  };
+Result<kv::RangeResult> read_within(const KvStore& store, const kv::RangeOperation& range, std::size_t bytes_max,
+                                    std::size_t& bytes) {
+  return read_while(store, range, item_overhead,
+                    [&](const KvItem& item) { return (bytes += size_in(range, item)) <= bytes_max; });
+}
+
+Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range, std::size_t enough) {
   std::size_t bytes = 0;
-  const auto add = [&](const KvItem& item) { return (bytes += size(item)) <= enough; };
-  const auto is_larger = [&size](const KvItem& a, const KvItem& b) { return size(a) > size(b); };
+  const auto add = [&](const KvItem& item) { return (bytes += size_in(range, item)) <= enough; };
+  const auto is_larger = [&range](const KvItem& a, const KvItem& b) { return size_in(range, a) > size_in(range, b); };
   const Result<Rest> rest = range.limit <= 0 ? take_in_key_order(store, range, SIZE_MAX, item_overhead, add)
-                            : may_change     ? take_sorted(store, range, false, is_larger, add)
-                                             : take_chosen(store, range, item_overhead, add);
+                                             : take_sorted(store, range, false, is_larger, add);
   if (!rest) return fail(rest);
   return bytes;
 }

@@ -4,6 +4,7 @@
 #include "zraft/machines/revision_rules.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -45,14 +46,6 @@ RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   auto result = entry.evaluator.run(operations);
   if (!result) return refusal_of(result.error(), entry.store.values());
   return std::move(*result);
-}
-
-RevisionOutcome carry_out(Entry& entry, PutView put) {
-  const auto done = entry.evaluator.put(put, entry.command.buffer);
-  if (!done) return refusal_of(done.error(), entry.store.values());
-  TxnResult result{.revision = entry.store.revision(), .has_held = true};
-  result.results.emplace_back().what.emplace<PutResult>().revision = result.revision;
-  return result;
 }
 
 RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
@@ -137,12 +130,26 @@ RevisionOutcome carry_out(Entry& entry, const Is<ChangeAccounts, LogIn, RenewTok
   return apply_to_accounts(entry.store, wanted);
 }
 
-RevisionOutcome carry_out(Entry& entry) {
-  if (const auto put = view_put(entry.command.data)) return carry_out(entry, *put);
+Bytes encode_outcome(const MemoryStore& store, RevisionOutcome outcome) {
+  auto* refusal = std::get_if<Refusal>(&outcome);
+  if (refusal != nullptr && refusal->why == Refusal::Why::no_space && !store.quota().alarms().empty()) {
+    refusal->why = Refusal::Why::has_alarm;
+  }
+  return encode(outcome);
+}
+
+// Returns the encoded outcome.
+Bytes carry_out(Entry& entry) {
+  const MemoryStore& store = entry.store;
+  if (const auto put = view_put(entry.command.data)) {
+    const auto done = entry.evaluator.put(*put, entry.command.buffer);
+    if (done) return encode_put_outcome(store.revision().value);
+    return encode_outcome(store, refusal_of(done.error(), store.values()));
+  }
   const auto decoded = decode_revision_command(entry.command.data);
   // admit() keeps invalid commands out of the log. If it contains one anyway, it changes nothing at any member.
-  if (!decoded) return refusal_of(Refusal::Why::no_revisions, entry.store.values());
-  return std::visit([&entry](const auto& any) { return carry_out(entry, any); }, *decoded);
+  if (!decoded) return encode_outcome(store, refusal_of(Refusal::Why::no_revisions, store.values()));
+  return encode_outcome(store, std::visit([&entry](const auto& any) { return carry_out(entry, any); }, *decoded));
 }
 
 // --- queries ---
@@ -151,6 +158,14 @@ RevisionAnswer answer(const MemoryStore& store, const Txn& operations) {
   auto result = Evaluator(store).run(operations);
   if (!result) return refusal_of(result.error(), store.values());
   return std::move(*result);
+}
+
+bool is_asked_for(const ReadChanges& query, BytesView key) {
+  if (!query.keys.contains(key)) return false;
+  if (query.among.empty()) return true;
+  const auto after =
+      std::ranges::upper_bound(query.among, key, {}, [](const KeyRange& one) { return BytesView(one.key); });
+  return after != query.among.begin() && std::prev(after)->contains(key);
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
@@ -173,7 +188,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
     }
     ++passed;
     ++read;
-    if (!query.keys.contains(change.now->key())) return true;
+    if (!is_asked_for(query, change.now->key())) return true;
     ChangeOfKey& one = result.changes.emplace_back();
     one.is_deletion = change.now->is_deletion();
     one.now = stored_of(view_of(*change.now));
@@ -256,12 +271,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { ret
 node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
   if (!is_configure(command.data)) store.begin_history(command.index);
   Entry entry{.store = store, .command = command};
-  RevisionOutcome outcome = carry_out(entry);
-  auto* refusal = std::get_if<Refusal>(&outcome);
-  if (refusal != nullptr && refusal->why == Refusal::Why::no_space && !store.quota().alarms().empty()) {
-    refusal->why = Refusal::Why::has_alarm;
-  }
-  return entry.evaluator.finish(encode(outcome)).value();
+  return entry.evaluator.finish(carry_out(entry)).value();
 }
 
 Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {

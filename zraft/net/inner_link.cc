@@ -9,13 +9,14 @@
 
 namespace zraft::net {
 
+struct InnerLink::Frame {
+  node::FrameKind kind = {};
+  SharedBytes body = {};  // null: the frame is an object
+  std::any object = {};
+};
+
 // One direction.
 struct InnerLink::Channel {
-  struct Frame {
-    node::FrameKind kind;
-    SharedBytes body;
-  };
-
   InnerLink* reader = nullptr;  // used on its loop only
 
   std::mutex mutex;            // guards the members below
@@ -40,7 +41,7 @@ InnerLink::Pair InnerLink::pair() {
 
 InnerLink::~InnerLink() {
   in_->reader = nullptr;
-  std::vector<Channel::Frame> unread;  // destroyed without the lock
+  std::vector<Frame> unread;  // destroyed without the lock
   {
     const std::lock_guard lock(in_->mutex);
     in_->loop = nullptr;
@@ -89,11 +90,17 @@ void InnerLink::send(node::FrameKind kind, Pieces body) {
   Bytes whole;
   whole.reserve(size_of(body));
   for (const Piece& piece : body) whole += piece.bytes;
-  auto shared = std::make_shared<const Bytes>(std::move(whole));
+  const std::size_t size = whole.size();
+  push({.kind = kind, .body = std::make_shared<const Bytes>(std::move(whole))}, size);
+}
+
+void InnerLink::send_object(std::any&& object, std::size_t size) { push({.object = std::move(object)}, size); }
+
+void InnerLink::push(Frame&& frame, std::size_t size) {
   const std::lock_guard lock(out_->mutex);
   if (out_->is_left) return;
-  out_->bytes += shared->size();
-  out_->frames.push_back({kind, std::move(shared)});
+  out_->bytes += size;
+  out_->frames.push_back(std::move(frame));
   wake(out_);
 }
 
@@ -104,7 +111,7 @@ std::size_t InnerLink::queued_bytes() const {
 
 // Each callback may destroy the reader.
 void InnerLink::deliver(Channel& channel, const node::Loop* loop) {
-  std::vector<Channel::Frame> frames;
+  std::vector<Frame> frames;
   bool has_opened = false;
   bool has_ended = false;
   {
@@ -117,9 +124,10 @@ void InnerLink::deliver(Channel& channel, const node::Loop* loop) {
     has_ended = channel.has_ended;
   }
   if (has_opened && channel.reader != nullptr) channel.reader->handler_->on_open();
-  for (const Channel::Frame& frame : frames) {
+  for (Frame& frame : frames) {
     if (channel.reader == nullptr) return;
-    channel.reader->handler_->on_frame(frame.kind, frame.body);
+    node::LinkHandler& handler = *channel.reader->handler_;
+    frame.body == nullptr ? handler.on_object(frame.object) : handler.on_frame(frame.kind, frame.body);
   }
   if (has_ended && channel.reader != nullptr) {
     channel.reader->handler_->on_closed({Code::io, "the other side has closed the connection"});

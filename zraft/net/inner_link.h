@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A link between two loops of one process, without a socket. Frames are not encoded or checked again: they go from one
-// memory to the other. Frames that are sent in one turn of a loop arrive together.
+// A link between two loops of one process, without a socket. Frames get no header or checksum, and objects are not
+// encoded at all. All that is sent in one turn of a loop arrives together.
 //
 //   auto [near, far] = InnerLink::pair();
 //   near->set_handler(this);
@@ -34,6 +34,8 @@ class InnerLink final : public node::Link {
 
   void set_handler(node::LinkHandler* handler) override { handler_ = handler; }
   void send(node::FrameKind kind, Pieces body) override;
+  [[nodiscard]] bool carries_objects() const override { return true; }
+  void send_object(std::any&& object, std::size_t size) override;
   [[nodiscard]] std::size_t queued_bytes() const override;
   [[nodiscard]] std::string remote() const override { return "this process"; }
   [[nodiscard]] const node::Principal* principal() const override { return principal_ ? &*principal_ : nullptr; }
@@ -42,7 +44,9 @@ class InnerLink final : public node::Link {
 
  private:
   struct Channel;
+  struct Frame;
   InnerLink(std::shared_ptr<Channel> in, std::shared_ptr<Channel> out);
+  void push(Frame&& frame, std::size_t size);
   void set_loop(node::Loop* loop);
   static void wake(const std::shared_ptr<Channel>& channel);
   static void deliver(Channel& channel, const node::Loop* loop);

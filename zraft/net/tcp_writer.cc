@@ -79,7 +79,7 @@ Result<bool> write_encrypted(int socket, SendQueue& queue, std::size_t size_max,
 }  // namespace
 
 NextBytes::NextBytes(const SendQueue& queue) {
-  std::array<BytesView, parts_per_write> views;
+  static thread_local std::array<BytesView, parts_per_write> views;  // a new array would be cleared for each answer
   count = queue.gather(views);
   std::size_t size = 0;
   for (std::size_t i = 0; i < count; ++i) {

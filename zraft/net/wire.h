@@ -184,7 +184,7 @@ struct SessionWrite {
   std::uint64_t sequence = 0;
   std::uint64_t acknowledged = 0;
   bool is_ephemeral = false;
-  Bytes data;
+  Piece data;  // shared by all attempts
   std::string client = {};
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
@@ -303,7 +303,13 @@ struct Reply {
 
 // `version`: the one that both sides use.
 [[nodiscard]] Bytes encode(const Request& request, std::uint16_t version = wire_version);
-[[nodiscard]] Result<Request> decode_request(BytesView bytes);
+// With an `owner` of the bytes, the command of a SessionWrite is not copied.
+[[nodiscard]] Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner = nullptr);
+
+// Reads and writes in a session, and their answers, pass a link inside a process as objects (node::Link::send_object).
+// Both functions return what the object counts in the queue of the link. Nothing: the message must be encoded.
+[[nodiscard]] std::optional<std::size_t> size_as_object(const Request& request);
+[[nodiscard]] std::optional<std::size_t> size_as_object(const Reply& reply);
 
 [[nodiscard]] Bytes encode(const WatchEvent& event);
 // Encodes an event for many watches at once: `changes`, from encode_changes(), replaces event.changes, and all

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/base/fields.h"
+#include "zraft/net/frame.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::net {
@@ -83,7 +84,7 @@ struct ServiceFields {
     list_client(self, fields);
   }
   static void list(Is<SessionWrite> auto& self, auto& fields) {
-    fields(self.group, self.session, self.sequence, self.acknowledged, self.is_ephemeral, self.data);
+    fields(self.group, self.session, self.sequence, self.acknowledged, self.is_ephemeral, self.data.bytes);
     list_client(self, fields);
   }
   static void list(Is<KeepAlive> auto& self, auto& fields) {
@@ -150,6 +151,12 @@ void add_to(auto& body, auto& fields, std::uint16_t version) {
   }
 }
 
+// A message near the limit of a frame is encoded, so that it is refused as on any other link.
+std::optional<std::size_t> object_size(BytesView data) {
+  constexpr std::size_t other_fields = 64;
+  return data.size() < frame_body_max / 2 ? std::optional(data.size() + other_fields) : std::nullopt;
+}
+
 }  // namespace
 
 Bytes encode(const Request& request, std::uint16_t version) {
@@ -168,7 +175,7 @@ Bytes encode(const Request& request, std::uint16_t version) {
   return encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
 }
 
-Result<Request> decode_request(BytesView bytes) {
+Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner) {
   Decoder from(bytes);
   FieldReader<ServiceFields> fields(from);
   Request request;
@@ -179,7 +186,22 @@ Result<Request> decode_request(BytesView bytes) {
     return fail(Code::corrupt, "request: unknown type " + std::to_string(number));
   }
   if (!from.ok()) return fail(Code::corrupt, "request: invalid format");
+  if (auto* write = std::get_if<SessionWrite>(&request.body)) {
+    write->data = owner == nullptr ? piece_of(Bytes(write->data.bytes)) : Piece{owner, write->data.bytes};
+  }
   return request;
+}
+
+std::optional<std::size_t> size_as_object(const Request& request) {
+  if (const auto* write = std::get_if<SessionWrite>(&request.body)) return object_size(write->data.bytes);
+  if (const auto* query = std::get_if<Query>(&request.body)) return object_size(query->data);
+  const auto* changes = std::get_if<QueryChanges>(&request.body);
+  return changes == nullptr ? std::nullopt : object_size(changes->data);
+}
+
+std::optional<std::size_t> size_as_object(const Reply& reply) {
+  const auto* data = std::get_if<Data>(&reply.body);
+  return data == nullptr ? std::nullopt : object_size(data->data);
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {

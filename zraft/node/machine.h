@@ -51,7 +51,8 @@ class Machine {
   virtual ~Machine() = default;
   // Applies a committed entry of any type. Errors: this member cannot continue.
   virtual Result<Outcome> apply(const raft::Record& record) = 0;
-  [[nodiscard]] virtual Result<> admit(raft::EntryType type, BytesView data) const = 0;
+  // The entry is `data`, followed by `command` (Node::propose).
+  [[nodiscard]] virtual Result<> admit(raft::EntryType type, BytesView data, BytesView command) const = 0;
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;
   virtual Result<SnapshotTask> snapshot() = 0;
   virtual Result<> restore(SnapshotReader& reader) = 0;

@@ -82,8 +82,8 @@ void MachineRunner::ask(Bytes query, Answer answer, Instant deadline) {
   pump();
 }
 
-Result<> MachineRunner::admit(raft::EntryType type, BytesView data) const {
-  return guarded([&] { return seams_.machine->admit(type, data); });
+Result<> MachineRunner::admit(raft::EntryType type, BytesView data, BytesView command) const {
+  return guarded([&] { return seams_.machine->admit(type, data, command); });
 }
 
 void MachineRunner::look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then) {

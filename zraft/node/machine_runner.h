@@ -77,7 +77,7 @@ class MachineRunner {
   // its deadline.
   void ask(Bytes query, Answer answer, Instant deadline = Instant::never());
   // Checks an entry before it is proposed. Errors: those of the machine.
-  [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data) const;
+  [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const;
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
   // called if the runner stops first.
   void look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then);

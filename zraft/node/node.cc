@@ -58,8 +58,8 @@ void Node::wake() {
   want_turn();
 }
 
-void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done) {
-  if (Result<> admitted = runner_.admit(type, data); !admitted) {
+void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
+  if (Result<> admitted = runner_.admit(type, data, command.bytes); !admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
     reply.is_of_machine = is_the_same_elsewhere(reply.error.code);
     seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
@@ -68,7 +68,7 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const Instant now = seams_.loop.now();
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}, .arrived = now});
-  if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type});
+  if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command)});
 }
 
 void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max,
@@ -132,14 +132,14 @@ bool Node::admits(Request& request) {
 }
 
 // Stores the request. Returns the id 0 if it has refused and answered it.
-raft::RequestId Node::ask(Request request) {
+raft::RequestId Node::ask(Request&& request) {
   if (!admits(request)) return {};
   const raft::RequestId id = next_id();
   keep({Stage::core, {}, id}, std::move(request));
   return id;
 }
 
-void Node::keep(Place place, Request request) {
+void Node::keep(Place place, Request&& request) {
   sweep_due_ = std::min(sweep_due_, request.deadline);
   requests_.emplace(place, std::move(request));
   want_turn();
@@ -160,7 +160,7 @@ void Node::want_turn() {
 }
 
 // A quiesced core has received no heartbeats, so it first learns from the transport when each member was last heard.
-void Node::give(Instant now, raft::Input input) {
+void Node::give(Instant now, raft::Input&& input) {
   if (core_.is_quiesced()) {
     raft::Heard heard;
     for (const raft::Member& member : core_.membership().members) {
@@ -179,7 +179,7 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
   const auto* propose = std::get_if<raft::Propose>(&input);
   const auto* receive = std::get_if<raft::Receive>(&input);
   const auto* append = receive == nullptr ? nullptr : std::get_if<raft::Append>(&receive->message.body);
-  std::size_t size = propose == nullptr ? 0 : propose->data.size() + raft::record_header_size;
+  std::size_t size = propose == nullptr ? 0 : propose->size() + raft::record_header_size;
   if (append != nullptr) {
     const auto has_command = [](const raft::Record& record) {
       return record.type() == raft::EntryType::command || record.type() == raft::EntryType::session;
@@ -369,7 +369,7 @@ void Node::replace_snapshot() {
 
 // P43: a proposal is decided only when an entry at its index is applied. An entry that was overwritten here may still
 // be committed by a member that has it, so two proposals of this node may wait for one index.
-void Node::settle(raft::Index index, raft::Term term, Outcome outcome) {
+void Node::settle(raft::Index index, raft::Term term, Outcome&& outcome) {
   while (auto request = take_up_to(Stage::accepted, index)) {
     const bool is_his = request.key().index == index && request.mapped().term == term;
     if (is_his) {

@@ -100,8 +100,9 @@ class Node final : private MachineRunner::Owner {
   void propose(Bytes data, Instant deadline, Done done) {
     propose(raft::EntryType::command, std::move(data), deadline, std::move(done));
   }
-  // The same for an entry of the session layer, which may return error codes of its own (session/entry.h).
-  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done);
+  // The same for an entry of the session layer, which may return error codes of its own (session/entry.h). The
+  // `command` of a write may come apart from the rest of its entry, which saves a copy.
+  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
 
   // Queries the state machine. timeout: there was no answer in time. `staleness_max` is the maximum age of the answer
   // with ReadMode::bounded. If the last linearizable read at this member is recent enough, the query uses its index.
@@ -178,7 +179,7 @@ class Node final : private MachineRunner::Owner {
   };
 
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
-  void give(Instant now, raft::Input input);
+  void give(Instant now, raft::Input&& input);
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
   void let_another_lead();
   void want_turn();
@@ -201,7 +202,7 @@ class Node final : private MachineRunner::Owner {
   // Removes and returns this request; empty if there is none.
   [[nodiscard]] Requests::node_type take_up_to(Stage stage, raft::Index index);
   void move_to(Place place, Requests::node_type request);
-  void settle(raft::Index index, raft::Term term, Outcome outcome);
+  void settle(raft::Index index, raft::Term term, Outcome&& outcome);
   void take(const raft::Answer& answer);
   void answer_reads();
   void answer_query(Requests::node_type request);
@@ -217,8 +218,8 @@ class Node final : private MachineRunner::Owner {
   void stop(Error why);
   [[nodiscard]] bool admits(Request& request);
   [[nodiscard]] bool is_nearly_full() const { return core_.log().bytes() > core_.config().log_bytes_max / 8 * 7; }
-  [[nodiscard]] raft::RequestId ask(Request request);
-  void keep(Place place, Request request);
+  [[nodiscard]] raft::RequestId ask(Request&& request);
+  void keep(Place place, Request&& request);
   [[nodiscard]] raft::RequestId next_id() { return raft::RequestId{++last_request_}; }
 
   Seams seams_;

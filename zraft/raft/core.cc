@@ -158,8 +158,8 @@ void Core::on(const Propose& input) {
   auto* role = std::get_if<Leader>(&role_);
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
   if (role == nullptr) return refuse(Code::not_leader);
-  if (input.data.size() > config_.command_bytes_max) return refuse(Code::too_large);
-  const std::size_t size = record_header_size + input.data.size();
+  if (input.size() > config_.command_bytes_max) return refuse(Code::too_large);
+  const std::size_t size = record_header_size + input.size();
   // During a handover the leader accepts no proposals, or the target would never have the whole log. P35: the
   // uncommitted entries and the log in memory are limited.
   if (role->handover) return refuse(Code::busy);
@@ -169,7 +169,7 @@ void Core::on(const Propose& input) {
     return refuse(Code::busy);
   }
   role->full_since.reset();
-  append_own(input.type, input.data);
+  append_own(input.type, input.data, input.rest.bytes);
   out_.answers.emplace_back(Accepted{input.id, log_.last()});
 }
 

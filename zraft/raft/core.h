@@ -262,7 +262,7 @@ class Core {
 
   // replication.cc: thesis 3.5, 3.6.2, 6.4, 10.2.1
   void on(Leader&, const Tick&);
-  void append_own(EntryType type, BytesView payload);
+  void append_own(EntryType type, BytesView payload, BytesView rest = {});
   void replicate(Leader& role);
   void heartbeat(Leader& role);
   void send_entries(Progress& progress);

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "zraft/base/piece.h"
 #include "zraft/raft/message.h"
 
 namespace zraft::raft {
@@ -25,6 +26,9 @@ struct Propose {
   RequestId id;
   Bytes data;
   EntryType type = EntryType::command;  // command or session
+  Piece rest = {};                      // of the payload, after `data`
+
+  [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size(); }
 };
 // Ask for the index that must be applied before a linearizable read is answered. Answered by ReadReady or Refused.
 enum class ReadFrom : std::uint8_t {

@@ -22,20 +22,24 @@ std::string at(Position position) {
 
 }  // namespace
 
-Record Record::make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload) {
-  CHECK(payload.size() <= record_payload_max, "the payload is too large for a record");
+Record Record::make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload,
+                    BytesView rest) {
+  const std::size_t size = payload.size() + rest.size();
+  CHECK(size <= record_payload_max, "the payload is too large for a record");
   Record record;
   record.group_ = group;
   record.position_ = position;
   record.type_ = type;
   record.time_ = time;
-  record.payload_checksum_ = crc32c(payload);
-  ByteCursor cursor{record.allocate(record_header_size + payload.size())};
+  ByteCursor cursor{record.allocate(record_header_size + size)};
+  ByteCursor after_header{cursor.next + record_header_size};
+  after_header.raw(payload);
+  after_header.raw(rest);
+  record.payload_checksum_ = crc32c(record.payload());
   FieldWriter<OwnFields, ByteCursor> fields(cursor);
-  fields(magic, encoding, static_cast<std::uint8_t>(type), static_cast<std::uint32_t>(payload.size()), group.value,
+  fields(magic, encoding, static_cast<std::uint8_t>(type), static_cast<std::uint32_t>(size), group.value,
          position.term.value, position.index.value, static_cast<std::uint64_t>(time.ns), record.payload_checksum_);
   fields(crc32c(record.bytes_.substr(0, checksummed_header)));
-  cursor.raw(payload);
   return record;
 }
 

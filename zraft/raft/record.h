@@ -54,7 +54,9 @@ class Record {
  public:
   Record() = default;  // empty: it can only be assigned to
 
-  static Record make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload);
+  // The payload of the record is `payload`, followed by `rest`.
+  static Record make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload,
+                     BytesView rest = {});
 
   // Parses the record at the start of `bytes`, which stay valid as long as `owner` exists. Ignores the bytes after it.
   // Errors: corrupt (the text names the failed check), unsupported (a newer version, or an unknown type).

@@ -48,9 +48,10 @@ std::optional<ClusterTime> Core::cluster_time(Instant now) const {
   return role == nullptr ? std::nullopt : std::optional(cluster_time(*role, now));
 }
 
-void Core::append_own(EntryType type, BytesView payload) {
+void Core::append_own(EntryType type, BytesView payload, BytesView rest) {
   const Position position{hard_.term, next(log_.last().index)};
-  Record record = Record::make(config_.group, position, type, cluster_time(std::get<Leader>(role_), now_), payload);
+  const ClusterTime time = cluster_time(std::get<Leader>(role_), now_);
+  Record record = Record::make(config_.group, position, type, time, payload, rest);
   log_.append(record);
   write().entries.push_back(std::move(record));
   promises_.wrote_to(position.index);

@@ -44,7 +44,8 @@ Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<
 // Returns the parts of the group that the request uses.
 Result<Parts> parts_of(const net::RequestBody& request, const Result<KeyFinder>& keys) {
   if (const auto* propose = std::get_if<net::Propose>(&request)) return parts_of_message(propose->data, true, keys);
-  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return parts_of_message(write->data, true, keys);
+  const auto* write = std::get_if<net::SessionWrite>(&request);
+  if (write != nullptr) return parts_of_message(write->data.bytes, true, keys);
   if (const auto* query = std::get_if<net::Query>(&request)) return parts_of_message(query->data, false, keys);
   if (const auto* query = std::get_if<net::QueryChanges>(&request)) return parts_of_message(query->data, false, keys);
   if (std::holds_alternative<net::SaveSnapshot>(request)) return Parts{KeyAccess{}};
@@ -202,8 +203,8 @@ Result<> check_effect_on_roles(const KnownRoles& known, const node::Principal* c
                                const net::RequestBody& request) {
   if (group_of(request) != roles_group) return check_hosts(known, request);
   if (const auto* propose = std::get_if<net::Propose>(&request)) return check_new_roles(known, client, propose->data);
-  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return check_new_roles(known, client, write->data);
-  return {};
+  const auto* write = std::get_if<net::SessionWrite>(&request);
+  return write == nullptr ? Result<>() : check_new_roles(known, client, write->data.bytes);
 }
 
 std::vector<raft::Member> members_without_roles(const KnownRoles& known, const raft::Membership& wanted) {

@@ -55,7 +55,7 @@ std::shared_ptr<const void> buffer_of(const raft::Record& record) {
   return record.is_alone() && record.size() >= raft::record_large ? record.owner() : nullptr;
 }
 
-node::Outcome outcome_of(node::Applied applied) {
+node::Outcome outcome_of(node::Applied&& applied) {
   return {.result = std::move(applied.result), .refusal = {}, .changes = std::move(applied.changes)};
 }
 
@@ -97,7 +97,7 @@ Result<> check_version(raft::Version version, raft::Version newest) {
                                      ". Run a newer build on this node. Nothing was changed");
 }
 
-Result<> SessionMachine::admit(raft::EntryType type, BytesView data) const {
+Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView command) const {
   if (type == raft::EntryType::version) return {};
   if (type != raft::EntryType::session) return admit_command(data);
   const Sent sent = split(data);
@@ -109,7 +109,7 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data) const {
   if (!entry) return fail(entry);
   if (Result<> good = session::admit(*entry); !good) return good;
   const auto* write = std::get_if<Write>(&*entry);
-  return write == nullptr ? Result<>() : admit_command(write->command);
+  return write == nullptr ? Result<>() : admit_command(command.empty() ? write->command : command);
 }
 
 // A new leader may not have applied the entry with the version yet, so the client tries again.
@@ -144,25 +144,23 @@ Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
                          .time = record.time(),
                          .version = table_.version(),
                          .begins_term = record.type() == raft::EntryType::noop});
-  Result<node::Outcome> outcome;
-  switch (record.type()) {
-    case raft::EntryType::noop: table_.begin_term(record.time()); break;
-    case raft::EntryType::membership:
-    case raft::EntryType::version: break;
-    case raft::EntryType::session: outcome = apply_session(record); break;
-    case raft::EntryType::command: {
-      node::Applied applied = machine_->apply(
-          {.index = record.index(), .time = record.time(), .data = record.payload(), .buffer = buffer_of(record)});
-      if (applied.failure) return std::unexpected(*applied.failure);
-      outcome = outcome_of(std::move(applied));
-    }
-  }
+  Result<node::Outcome> outcome = apply_by_type(record);
   if (!outcome) return outcome;
   if (Result<> committed = machine_->commit(record.index(), table_.take_session_records()); !committed)
     return fail(committed);
   if (digest_.add(record.index(), *outcome))
     outcome->digest = digest_.end(mix(machine_->state_digest(), table_.size()));
   return outcome;
+}
+
+Result<node::Outcome> SessionMachine::apply_by_type(const raft::Record& record) {
+  if (record.type() == raft::EntryType::session) return apply_session(record);
+  if (record.type() == raft::EntryType::noop) table_.begin_term(record.time());
+  if (record.type() != raft::EntryType::command) return {};
+  node::Applied applied = machine_->apply(
+      {.index = record.index(), .time = record.time(), .data = record.payload(), .buffer = buffer_of(record)});
+  if (applied.failure) return std::unexpected(*applied.failure);
+  return outcome_of(std::move(applied));
 }
 
 Result<node::Outcome> SessionMachine::apply_session(const raft::Record& record) {

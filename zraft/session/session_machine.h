@@ -36,7 +36,7 @@ class SessionMachine final : public node::Machine {
                                                       raft::Version newest = raft::version_newest);
 
   Result<node::Outcome> apply(const raft::Record& record) override;
-  [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data) const override;
+  [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_->query(query); }
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
   Result<node::SnapshotTask> snapshot() override;
@@ -60,6 +60,7 @@ class SessionMachine final : public node::Machine {
 
   [[nodiscard]] Result<> admit_command(BytesView command) const;
   [[nodiscard]] Result<> set_version(raft::Version version);
+  Result<node::Outcome> apply_by_type(const raft::Record& record);
   Result<node::Outcome> apply_session(const raft::Record& record);
   // `client`: see Sent.
   Result<node::Outcome> on(const Open& open, BytesView client, const raft::Record& record);

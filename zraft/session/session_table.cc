@@ -13,9 +13,7 @@ namespace {
 
 ClusterTime operator+(ClusterTime time, Duration duration) { return {time.ns + duration.ns}; }
 
-std::shared_ptr<const StoredReply> refuse(Code code, std::string text) {
-  return std::make_shared<const StoredReply>(StoredReply{.result = {}, .refusal = {code, std::move(text)}});
-}
+StoredReply refuse(Code code, std::string text) { return {.result = {}, .refusal = {code, std::move(text)}}; }
 
 std::size_t size_of(const StoredReply& reply) { return reply.result.size() + reply.refusal.text.size(); }
 
@@ -83,7 +81,7 @@ void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint
   if (acknowledged <= state.acknowledged) return;
   state.acknowledged = acknowledged;
   while (!state.replies.empty() && state.replies.begin()->first <= acknowledged) {
-    state.reply_bytes -= size_of(*state.replies.begin()->second);
+    state.reply_bytes -= size_of(state.replies.begin()->second);
     changed(session, state.replies.begin()->first);
     state.replies.erase(state.replies.begin());
   }
@@ -153,14 +151,14 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
                             "too many unacknowledged answers in the session: " + std::to_string(state.replies.size()) +
                                 "; acknowledge them and retry the write")};
   }
-  return {.apply = true, .reply = nullptr};
+  return {.apply = true, .reply = std::nullopt};
 }
 
-void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply reply) {
+void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&& reply) {
   const auto found = sessions_.find(session);
   CHECK(found != sessions_.end(), "the session ended while its write was applied");
   found->second.reply_bytes += size_of(reply);
-  found->second.replies.emplace(sequence, std::make_shared<const StoredReply>(std::move(reply)));
+  found->second.replies.emplace_hint(found->second.replies.end(), sequence, std::move(reply));
   changed(session, sequence);
 }
 

@@ -47,7 +47,7 @@ struct SessionState {
   ClusterTime deadline;      // the session may be ended from then on
   bool is_extended = false;  // a new leader has extended the deadline since `seen`
   std::uint64_t acknowledged = 0;
-  std::map<std::uint64_t, std::shared_ptr<const StoredReply>> replies;  // by sequence, all above `acknowledged`
+  std::map<std::uint64_t, StoredReply> replies;  // by sequence, all above `acknowledged`
   std::size_t reply_bytes = 0;
 };
 
@@ -82,10 +82,10 @@ class SessionTable {
   // told(). Otherwise `reply` is the answer.
   struct Decision {
     bool apply = false;
-    std::shared_ptr<const StoredReply> reply;
+    std::optional<StoredReply> reply;
   };
   [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
-  void told(SessionId session, std::uint64_t sequence, StoredReply reply);
+  void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
 
   [[nodiscard]] node::Sessions look(ClusterTime now) const;
 

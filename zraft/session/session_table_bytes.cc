@@ -54,7 +54,7 @@ Bytes key_of(SessionId session, std::uint64_t sequence) {
 
 void add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
   state.reply_bytes += reply.result.size() + reply.refusal.text.size();
-  state.replies.emplace(sequence, std::make_shared<const StoredReply>(std::move(reply)));
+  state.replies.emplace(sequence, std::move(reply));
 }
 
 std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table is corrupt"); }
@@ -73,7 +73,7 @@ Bytes SessionTable::encode() const {
     fields(session, state);
     if (has_owners) fields(state.owner);
     to.u32(static_cast<std::uint32_t>(state.replies.size()));
-    for (const auto& [sequence, reply] : state.replies) fields(sequence, *reply);
+    for (const auto& [sequence, reply] : state.replies) fields(sequence, reply);
   }
   return bytes;
 }
@@ -143,7 +143,7 @@ std::vector<node::SessionRecord> SessionTable::take_session_records() {
     const SessionState* state = find(session);
     node::SessionRecord aside{.key = key_of(session, sequence), .value = std::nullopt};
     if (state != nullptr && state->replies.contains(sequence)) {
-      aside.value = encode_fields<TableFields>(*state->replies.at(sequence));
+      aside.value = encode_fields<TableFields>(state->replies.at(sequence));
     }
     records.push_back(std::move(aside));
   }

@@ -72,7 +72,7 @@ class AtAFollower : public client::test::LongBench {
           ++sessions_;
           reply(ask, net::SessionOpened{{9}});
         } else if (ask.is<net::SessionWrite>()) {
-          reply(ask, net::Data{.data = commit(ask.body<net::SessionWrite>().data), .term = term_});
+          reply(ask, net::Data{.data = commit(Bytes(ask.body<net::SessionWrite>().data.bytes)), .term = term_});
         } else {
           reply(ask, net::Nothing{});
         }

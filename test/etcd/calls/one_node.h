@@ -101,7 +101,7 @@ class OneNode : public client::test::LongBench {
       if (ask.is<net::OpenSession>()) {
         reply(ask, net::SessionOpened{{9}});
       } else if (ask.is<net::SessionWrite>()) {
-        const Bytes& command = ask.body<net::SessionWrite>().data;
+        const Bytes command(ask.body<net::SessionWrite>().data.bytes);
         const bool is_too_new = version_ != 0 && store_.version_needed(command) > version_;
         is_too_new ? reply(ask, Error{Code::unsupported, "upgrade"}, {}, net::Data{})
                    : reply(ask, net::Data{applied(command)});

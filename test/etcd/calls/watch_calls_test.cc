@@ -290,6 +290,36 @@ TEST_F(WatchCalls, PreviousValuesThatNobodyWantsAreNotRead) {
   EXPECT_LT(bytes_read_, 20'000U) << "the values have 100,000";
 }
 
+TEST_F(WatchCalls, ChangesOfOtherKeysAreNotRead) {
+  const Running quiet = watch({"other"});
+  watch(many_).call.reset();
+  serve_for(3'000);
+  bytes_read_ = 0;
+  put_many();
+  serve_for(1'000);
+  EXPECT_LT(bytes_read_, 1'000U) << "the values have 100,000";
+  put("other");
+  serve_for(200);
+  EXPECT_EQ(changed_keys(quiet), std::vector<Bytes>{"other"});
+}
+
+TEST_F(WatchCalls, AWatchThatJoinsWhileTheFeedWaitsForOtherKeysMissesNothing) {
+  const Running earlier = watch({"a"});
+  const Running later = watch({"b"});
+  put("b");
+  serve_for(200);
+  EXPECT_EQ(changed_keys(later), std::vector<Bytes>{"b"});
+}
+
+TEST_F(WatchCalls, ANodeThatCannotChooseAmongRangesSendsAllChanges) {
+  refuse_changes(Code::bad_request, [](const kv::ReadChanges& read) { return !read.among.empty(); });
+  const Running stream = watch({"a"});
+  put("b");
+  put("a");
+  serve_for(200);
+  EXPECT_EQ(changed_keys(stream), std::vector<Bytes>{"a"});
+}
+
 TEST_F(WatchCalls, ANodeThatCannotCutRevisionsServesThemWhole) {
   put_many();
   refuse_changes(Code::bad_request, [](const kv::ReadChanges& read) { return read.passed.has_value(); });

@@ -15,6 +15,7 @@
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/kv/put_view.h"
 
 namespace zraft::etcd {
 namespace {
@@ -27,7 +28,7 @@ constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
 enum class Way : std::uint8_t { write, read, read_here, read_newest };
 
 template <class Then>
-void run(GroupClient& group, Way way, const Answers* caller, kv::Txn operations, Then then) {
+void run(GroupClient& group, Way way, const Answers* caller, kv::Txn&& operations, Then then) {
   if (way == Way::write) return group.write(caller, kv::RevisionCommand(std::move(operations)), std::move(then));
   const kv::RevisionQuery query(std::move(operations));
   if (way == Way::read) return group.read(caller, query, std::move(then));
@@ -61,24 +62,29 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
 }
 
 template <class Answer, class Result>
-void answer_with(GroupClient& group, const Reply<Answer>& reply, Result result) {
+void answer_with(GroupClient& group, const Reply<Answer>& reply, Result&& result) {
   Answer answer;
-  fill(answer, std::move(result));
+  fill(answer, std::forward<Result>(result));
   group.complete(*answer.mutable_header());
   reply(answer);
 }
 
-// Writes a put or a deletion.
+// Answers a put or a deletion.
+template <class Result, class Answer>
+void answer_write(GroupClient& group, const Reply<Answer>& reply, std::expected<kv::RevisionOutcome, Status>& outcome) {
+  auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
+  if (result != nullptr) answer_with(group, reply, std::get<Result>(std::move(result->results.at(0).what)));
+}
+
 template <class Result, class Answer, class Operation>
 void write_one(const LargeAnswers& large, Operation operation, const Reply<Answer>& reply) {
   auto again = operation.wants_previous ? std::make_unique<Operation>(operation) : nullptr;
   large.group.write(
-      reply.caller(), only(std::move(operation)), [&large, reply, again = std::move(again)](auto outcome) {
+      reply.caller(), only(std::move(operation)), [&large, reply, again = std::move(again)](auto&& outcome) {
         if (again != nullptr && is_too_large(outcome)) {
           return run_without_bulk(large, Way::write, reply.answers(), only(std::move(*again)), Shape::only_operation);
         }
-        auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
-        if (result != nullptr) answer_with(large.group, reply, std::get<Result>(std::move(result->results.at(0).what)));
+        answer_write<Result>(large.group, reply, outcome);
       });
 }
 
@@ -95,24 +101,31 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
   const Way way = request.serializable() ? Way::read_here : Way::read;
   kv::Txn first = only(range);
-  run(large.group, way, reply.caller(), std::move(first), [&large, way, reply, range = std::move(range)](auto outcome) {
-    if (is_too_large(outcome)) return run_without_bulk(large, way, reply.answers(), only(range), Shape::only_operation);
-    auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
-    if (result == nullptr) return;
-    auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
-    if (!page.is_cut) {
-      const bool can_wait =
-          !reply.caller()->has_room() && !is_small(page) && range.sorted_by != kv::RangeOperation::SortedBy::value;
-      if (!can_wait) return answer_with(large.group, reply, std::move(page));
-      page.items = {};  // they are read again when there is room
-    }
-    large.send(reply.answers(), only(range), std::move(*result), Shape::only_operation);
-  });
+  run(large.group, way, reply.caller(), std::move(first),
+      [&large, way, reply, range = std::move(range)](auto&& outcome) {
+        if (is_too_large(outcome))
+          return run_without_bulk(large, way, reply.answers(), only(range), Shape::only_operation);
+        auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
+        if (result == nullptr) return;
+        auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
+        if (!page.is_cut) {
+          const bool can_wait =
+              !reply.caller()->has_room() && !is_small(page) && range.sorted_by != kv::RangeOperation::SortedBy::value;
+          if (!can_wait) return answer_with(large.group, reply, std::move(page));
+          page.items = {};  // they are read again when there is room
+        }
+        large.send(reply.answers(), only(range), std::move(*result), Shape::only_operation);
+      });
 }
 
 void put(const LargeAnswers& large, const pb::PutRequest& request, const Reply<pb::PutResponse>& reply) {
   if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
-  write_one<kv::PutResult>(large, operation_of(request), reply);
+  const bool has_options =
+      request.lease() != 0 || request.prev_kv() || request.ignore_value() || request.ignore_lease();
+  if (has_options) return write_one<kv::PutResult>(large, operation_of(request), reply);
+  large.group.write_encoded(
+      reply.caller(), kv::encode_put_txn({request.key(), request.value()}),
+      [&group = large.group, reply](auto&& outcome) { answer_write<kv::PutResult>(group, reply, outcome); });
 }
 
 void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& request,
@@ -133,7 +146,7 @@ void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, con
                      Send send) {
   auto kept = std::make_unique<Message>(std::move(operations));
   const Message& message = *kept;
-  (large.group.*send)(reply.caller(), message, [&large, way, reply, kept = std::move(kept)](auto outcome) {
+  (large.group.*send)(reply.caller(), message, [&large, way, reply, kept = std::move(kept)](auto&& outcome) {
     if (is_too_large(outcome)) {
       return run_without_bulk(large, way, reply.answers(), std::get<kv::Txn>(std::move(*kept)), Shape::transaction);
     }

@@ -56,7 +56,7 @@ void GroupClient::admit_to_status(const Answers& caller, Then<kv::Admitted> then
                 if (denied == nullptr) return then(kv::Admitted());
                 if (who.kind != kv::Caller::Kind::token) return then(std::unexpected(take_denial(*denied)));
                 // The token may be newer than this member.
-                ask_leader(query, loop_.now() + request_time, [then = std::move(then)](Answer newest) mutable {
+                ask_leader(Bytes(query), loop_.now() + request_time, [then = std::move(then)](Answer newest) mutable {
                   newest ? then(kv::Admitted()) : then(std::unexpected(std::move(newest.error())));
                 });
               });

@@ -15,13 +15,18 @@ constexpr Duration wait_for_change = Duration::seconds(4);
 // Failures of a node that another one need not have.
 bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
 
-// Builds before group version 7 cannot decode ReadChanges::passed. So `read` is repeated without it where possible.
+// Older builds cannot decode ReadChanges::among, or not even `passed`. So `read` is repeated without them where
+// possible. Without `among`, the answer has more changes.
 template <class Read>
 void read_at_any_build(kv::ReadChanges query, GroupClient::Then<kv::RevisionAnswer> then, Read read) {
   const kv::RevisionQuery first = query;
   read(first, [query = std::move(query), then = std::move(then), read](auto answer) mutable {
     const bool is_refused = !answer && (answer.error().code == Status::Code::invalid_argument ||
                                         answer.error().code == Status::Code::unimplemented);
+    if (is_refused && !query.among.empty()) {
+      query.among.clear();
+      return read_at_any_build(std::move(query), std::move(then), read);
+    }
     if (!is_refused || query.passed != 0U) return then(std::move(answer));
     query.passed.reset();
     read(std::move(query), std::move(then));

@@ -22,7 +22,7 @@ constexpr Duration refresh_interval_while_lagging = Duration::milliseconds(200);
 constexpr Duration silence_max = Duration::seconds(3);
 
 template <class Value>
-std::expected<Value, Status> result_of(Result<Value> decoded) {
+std::expected<Value, Status> result_of(Result<Value>&& decoded) {
   if (!decoded) return std::unexpected(status_of(decoded.error()));
   return std::move(*decoded);
 }
@@ -81,6 +81,11 @@ void GroupClient::check(const Answers* caller, net::RequestBody request,
   options_.authorise(*client, caller->remote(), std::move(request), std::move(then));
 }
 
+bool GroupClient::needs_check(const Answers* caller) const {
+  if (caller == nullptr || caller->client() == nullptr || options_.authorise == nullptr) return false;
+  return options_.allows_all_keys == nullptr || !options_.allows_all_keys();
+}
+
 // A member knows the version of its group only when its state is confirmed. So this reads first.
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (has_begun_) return then({});
@@ -129,15 +134,18 @@ Error GroupClient::too_old() const {
 // --- writes ---
 
 void GroupClient::write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then) {
-  if (caller == nullptr || caller->client() == nullptr || options_.authorise == nullptr) {
-    return write_allowed(caller, command, nullptr, std::move(then));
+  write_encoded(caller, encode(command), std::move(then));
+}
+
+void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then) {
+  if (!needs_check(caller)) {
+    return send(caller, identify(caller), std::move(command), deadline_of(caller), nullptr, std::move(then));
   }
-  Bytes data = encode(command);
-  net::Propose wanted{.group = options_.name, .data = data};
+  net::Propose wanted{.group = options_.name, .data = command};
   const auto has_left = std::make_shared<bool>(false);
   caller->set_cancel([has_left] { *has_left = true; });
   check(caller, std::move(wanted),
-        [this, caller, has_left, data = std::move(data), then = std::move(then)](Result<Audited> may) mutable {
+        [this, caller, has_left, data = std::move(command), then = std::move(then)](Result<Audited> may) mutable {
           if (!may) return then(std::unexpected(status_of(may.error())));
           if (!*has_left) {
             return send(caller, identify(caller), std::move(data), deadline_of(caller), std::move(*may),
@@ -158,42 +166,42 @@ void GroupClient::write_patiently(const Answers* caller, const kv::RevisionComma
   send(nullptr, identify(caller), encode(command), loop_.now() + patient_time, nullptr, std::move(then));
 }
 
-void GroupClient::send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
-                       Then<kv::RevisionOutcome> then) {
-  struct Progress {
-    bool has_left = false;
-    std::uint64_t number = 0;  // in `writes_`
-  };
-  const auto progress = std::make_shared<Progress>(Progress{.has_left = caller != nullptr && caller->has_call_ended()});
+void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
+                       Then<kv::RevisionOutcome>&& then) {
+  const bool has_left = caller != nullptr && caller->has_call_ended();
+  const auto write = std::make_shared<WriteInProgress>(deadline, std::move(audited), has_left);
   if (caller != nullptr) {
-    caller->set_cancel([this, progress, life = lifetime_.watch()] {
-      progress->has_left = true;
-      if (!life.is_over()) writes_.cancel(progress->number);
+    caller->set_cancel([this, write, life = lifetime_.watch()] {
+      write->has_left = true;
+      if (!life.is_over()) writes_.cancel(write->number);
     });
   }
-  begin(deadline, [this, deadline, progress, who = std::move(who), command = std::move(command),
-                   audited = std::move(audited), then = std::move(then)](std::expected<void, Status> begun) mutable {
-    if (progress->has_left) begun = std::unexpected(status_of(caller_has_left()));
-    if (!begun) ++failed_writes_;
-    if (!begun && audited) audited({Code::all_failed, begun.error().text});
-    if (!begun) return then(std::unexpected(std::move(begun.error())));
-    const auto report = audited ? std::make_shared<Audited>(std::move(audited)) : nullptr;
-    const auto write = [this, deadline, progress, report](Bytes message, Then<kv::RevisionOutcome> done) {
-      if (progress->has_left) return done(std::unexpected(status_of(caller_has_left())));
-      ++pending_writes_;
-      progress->number =
-          writes_.write(std::move(message), deadline,
-                        [this, deadline, report, done = std::move(done)](const client::Outcome& outcome) mutable {
-                          --pending_writes_;
-                          if (report != nullptr) (*report)(error_in(outcome));
-                          take_outcome(outcome, deadline, std::move(done));
-                        });
-    };
-    send_as<kv::RevisionOutcome>(who, std::move(command), write, std::move(then));
+  if (has_begun_ && !has_left) return send_now(write, who, std::move(command), std::move(then));
+  begin(deadline, [this, write, who, command = std::move(command), then = std::move(then)](auto begun) mutable {
+    if (write->has_left) begun = std::unexpected(status_of(caller_has_left()));
+    if (begun) return send_now(write, who, std::move(command), std::move(then));
+    ++failed_writes_;
+    if (write->audited) write->audited({Code::all_failed, begun.error().text});
+    then(std::unexpected(std::move(begun.error())));
   });
 }
 
-void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then) {
+void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
+                           Then<kv::RevisionOutcome>&& then) {
+  const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
+    if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
+    ++pending_writes_;
+    write->number = writes_.write(std::move(message), write->deadline,
+                                  [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
+                                    --pending_writes_;
+                                    if (write->audited) write->audited(error_in(outcome));
+                                    take_outcome(outcome, write->deadline, done);
+                                  });
+  };
+  send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
+}
+
+void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then) {
   if (outcome.error.code != Code::ok) {
     ++failed_writes_;
     return then(std::unexpected(status_of(outcome.error)));
@@ -204,10 +212,10 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
   }
   const kv::Revision revision = result ? revision_of(*result) : 0;
   const auto* refusal = result ? std::get_if<kv::Refusal>(&*result) : nullptr;
-  const bool is_full = refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
+  const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
+  if (!needs_alarm && tell_at_once(revision, deadline)) return then(std::move(result));
   auto answer = [result = std::move(result), then = std::move(then)]() mutable { then(std::move(result)); };
-  if (is_full && options_.raises_alarm) return raise_alarm(deadline, std::move(answer));
-  await_applied(revision, deadline, std::move(answer));
+  needs_alarm ? raise_alarm(deadline, std::move(answer)) : await_applied(revision, deadline, std::move(answer));
 }
 
 void GroupClient::raise_alarm(Instant deadline, std::move_only_function<void()> then) {
@@ -219,13 +227,16 @@ void GroupClient::raise_alarm(Instant deadline, std::move_only_function<void()> 
        });
 }
 
+bool GroupClient::tell_at_once(kv::Revision revision, Instant deadline) {
+  const bool may_lag = revision > applied_here_ && has_member_ && !leads();
+  if (may_lag && loop_.now() + time_of_lagging_member < deadline) return false;
+  told_ = std::max(told_, revision);
+  return true;
+}
+
 // The answer is told only afterwards, so reads of this member need not wait for it.
 void GroupClient::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
-  const bool has_time = loop_.now() + time_of_lagging_member < deadline;
-  if (revision <= applied_here_ || !has_member_ || leads() || !has_time) {
-    told_ = std::max(told_, revision);
-    return then();
-  }
+  if (tell_at_once(revision, deadline)) return then();
   unapplied_.push_back({.revision = revision, .then = std::move(then)});
   if (!is_catching_up_) catch_up();
 }
@@ -271,7 +282,7 @@ void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& 
                                 Then<kv::RevisionAnswer> then) {
   Bytes data = encode(query);
   const Instant deadline = deadline_of(caller);
-  if (caller == nullptr || caller->client() == nullptr) {
+  if (!needs_check(caller)) {
     return ask_as(identify(caller), std::move(data), deadline, ask, std::move(then));
   }
   net::Query wanted{.group = options_.name, .data = data};
@@ -283,33 +294,35 @@ void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& 
         });
 }
 
-void GroupClient::ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then) {
-  const auto send = [this, deadline, ask](Bytes message, Then<kv::RevisionAnswer> done) {
+void GroupClient::ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Ask ask,
+                         Then<kv::RevisionAnswer> then) {
+  const auto send = [this, deadline, ask](Bytes&& message, Then<kv::RevisionAnswer>&& done) {
     (this->*ask)(std::move(message), deadline, std::move(done));
   };
   send_as<kv::RevisionAnswer>(who, std::move(query), send, std::move(then));
 }
 
-void GroupClient::ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_linearizable(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  if (has_begun_) return ask_newest(std::move(query), deadline, std::move(then));
   begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
     ask_newest(std::move(query), deadline, std::move(then));
   });
 }
 
-void GroupClient::ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   begin(deadline, [this, deadline, query = std::move(query), then = std::move(then)](auto begun) mutable {
     if (!begun) return then(std::unexpected(std::move(begun.error())));
-    ask_member(query, net::Consistency::follower, deadline,
+    ask_member(Bytes(query), net::Consistency::follower, deadline,
                [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
                  answer ? then(std::move(*answer)) : ask_here(std::move(query), deadline, std::move(then));
                });
   });
 }
 
-void GroupClient::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!has_member_ || leads()) return ask_leader(std::move(query), deadline, std::move(then));
-  ask_member(query, net::Consistency::follower, deadline,
+  ask_member(Bytes(query), net::Consistency::follower, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
                answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
              });
@@ -317,15 +330,15 @@ void GroupClient::ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAns
 
 // A bounded read with the longest bound asks the leader once after the start of the member. A token may be
 // newer than the member.
-void GroupClient::ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member(query, net::Consistency::bounded, deadline,
+void GroupClient::ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
+  ask_member(Bytes(query), net::Consistency::bounded, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
                if (answer && !*answer && answer->error().denial == kv::Denial::invalid_token) answer.reset();
                answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
              });
 }
 
-void GroupClient::ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+void GroupClient::ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
                              std::move_only_function<void(std::optional<Answer>)> then) {
   net::Query request{.group = options_.name,
                      .consistency = consistency,
@@ -344,7 +357,7 @@ void GroupClient::ask_member(Bytes query, net::Consistency consistency, Instant 
               });
 }
 
-void GroupClient::ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then) {
+void GroupClient::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   client_.query(std::move(query), net::Consistency::linearizable, deadline,
                 [this, then = std::move(then)](const client::Outcome& outcome) mutable {
                   then(take_answer(outcome.error, outcome.data));

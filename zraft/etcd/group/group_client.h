@@ -52,6 +52,8 @@ class GroupClient {
     std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                        std::move_only_function<void(Result<Audited>)> then)>
         authorise = {};
+    // True while reads and writes need not be passed to `authorise`. Null: never.
+    std::function<bool()> allows_all_keys = {};
     std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
   };
   template <class Value>
@@ -66,6 +68,7 @@ class GroupClient {
   // `caller`: the call for which this is done; null: this node itself. A refusal of the store is no status. The write
   // is not sent again after the call has ended.
   void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
+  void write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then);
   // The same after check() has allowed it. `audited` may be null.
   void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
                      Then<kv::RevisionOutcome> then);
@@ -156,6 +159,12 @@ class GroupClient {
 
  private:
   using Answer = std::expected<kv::RevisionAnswer, Status>;
+  struct WriteInProgress {
+    Instant deadline;
+    Audited audited;
+    bool has_left = false;     // its caller
+    std::uint64_t number = 0;  // in `writes_`
+  };
   struct Unapplied {
     kv::Revision revision = 0;
     std::move_only_function<void()> then;
@@ -172,28 +181,33 @@ class GroupClient {
 
   // Calls `then` once the history has begun and the member is known.
   void begin(Instant deadline, Then<void> then);
+  [[nodiscard]] bool needs_check(const Answers* caller) const;
   void begin_history(Instant deadline, Then<void> then);
-  void send(const Answers* caller, kv::Caller who, Bytes command, Instant deadline, Audited audited,
-            Then<kv::RevisionOutcome> then);
-  void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome> then);
+  void send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
+            Then<kv::RevisionOutcome>&& then);
+  void send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
+                Then<kv::RevisionOutcome>&& then);
+  void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
   void raise_alarm(Instant deadline, std::move_only_function<void()> then);
   // A way to the store for a read.
-  using Ask = void (GroupClient::*)(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  using Ask = void (GroupClient::*)(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask, Then<kv::RevisionAnswer> then);
-  void ask_as(const kv::Caller& who, Bytes query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then);
-  void ask_linearizable(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_newest_or_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_newest(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_here(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then);
+  void ask_linearizable(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // `then` gets nothing if this node's member cannot answer in time, or only with an older revision than it should.
-  void ask_member(Bytes query, net::Consistency consistency, Instant deadline,
+  void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
                   std::move_only_function<void(std::optional<Answer>)> then);
-  void ask_leader(Bytes query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_after(raft::Index after, Bytes query, Then<kv::RevisionAnswer> then);
   [[nodiscard]] Answer take_answer(const Error& error, BytesView data);
   [[nodiscard]] Answer take_answer(const net::Reply& reply);
   // Calls `then` when this node's member has applied the revision, or cannot do so soon.
   void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
+  // Returns true, and counts the revision as told, if await_applied() would not wait.
+  [[nodiscard]] bool tell_at_once(kv::Revision revision, Instant deadline);
   void catch_up();
   [[nodiscard]] Instant deadline_of_member(Instant deadline) const;
   [[nodiscard]] Error too_old() const;
@@ -206,11 +220,11 @@ class GroupClient {
   // Calls `send` with the message and a callback. Older groups do not understand a signature, and it is needless while
   // authentication is off. So if this node is in doubt, it signs only after the store has asked who is calling.
   template <class Value, class Send>
-  void send_as(const kv::Caller& who, Bytes message, const Send& send, Then<Value> then) {
+  void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));
     const bool is_sure = who.kind == kv::Caller::Kind::node ? may_have_authentication_ : has_accounts();
     if (is_sure) return send(kv::signed_by(who, message), std::move(then));
-    send(message, [who, message, send, then = std::move(then)](std::expected<Value, Status> result) mutable {
+    send(Bytes(message), [who, message, send, then = std::move(then)](std::expected<Value, Status> result) mutable {
       if (result || result.error().denial != kv::Denial::no_user) return then(std::move(result));
       send(kv::signed_by(who, message), std::move(then));
     });

@@ -14,6 +14,8 @@ namespace {
 constexpr Duration retry_pause = Duration::milliseconds(200);
 constexpr Duration idle_pause = Duration::milliseconds(5);
 constexpr Duration memory_pause = Duration::milliseconds(20);
+constexpr Duration shrinking_pause = Duration::milliseconds(100);
+constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
 constexpr Duration silent_failures = Duration::seconds(2);  // a change of the leader is shorter
 constexpr Duration warning_interval = Duration::seconds(20);
 constexpr std::size_t reads_max = 8;              // of the history, at a time
@@ -329,6 +331,7 @@ void WatchHub::watch_memory() {
 
 void WatchHub::join_feed(std::uint64_t number, Watch& watch) {
   watch.is_fed = true;
+  has_cover_grown_ |= cover_.add(watch.wanted.keys);
   wanting_previous_ += watch.wanted.wants_previous ? 1 : 0;
   const BytesView start = watch.wanted.keys.common_start();
   fed_[start.size()][Bytes(start)][watch.wanted.keys].insert(number);
@@ -342,7 +345,9 @@ void WatchHub::leave_feed(std::uint64_t number, Watch& watch) {
   const auto ranges = by_start.find(start);
   const auto range = ranges->second.find(watch.wanted.keys);
   range->second.erase(number);
-  if (range->second.empty()) ranges->second.erase(range);
+  if (!range->second.empty()) return;
+  may_cover_shrink_ = true;
+  ranges->second.erase(range);
   if (ranges->second.empty()) by_start.erase(ranges);
   if (by_start.empty()) fed_.erase(start.size());
 }
@@ -355,21 +360,39 @@ WatchHub::Numbers WatchHub::all_fed() const {
   return all;
 }
 
-void WatchHub::read_feed(bool with_previous) {
-  if (fed_.empty() || !feed_) return feed_.reset();
-  group_.await_changes({.from = feed_->next,
-                        .keys = all_keys,
-                        .wants_previous = with_previous,
-                        .page_bytes = options_.page_bytes,
-                        .passed = feed_->passed},
-                       [this, life = lifetime_.watch(), generation = generation_, with_previous](Answer answer) {
-                         if (life.is_over()) return;
-                         end_watches_of_former_group();
-                         if (generation == generation_) on_feed(std::move(answer), with_previous);
-                       });
+// The pause grows with the number of watches, so that this takes a small share of the time.
+void WatchHub::shrink_cover() {
+  const Instant now = group_.loop().now();
+  if (!may_cover_shrink_ || now < next_shrinking_) return;
+  may_cover_shrink_ = false;
+  next_shrinking_ = now + shrinking_pause + shrinking_pause_of_watch * std::ssize(watches_);
+  cover_ = KeyCover();
+  for (const auto& [number, watch] : watches_) {
+    if (watch.is_fed) cover_.add(watch.wanted.keys);
+  }
 }
 
-void WatchHub::on_feed(Answer answer, bool has_previous) {
+// An answer may lack changes for a watch that has joined meanwhile. They are then read again, for all keys, because
+// further watches may join without end.
+void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
+  if (fed_.empty() || !feed_) return feed_.reset();
+  shrink_cover();
+  has_cover_grown_ = false;
+  group_.await_changes(
+      {.from = feed_->next,
+       .keys = all_keys,
+       .wants_previous = with_previous,
+       .page_bytes = options_.page_bytes,
+       .passed = feed_->passed,
+       .among = of_all_keys ? std::vector<kv::KeyRange>() : cover_.ranges()},
+      [this, life = lifetime_.watch(), generation = generation_, with_previous, of_all_keys](Answer answer) {
+        if (life.is_over()) return;
+        end_watches_of_former_group();
+        if (generation == generation_) on_feed(std::move(answer), with_previous, of_all_keys);
+      });
+}
+
+void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   Cursor& feed = *feed_;
   const auto read_again = [this, generation = generation_, has_previous] {
     if (generation == generation_) read_feed(has_previous);
@@ -391,6 +414,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous) {
   feed.failing_since.reset();
   // Without this pause, a group that was created again, and has no history yet, would be asked without end.
   if (read->next == feed.next && read->passed <= feed.passed) return after(idle_pause, read_again);
+  if (has_cover_grown_ && !has_all_keys) return read_feed(wanting_previous_ != 0, true);
   cut_at_revision(*read, feed.next);
   const std::vector<Audience> audiences = keep_wanted(read->changes);
   const bool needs_previous = wanting_previous_ != 0 && std::ranges::any_of(audiences, [this](const Audience& one) {
@@ -398,7 +422,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous) {
                                   return watches_.at(number).wanted.wants_previous;
                                 });
                               });
-  if (needs_previous && !has_previous) return read_feed(true);
+  if (needs_previous && !has_previous) return read_feed(true, has_all_keys);
   give_feed(audiences, std::move(*read));
   // The previous values of a large deletion are read only where a watch wants them.
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);

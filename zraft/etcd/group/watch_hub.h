@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The watches of all clients of this node. One feed reads the changes of the group at this node's own member, a page at
-// a time, and gives each watch its part. A watch that begins in the past, or whose client reads slowly, reads the
-// history until it has reached the feed. Watches that want the same there share their reads.
+// The watches of all clients of this node. One feed reads the changes of the watched keys at this node's own member, a
+// page at a time, and gives each watch its part. A watch that begins in the past, or whose client reads slowly, reads
+// the history until it has reached the feed. Watches that want the same there share their reads.
 //
 // A slow client delays nobody: what it did not take is read again from the history. While watchers keep too much, large
 // pages wait in the history for all of them, and small ones pass.
@@ -24,6 +24,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/group/key_cover.h"
 
 namespace zraft::etcd {
 
@@ -147,8 +148,9 @@ class WatchHub {
   void join_feed(std::uint64_t number, Watch& watch);
   void leave_feed(std::uint64_t number, Watch& watch);
   [[nodiscard]] Numbers all_fed() const;
-  void read_feed(bool with_previous);
-  void on_feed(Answer answer, bool has_previous);
+  void shrink_cover();
+  void read_feed(bool with_previous, bool of_all_keys = false);
+  void on_feed(Answer answer, bool has_previous, bool has_all_keys);
   [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
   void give_feed(const std::vector<Audience>& audiences, kv::Changes read);
 
@@ -171,6 +173,10 @@ class WatchHub {
   // The ranges of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
   // change is compared only with ranges that it may concern.
   std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> fed_;
+  KeyCover cover_;                    // of these ranges, and of some that have left
+  bool has_cover_grown_ = false;      // since the feed has asked for it
+  bool may_cover_shrink_ = false;     // a range has left
+  Instant next_shrinking_;            // the earliest
   std::size_t wanting_previous_ = 0;  // watches of the feed that want the previous values
   node::Lifetime lifetime_;
 };

@@ -12,8 +12,8 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr HttpField status_ok{":status", "200"};
-constexpr HttpField grpc_content_type{"content-type", "application/grpc"};
+constexpr HttpField status_ok{":status", "200", true};
+constexpr HttpField grpc_content_type{"content-type", "application/grpc", true};
 
 Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
 
@@ -44,7 +44,7 @@ void GrpcCall::begin(const Http2Head& head) {
   }
   if (head.requires_leader && service.has_lost_leader()) return finish(no_leader());
   requires_leader_ = head.requires_leader;
-  set_token(head.token);
+  if (!head.token.empty()) set_token(head.token);
   reader_.set_encoding(head.encoding);
   if (method_->is_stream) return begin_call();
   presence_ = service.presence();
@@ -177,8 +177,8 @@ void GrpcCall::finish(Status status) {
   if (is_finished()) return;
   counted_call_.end(status.code, session()->service().now());
   session()->service().destroy_later(std::exchange(call_, nullptr));
-  text_ = percent_encode(status.text);
-  const HttpField number{"grpc-status", number_of(status.code)};
+  if (!status.text.empty()) text_ = percent_encode(status.text);
+  const HttpField number{"grpc-status", number_of(status.code), true};
   const HttpField text{"grpc-message", text_};
   if (has_begun()) {
     const std::array<HttpField, 2> trailers = {{number, text}};

@@ -30,17 +30,20 @@ constexpr std::uint64_t cancelled_per_second = 2'000;
 constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
 constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
+constexpr std::size_t frame_bytes_usual = 64;  // of the frames of an answer, besides its body
+
 BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
 
 nghttp2_nv to_nv(const HttpField& field) {
+  constexpr std::uint8_t without_copies = NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE;
   const auto bytes = [](std::string_view text) {
-    return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 copies, and changes nothing
+    return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 changes nothing
   };
   return {.name = bytes(field.name),
           .value = bytes(field.value),
           .namelen = field.name.size(),
           .valuelen = field.value.size(),
-          .flags = NGHTTP2_NV_FLAG_NONE};
+          .flags = field.is_constant ? without_copies : std::uint8_t{NGHTTP2_NV_FLAG_NONE}};
 }
 
 struct Fields {
@@ -123,10 +126,11 @@ struct Http2Session::Callbacks {
   // Says how much of the body goes into the next frame, and what follows it.
   static ssize_t read_body(nghttp2_session* session, std::int32_t id, std::uint8_t* /*buffer*/, std::size_t size_max,
                            std::uint32_t* flags, nghttp2_data_source* source, void* data) {
-    const Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
+    Http2Stream& stream = *static_cast<Http2Stream*>(source->ptr);
     size_max = std::min(size_max, self(data).output_max_);
     const std::size_t left = stream.unsent().size();
-    if (left == 0 && !stream.is_answered()) return NGHTTP2_ERR_DEFERRED;
+    stream.is_deferred = left == 0 && !stream.is_answered();
+    if (stream.is_deferred) return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (left <= size_max && stream.is_answered()) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -221,7 +225,9 @@ void Http2Session::produce(Bytes& out, std::size_t size_max) {
   if (service_.holds(outlet_)) return;
   output_ = &out;
   output_max_ = size_max;
-  while (out.size() < size_max) {
+  const bool has_output = nghttp2_session_want_write(session_) != 0;
+  if (has_output) out.reserve(std::min(out.size() + unsent_bytes_ + frame_bytes_usual, size_max));
+  while (has_output && out.size() < size_max) {
     const std::uint8_t* data = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &data);
     if (size <= 0) break;
@@ -288,7 +294,7 @@ void Http2Session::submit_head(Http2Stream& stream, std::span<const HttpField> f
 
 void Http2Session::on_appended(Http2Stream& stream, std::size_t size) {
   unsent_bytes_ += size;
-  nghttp2_session_resume_data(session_, stream.id());  // no effect if it does not wait for data
+  if (std::exchange(stream.is_deferred, false)) nghttp2_session_resume_data(session_, stream.id());
   outlet_.want_flush();
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "zraft/base/check.h"
+#include "zraft/base/fields.h"
 #include "zraft/etcd/transport/http2_session.h"
 
 namespace zraft::etcd {
@@ -26,21 +27,21 @@ void Http2Head::clear() {
 void Http2Head::add(std::string_view name, std::string_view value) {
   size += name.size() + value.size() + field_overhead;
   if (name == ":method") {
-    method = value;
+    assign(method, value);
   } else if (name == ":path") {
-    path = value;
+    assign(path, value);
   } else if (name == ":authority" || (name == "host" && authority.empty())) {
-    authority = value;
+    assign(authority, value);
   } else if (name == "content-type") {
-    content_type = value;
+    assign(content_type, value);
   } else if (name == "origin") {
-    origin = value;
+    assign(origin, value);
   } else if (name == "grpc-timeout") {
-    timeout = value;
+    assign(timeout, value);
   } else if (name == "grpc-encoding") {
-    encoding = value;
+    assign(encoding, value);
   } else if (name == "token" || name == "grpc-metadata-token" || (name == "authorization" && token.empty())) {
-    token = value;
+    assign(token, value);
   } else if (name == "hasleader" || name == "grpc-metadata-hasleader") {
     requires_leader = value == "true";
   }
@@ -48,6 +49,7 @@ void Http2Head::add(std::string_view name, std::string_view value) {
 
 bool Http2Head::is_grpc() const {
   constexpr std::string_view grpc = "application/grpc";
+  if (content_type.starts_with(grpc)) return true;
   const auto lower = [](char each) { return each >= 'A' && each <= 'Z' ? static_cast<char>(each | 0x20) : each; };
   return content_type.size() >= grpc.size() &&
          std::ranges::equal(std::string_view(content_type).substr(0, grpc.size()), grpc, {}, lower);

@@ -23,6 +23,7 @@ class Http2Session;
 struct HttpField {
   std::string_view name;
   std::string_view value;
+  bool is_constant = false;  // both texts exist for ever, and the name is in lower case; so nghttp2 copies nothing
 };
 
 // The headers of a request that mean something here.
@@ -69,6 +70,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   [[nodiscard]] std::span<const HttpField> trailers() const { return {trailers_, trailers_size_}; }
 
   std::size_t position = 0;  // among the streams of the session
+  bool is_deferred = false;  // nghttp2 waits for more of the body
 
  protected:
   [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()
