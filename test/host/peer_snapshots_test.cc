@@ -128,5 +128,82 @@ TEST_F(KeptSnapshots, P59_AreKeptForTheSlowerOfTwoReceivers) {
   EXPECT_EQ(on_disk(), std::vector<std::string>{"snap-20-1"});
 }
 
+// Each snapshot has the same parts, which it shares if it can.
+class SnapshotsWithParts : public KeptSnapshots {
+ protected:
+  static constexpr int part_count = 10;
+  static std::string part(int number) { return std::string(node::snapshot_part_prefix) + std::to_string(number); }
+
+  void begin_save(snapshots::PeerSnapshots& snapshots, std::uint64_t index) {
+    const auto write = [this](node::SnapshotWriter& writer) -> Result<> {
+      written_ = 0;
+      for (int number = 0; number < part_count; ++number) {
+        if (writer.share(part(number))) continue;
+        ++written_;
+        if (auto begun = writer.begin(part(number)); !begun) return begun;
+        if (auto added = writer.append(Bytes(1 << 20, 'p')); !added) return added;
+      }
+      return {};
+    };
+    snapshots.save(up_to(index), write, [](const Result<>& how) { EXPECT_TRUE(how.has_value()); });
+  }
+  int parts_written(std::uint64_t index) {
+    begin_save(snapshots_, index);
+    run(Duration::seconds(1));
+    return written_;
+  }
+
+  int written_ = 0;
+};
+
+TEST_F(SnapshotsWithParts, ShareNothingAfterDamageWasFound) {
+  EXPECT_EQ(parts_written(10), part_count);
+  const auto held = send();
+  EXPECT_EQ(parts_written(20), 0);
+  int lost = 0;
+  snapshots_.set_lost([&lost] { ++lost; });
+  disk_.flip("kept/snap-10-1/" + part(0), 3, 1);
+  send(up_to(10).last, net::WantChunk{.file = 0, .chunk = 0});
+  EXPECT_EQ(lost, 1) << "the newest snapshot shares the part";
+  EXPECT_EQ(parts_written(30), part_count);
+  EXPECT_EQ(parts_written(40), 0);
+  EXPECT_EQ(lost, 1);
+}
+
+TEST_F(SnapshotsWithParts, AreWrittenAgainIfDamageIsFoundWhileOneIsWritten) {
+  parts_written(10);
+  int lost = 0;
+  snapshots_.set_lost([&lost] { ++lost; });
+  disk_.flip("kept/snap-10-1/" + part(0), 3, 1);
+  snapshots_.open({.group = {7}, .from = {1}, .to = {2}, .partial = up_to(10).last, .damaged = net::WantChunk{}},
+                  [](auto) {});
+  parts_written(20);
+  EXPECT_EQ(lost, 2);
+  EXPECT_EQ(parts_written(30), part_count);
+}
+
+// The scrubber reads one part a second, and the snapshot is replaced every three seconds.
+TEST_F(SnapshotsWithParts, AreScrubbedToTheirLastPartAlthoughTheyAreReplacedOften) {
+  parts_written(10);
+  disk_.flip("kept/snap-10-1/" + part(part_count - 1), 3, 1);
+  std::vector<storage::SnapshotManifest> complete = snapshots_.complete();
+  snapshots::RateLimiter rate(loop_, 1 << 20);
+  bool is_found = false;
+  const snapshots::SnapshotScrubber scrubber(
+      {.loop = loop_, .tasks = *snapshots_.tasks(), .files = files_, .rate = rate}, "kept", complete, Random(1),
+      [&is_found](raft::Position, const Error&) { is_found = true; });
+  for (int round = 0; round < 220 && !is_found; ++round) {
+    run(Duration::seconds(3));
+    const auto path = [&] { return "kept/snap-" + std::to_string(complete[0].meta.last.index.value) + "-1"; };
+    const std::string before = path();
+    ++complete[0].meta.last.index.value;
+    ASSERT_TRUE(files_.make_directory(path()));
+    for (int number = 0; number < part_count; ++number) {
+      ASSERT_TRUE(files_.link(before + "/" + part(number), path() + "/" + part(number)));
+    }
+  }
+  EXPECT_TRUE(is_found);
+}
+
 }  // namespace
 }  // namespace zraft::host::test

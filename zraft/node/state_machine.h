@@ -83,6 +83,15 @@ struct SessionRecord {
   friend bool operator==(const SessionRecord&, const SessionRecord&) = default;
 };
 
+// A file of a snapshot whose name starts with this prefix is a *part*. Later snapshots can share a part instead of
+// writing it again. A member does not fetch a part if it has one with the same name, size and checksums. So parts with
+// the same name should have the same data, at all members and at all times.
+constexpr BytesView snapshot_part_prefix = "zraft.part-";
+struct SnapshotPart {
+  std::string name;
+  std::uint64_t size = 0;
+};
+
 // The files of a snapshot that is being written. Used by one thread, off the loop. A file name has 1 to 64 of the
 // characters a-z A-Z 0-9 . _ - and does not start with a dot. Errors of every function: bad_request (an invalid name),
 // no_space, io, stopped (the member stops, and does not need the snapshot). After an error, the snapshot is discarded.
@@ -97,6 +106,14 @@ class SnapshotWriter {
   // when the task returns belong to the snapshot. They may be hard links if nothing writes to them any more. Errors:
   // unsupported (the files are not those of the operating system).
   virtual Result<std::string> directory() = 0;
+  // The parts of an earlier snapshot of this member, sorted by name. The present state follows from that snapshot.
+  [[nodiscard]] virtual std::vector<SnapshotPart> earlier_parts() const { return {}; }
+  // Adds one of earlier_parts() to this snapshot. Returns false if the part is damaged or cannot be linked: then write
+  // its data again.
+  [[nodiscard]] virtual bool share(const std::string& part) {
+    static_cast<void>(part);
+    return false;
+  }
 };
 
 // The files of a snapshot, with verified checksums. Used by one thread, off the loop.
@@ -112,6 +129,12 @@ class SnapshotReader {
   // The path of the directory that contains the files. They may be read and linked to, but not changed. Errors:
   // unsupported.
   virtual Result<std::string> directory() = 0;
+  // Calls `job` for each number below `count`, and returns when all calls have ended. The calls may run on several
+  // threads at the same time, so each must use only the reader that it gets.
+  using Job = std::function<void(std::size_t number, SnapshotReader& reader)>;
+  virtual void in_parallel(std::size_t count, const Job& job) {
+    for (std::size_t number = 0; number < count; ++number) job(number, *this);
+  }
 };
 
 // Writes the state as it was when the task was created, even if more commands were applied since. The task runs at most

@@ -27,6 +27,12 @@ class WithoutTable final : public node::SnapshotReader {
     return all_.read(file, offset, length);
   }
   Result<std::string> directory() override { return all_.directory(); }
+  void in_parallel(std::size_t count, const Job& job) override {
+    all_.in_parallel(count, [&job](std::size_t number, node::SnapshotReader& own) {
+      WithoutTable rest(own);
+      job(number, rest);
+    });
+  }
 
  private:
   node::SnapshotReader& all_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/storage/directory.h"
+#include "zraft/storage/snapshot_files.h"
 
 namespace zraft::snapshots {
 
@@ -23,7 +24,8 @@ PeerSnapshots::PeerSnapshots(Seams seams, Settings settings, Peer peer, Found fo
       random_(random),
       tell_(std::move(tell)),
       tasks_(std::make_shared<TaskQueue>(seams.worker)),
-      damaged_(std::move(found.damaged)) {
+      damaged_(std::move(found.damaged)),
+      damages_(damaged_.size()) {
   if (seams_.scrub_rate == nullptr) return;
   Random scrubbing = random_;
   scrubber_ = std::make_unique<SnapshotScrubber>(
@@ -46,16 +48,30 @@ void PeerSnapshots::on_disk(std::move_only_function<T()> work, std::move_only_fu
 
 void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task, Done done) {
   using Written = Result<storage::SnapshotManifest>;
+  storage::SnapshotManifest earlier = earlier_than(meta.last.index);
+  const bool may_share = std::ranges::any_of(earlier.files, storage::is_shareable);
   on_disk<Written>(
-      [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_]() mutable -> Written {
+      [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
+       earlier = std::move(earlier)]() mutable -> Written {
         return storage::write_snapshot(files, peer.directory, peer.group, peer.backend, meta, std::move(task),
-                                       [&is_over] { return is_over->load(); });
+                                       [&is_over] { return is_over->load(); }, earlier);
       },
-      [this, done = std::move(done)](Written written) mutable {
+      [this, done = std::move(done), may_share, damages = damages_](Written written) mutable {
         if (!written) return done(fail(written));
+        damages_healed_ = may_share ? damages : damages_;
         add(std::move(*written));
+        const auto life = lifetime_.watch();
         done({});
+        if (!life.is_over() && damages_healed_ != damages_) want_one();  // it may share a part that proved damaged
       });
+}
+
+// Returns the snapshot whose parts a new one may share, or one without files.
+storage::SnapshotManifest PeerSnapshots::earlier_than(raft::Index index) const {
+  if (damages_healed_ != damages_ || complete_.empty()) return {};
+  const storage::SnapshotManifest& newest = complete_.back();
+  const bool is_own = newest.group == peer_.group && newest.backend == peer_.backend;
+  return is_own && newest.meta.last.index < index ? newest : storage::SnapshotManifest{};
 }
 
 void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
@@ -146,12 +162,14 @@ std::optional<SnapshotFetcher::Progress> PeerSnapshots::fetching() const {
 
 // --- which snapshots are kept ---
 
+// `manifest` is the one on disk. It may replace that of a damaged snapshot of the same position, with other parts.
 void PeerSnapshots::add(storage::SnapshotManifest manifest) {
+  std::erase_if(complete_, [&manifest](const auto& one) { return one.meta.last == manifest.meta.last; });
   const auto place = std::ranges::lower_bound(complete_, manifest.meta.last.index, {},
                                               [](const auto& one) { return one.meta.last.index; });
   const raft::Position added = manifest.meta.last;
   is_wanted_ = false;
-  if (place == complete_.end() || place->meta.last != added) complete_.insert(place, std::move(manifest));
+  complete_.insert(place, std::move(manifest));
   remove_damaged(added);
   prune();
 }
@@ -176,13 +194,14 @@ void PeerSnapshots::on_damaged(raft::Position position, const Error& why) {
   const auto found = std::ranges::find_if(complete_, [&](const auto& one) { return one.meta.last == position; });
   if (found == complete_.end()) return;
   const bool is_newest = std::next(found) == complete_.end();
+  const bool has_parts = std::ranges::any_of(found->files, storage::is_shareable);
   complete_.erase(found);
+  ++damages_;
   tell_(LogLevel::error,
         "the snapshot up to index " + std::to_string(position.index.value) + " is corrupt: " + why.text +
             "; it is no longer served, and will be " + (is_newest ? "rewritten" : "removed"));
-  if (!is_newest) return remove(position);
-  damaged_.push_back(position);
-  want_one();
+  is_newest ? damaged_.push_back(position) : remove(position);
+  if (is_newest || has_parts) want_one();  // later snapshots may share the damaged file
 }
 
 // Requests a new snapshot. Once is enough, because failed attempts are repeated.

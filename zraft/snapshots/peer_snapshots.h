@@ -92,6 +92,7 @@ class PeerSnapshots final : public node::Snapshots {
 
  private:
   void add(storage::SnapshotManifest manifest);
+  [[nodiscard]] storage::SnapshotManifest earlier_than(raft::Index index) const;
   void remove_damaged(raft::Position added);
   void prune();
   [[nodiscard]] const storage::SnapshotManifest* find(std::optional<raft::Position> position) const;
@@ -117,6 +118,9 @@ class PeerSnapshots final : public node::Snapshots {
   std::unique_ptr<SnapshotFetcher> fetcher_;
   std::map<raft::Position, std::size_t> pins_;
   std::vector<raft::Position> damaged_;  // not in complete_; each is removed when a newer one replaces it
+  // A damaged part may be in several snapshots. So after any damage, the next snapshot shares no parts.
+  std::uint64_t damages_;          // found so far
+  std::uint64_t damages_healed_ = 0;  // found before the newest snapshot without shared parts began
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet
   std::unique_ptr<SnapshotScrubber> scrubber_;  // null: no scrubbing, see Seams

@@ -344,13 +344,19 @@ void SnapshotFetcher::finish_if_whole() {
   drop_link();
   seams_.loop.cancel(retry_timer_);
   is_paused_ = false;
-  using Finished = std::pair<Result<>, std::vector<Chunk>>;
+  struct Finished {
+    Result<> how;
+    std::vector<Chunk> missing;
+    std::optional<storage::SnapshotManifest> stayed;
+  };
   on_disk<Finished>(
       [](Disk& disk) {
         Result<> how = disk.target->finish();
-        return Finished{how, how ? std::vector<Chunk>{} : disk.target->missing()};
+        return how ? Finished{how, {}, disk.target->stayed()} : Finished{how, disk.target->missing(), std::nullopt};
       },
-      [this](const Finished& finished) { on_finished(finished.first, finished.second); });
+      [this](const Finished& finished) {
+        finished.stayed ? end(*finished.stayed) : on_finished(finished.how, finished.missing);
+      });
 }
 
 void SnapshotFetcher::on_finished(const Result<>& how, const std::vector<Chunk>& missing) {

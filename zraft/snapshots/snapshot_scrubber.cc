@@ -7,6 +7,8 @@
 #include <memory>
 #include <utility>
 
+#include "zraft/storage/snapshot_files.h"
+
 namespace zraft::snapshots {
 namespace {
 
@@ -31,6 +33,7 @@ SnapshotScrubber::~SnapshotScrubber() { seams_.loop.cancel(timer_); }
 
 void SnapshotScrubber::begin_pass_in(Duration pause) {
   at_ = {};
+  part_.clear();
   file_ = 0;
   chunk_ = 0;
   is_second_ = false;
@@ -45,10 +48,12 @@ const storage::SnapshotManifest* SnapshotScrubber::find() {
     if (is_same && file_ >= manifest.files.size()) continue;
     if (!is_same) {
       at_ = manifest.meta.last;
-      file_ = 0;
-      chunk_ = 0;
+      const auto next = std::ranges::lower_bound(manifest.files, part_, {}, &storage::SnapshotFile::name);
+      file_ = static_cast<std::size_t>(next - manifest.files.begin());
+      if (next == manifest.files.end() || next->name != part_ || next->chunks.size() <= chunk_) chunk_ = 0;
+      part_.clear();
       is_second_ = false;
-      if (manifest.files.empty()) continue;
+      if (next == manifest.files.end()) continue;
     }
     return &manifest;
   }
@@ -59,6 +64,7 @@ void SnapshotScrubber::step() {
   const storage::SnapshotManifest* manifest = find();
   if (manifest == nullptr) return begin_pass_in(Duration::nanoseconds(random_.between(between_min.ns, between_max.ns)));
   const storage::SnapshotFile& file = manifest->files[file_];
+  part_ = storage::is_shareable(file) ? file.name : "";
   // Opening a file takes time, even if it is empty.
   const std::size_t bytes = file.chunks.empty() ? 1 : storage::chunk_length(file.size, chunk_);
   if (seams_.rate.take(bytes)) return read(*manifest);
@@ -77,9 +83,10 @@ void SnapshotScrubber::read(const storage::SnapshotManifest& manifest) {
 
 void SnapshotScrubber::on_read(const Result<>& how) {
   const auto read = std::ranges::find_if(complete_, [this](const auto& one) { return one.meta.last == at_; });
-  if (read == complete_.end()) return step();  // it was removed in the meantime
+  if (read == complete_.end() || file_ >= read->files.size()) return step();  // it was removed or replaced meanwhile
   if (!how && !std::exchange(is_second_, true)) return step();
   is_second_ = false;
+  part_.clear();
   const auto& files = read->files;
   if (!how) {
     file_ = files.size();

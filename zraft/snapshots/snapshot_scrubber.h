@@ -3,7 +3,8 @@
 // Reads the complete snapshots of a member regularly and verifies their checksums, to find corruption before a snapshot
 // is needed. It reads one chunk at a time in the task queue, so a new snapshot waits for at most one chunk. All
 // scrubbers of a shard share one rate limit. The first pass begins within ten minutes of the start, and the next ones
-// follow about every twelve hours.
+// follow about every twelve hours. If a snapshot is removed during a pass, the pass continues at the same part of the
+// next one. Otherwise it would never reach the last parts of a large store that is written to.
 //
 // Known limitation: data in the page cache is read from there, and not from the disk.
 #pragma once
@@ -52,6 +53,7 @@ class SnapshotScrubber {
   raft::Position at_;       // the snapshot that is being read
   std::size_t file_ = 0;    // the next file and chunk
   std::uint64_t chunk_ = 0;
+  std::string part_;        // the name of this file if it is a part; otherwise empty
   bool is_second_ = false;  // the chunk was corrupt in the first read
   node::TimerId timer_;
   node::Lifetime lifetime_;

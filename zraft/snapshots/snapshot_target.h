@@ -28,6 +28,8 @@ class SnapshotTarget {
   // Makes the snapshot durable, and verifies it. Error corrupt: the chunks in missing() are fetched again.
   virtual Result<> finish() = 0;
   virtual std::vector<Chunk> missing() = 0;
+  // After finish(): see IncomingSnapshot::stayed().
+  virtual std::optional<storage::SnapshotManifest> stayed() { return std::nullopt; }
 };
 
 // The directory with the snapshots of a member.
@@ -46,6 +48,7 @@ class SnapshotDirectory final : public SnapshotTarget {
   Result<> put(Chunk chunk, BytesView bytes) override { return incoming_->put(chunk, bytes); }
   Result<> finish() override { return incoming_->finish(); }
   std::vector<Chunk> missing() override { return incoming_->missing(); }
+  std::optional<storage::SnapshotManifest> stayed() override { return incoming_->stayed(); }
 
  private:
   storage::Files& files_;

@@ -81,6 +81,11 @@ class Files {
   virtual Result<Space> space() = 0;
   // Locks a file until the Files object is destroyed. Errors: busy, if another process has locked it.
   virtual Result<> lock(const std::string& path) = 0;
+  // Calls `job` for each number below `count`, and returns when all calls have ended. Uses several threads if these
+  // files allow it. Blocks.
+  virtual void in_parallel(std::size_t count, const std::function<void(std::size_t)>& job) {
+    for (std::size_t number = 0; number < count; ++number) job(number);
+  }
 };
 
 // Atomically replaces a small file: after a crash, it has either the old or the new content.

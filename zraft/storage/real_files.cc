@@ -10,12 +10,15 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <bit>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <future>
+#include <thread>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -40,6 +43,7 @@ constexpr unsigned dio_align = 0x2000;  // STATX_DIOALIGN, which older headers l
 constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
 constexpr std::size_t direct_chunk = std::size_t{1} << 20;  // of blocking writes past the page cache
 constexpr std::size_t read_piece = std::size_t{256} << 10;
+constexpr std::size_t parallel_threads_max = 4;
 
 template <std::size_t size>
 struct alignas(direct_alignment) Aligned {
@@ -470,6 +474,21 @@ Result<> RealFiles::lock(const std::string& path) {
   }
   locks_.push_back(fd);
   return {};
+}
+
+// If no thread can be started, a helper runs in get(). An exception of a job reaches the caller there too.
+void RealFiles::in_parallel(std::size_t count, const std::function<void(std::size_t)>& job) {
+  std::atomic<std::size_t> next = 0;
+  const auto work = [&] {
+    for (std::size_t number = next++; number < count; number = next++) job(number);
+  };
+  const std::size_t threads = std::min({count, parallel_threads_max, std::size_t{std::thread::hardware_concurrency()}});
+  std::vector<std::future<void>> helpers;
+  for (std::size_t started = 1; started < threads; ++started) {
+    helpers.push_back(std::async(std::launch::async | std::launch::deferred, work));
+  }
+  work();
+  for (std::future<void>& helper : helpers) helper.get();
 }
 
 }  // namespace zraft::storage

@@ -43,6 +43,7 @@ class RealFiles final : public Files {
   Result<std::string> system_path(const std::string& path) override;
   Result<Space> space() override;
   Result<> lock(const std::string& path) override;
+  void in_parallel(std::size_t count, const std::function<void(std::size_t)>& job) override;
 
  private:
   RealFiles(std::string root, std::unique_ptr<AsyncIo> io, std::string method);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "zraft/base/checksum.h"
+#include "zraft/node/state_machine.h"
 #include "zraft/storage/directory.h"
 
 namespace zraft::storage {
@@ -54,6 +55,8 @@ std::optional<raft::Position> parse_snapshot_name(const std::string& prefix, con
   if (snapshot_name(prefix, position) != name) return std::nullopt;
   return position;
 }
+
+bool is_shareable(const SnapshotFile& file) { return file.name.starts_with(node::snapshot_part_prefix); }
 
 Result<SnapshotManifest> read_manifest(Files& files, const std::string& path, raft::Position position) {
   const std::string name = join(path, manifest_name);
@@ -124,17 +127,23 @@ Result<> write_chunk_now(File& to, std::uint64_t offset, BytesView chunk) {
   return to.sync();
 }
 
+Result<> verify_file(Files& files, const std::string& path, const SnapshotFile& file,
+                     const std::function<bool(std::size_t)>& go_on, Reading reading) {
+  const std::string name = join(path, file.name);
+  auto opened = open_file_of_snapshot(files, name, file.size);
+  if (!opened) return fail(opened);
+  for (std::uint64_t chunk = 0; chunk < file.chunks.size(); ++chunk) {
+    auto bytes = read_chunk(**opened, name, file, chunk, reading);
+    if (!bytes) return fail(bytes);
+    if (go_on && !go_on(bytes->size())) return fail(Code::timeout, path + ": the check was cancelled");
+  }
+  return {};
+}
+
 Result<> verify_files(Files& files, const std::string& path, const SnapshotManifest& manifest,
                       const std::function<bool(std::size_t)>& go_on, Reading reading) {
   for (const SnapshotFile& file : manifest.files) {
-    const std::string name = join(path, file.name);
-    auto opened = open_file_of_snapshot(files, name, file.size);
-    if (!opened) return fail(opened);
-    for (std::uint64_t chunk = 0; chunk < file.chunks.size(); ++chunk) {
-      auto bytes = read_chunk(**opened, name, file, chunk, reading);
-      if (!bytes) return fail(bytes);
-      if (go_on && !go_on(bytes->size())) return fail(Code::timeout, path + ": the check was cancelled");
-    }
+    if (auto right = verify_file(files, path, file, go_on, reading); !right) return right;
   }
   return {};
 }
@@ -145,7 +154,8 @@ Result<> remove_tree(Files& files, const std::string& path) {
   return *present ? remove_with_content(files, path) : Result<>();
 }
 
-Result<> give_name(Files& files, const std::string& directory, const std::string& from, raft::Position position) {
+Result<> give_name(Files& files, const std::string& directory, const std::string& from, raft::Position position,
+                   std::optional<SnapshotManifest>* stayed) {
   const std::string to = join(directory, snapshot_name(complete_prefix, position));
   const std::string aside = join(directory, snapshot_name(std::string(temporary_prefix) + "damaged-", position));
   auto present = files.exists(to);
@@ -154,6 +164,7 @@ Result<> give_name(Files& files, const std::string& directory, const std::string
     auto manifest = read_complete(files, to, position);
     if (manifest && verify_files(files, to, *manifest, nullptr)) {
       if (auto synced = files.sync_directory(directory); !synced) return synced;  // its name may not be durable yet
+      if (stayed != nullptr) *stayed = std::move(*manifest);
       return remove_tree(files, from);
     }
     if (auto removed = remove_tree(files, aside); !removed) return removed;

@@ -23,6 +23,9 @@ constexpr const char* temporary_prefix = "tmp-";
 // Returns nothing for names that snapshot_name() does not produce.
 [[nodiscard]] std::optional<raft::Position> parse_snapshot_name(const std::string& prefix, const std::string& name);
 
+// Whether later snapshots may share the file (node::snapshot_part_prefix).
+[[nodiscard]] bool is_shareable(const SnapshotFile& file);
+
 // Reads the manifest in the directory `path` and checks that it belongs to this position. Errors: corrupt (also if it
 // is missing), unsupported, io.
 [[nodiscard]] Result<SnapshotManifest> read_manifest(Files& files, const std::string& path, raft::Position position);
@@ -43,6 +46,8 @@ enum class Reading : std::uint8_t { again, once };
 // for longer than an election timeout. While three snapshots were written this way, a durable write of 4 KiB took 27
 // ms at p99. With four chunks per sync it took 58 ms, and the snapshots were not faster.
 [[nodiscard]] Result<> write_chunk_now(File& to, std::uint64_t offset, BytesView chunk);
+[[nodiscard]] Result<> verify_file(Files& files, const std::string& path, const SnapshotFile& file,
+                                   const std::function<bool(std::size_t)>& go_on, Reading reading);
 [[nodiscard]] Result<> verify_files(Files& files, const std::string& path, const SnapshotManifest& manifest,
                                     const std::function<bool(std::size_t)>& go_on, Reading reading = Reading::again);
 
@@ -51,8 +56,8 @@ enum class Reading : std::uint8_t { again, once };
 
 // Renames the durable and verified directory `from` to the name of a complete snapshot, durably. If an intact snapshot
 // with this name exists, it stays and `from` is removed; a damaged one is replaced. After an error, the directory is
-// named `from` again if possible.
+// named `from` again if possible. `stayed`, unless it is null, receives the manifest of a snapshot that stays.
 [[nodiscard]] Result<> give_name(Files& files, const std::string& directory, const std::string& from,
-                                 raft::Position position);
+                                 raft::Position position, std::optional<SnapshotManifest>* stayed = nullptr);
 
 }  // namespace zraft::storage

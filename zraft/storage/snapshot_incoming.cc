@@ -2,6 +2,8 @@
 //
 // Receives a snapshot chunk by chunk. The list of received chunks is only in memory. After a crash, the checksums of
 // the chunks on disk show which ones exist, so the list need not be stored (P63).
+#include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -22,6 +24,7 @@ struct IncomingSnapshot::State {
 
   Result<> remove_others();
   [[nodiscard]] bool is_same() const;
+  Result<std::map<std::string, std::string>> find_parts();
   Result<> start();
   Result<> go_on();
   Result<> look_at(std::size_t which);
@@ -36,6 +39,7 @@ struct IncomingSnapshot::State {
   const std::string path;
   const SnapshotManifest manifest;
   std::set<Chunk> missing;
+  std::optional<SnapshotManifest> stayed;
   // Only one file is open at a time, because a snapshot can have more files than a process may open.
   std::unique_ptr<File> file;
   std::size_t opened = 0;  // index of the open file
@@ -57,14 +61,49 @@ bool IncomingSnapshot::State::is_same() const {
   return there && *there == manifest;  // comparing works because a manifest has only one encoding
 }
 
+// Returns the path of each part that another snapshot has too, by its name. Clears the place of this snapshot.
+Result<std::map<std::string, std::string>> IncomingSnapshot::State::find_parts() {
+  auto names = files.list(directory);
+  if (!names) return fail(names);
+  std::map<std::string, std::string> parts;
+  for (const std::string& name : *names) {  // complete snapshots come last, and so they are preferred
+    std::string other = join(directory, name);
+    const char* prefix = name.starts_with(partial_prefix) ? partial_prefix : complete_prefix;
+    const auto position = parse_snapshot_name(prefix, name);
+    if (!position) continue;
+    const auto there = read_manifest(files, other, *position);
+    if (!there || there->group != manifest.group || std::ranges::none_of(there->files, is_shareable)) continue;
+    if (other == path) {
+      other += "-replaced";  // remove_others() removes it
+      if (!remove_tree(files, other) || !files.rename(path, other)) continue;
+    }
+    for (const SnapshotFile& part : there->files) {
+      const auto wanted = std::ranges::lower_bound(manifest.files, part.name, {}, &SnapshotFile::name);
+      if (is_shareable(part) && wanted != manifest.files.end() && *wanted == part) {
+        parts[part.name] = join(other, part.name);
+      }
+    }
+  }
+  if (auto removed = remove_tree(files, path); !removed) return fail(removed);
+  return parts;
+}
+
 Result<> IncomingSnapshot::State::start() {
-  if (auto removed = remove_tree(files, path); !removed) return removed;
+  const auto parts = find_parts();
+  if (!parts) return fail(parts);
   if (auto made = files.make_directory(path); !made) return made;
   missing.clear();
   for (std::size_t which = 0; which < manifest.files.size(); ++which) {
+    const auto part = parts->find(manifest.files[which].name);
+    if (part != parts->end() && files.link(part->second, path_of(which))) {
+      if (look_at(which)) continue;
+      file.reset();  // the part cannot be read, so it is fetched into a new file
+      if (auto removed = files.remove(path_of(which)); !removed) return removed;
+    }
     if (auto made = files.open(path_of(which), OpenMode::create); !made) return fail(made);
     for (std::uint64_t chunk = 0; chunk < manifest.files[which].chunks.size(); ++chunk) missing.insert({which, chunk});
   }
+  if (auto removed = remove_others(); !removed) return removed;
   // Written last, so a directory with a manifest has all its files.
   if (auto written = write_manifest(files, path, manifest); !written) return written;
   return files.sync_directory(path);
@@ -88,7 +127,7 @@ Result<> IncomingSnapshot::State::look_at(std::size_t which) {
     if (auto cut = (*opened_file)->truncate(about.size); !cut) return cut;
   }
   for (std::uint64_t chunk = 0; chunk < about.chunks.size(); ++chunk) {
-    const auto bytes = read_chunk(**opened_file, path_of(which), about, chunk);
+    const auto bytes = read_chunk(**opened_file, path_of(which), about, chunk, Reading::once);
     if (bytes) continue;
     if (bytes.error().code != Code::corrupt) return fail(bytes);
     missing.insert({which, chunk});
@@ -146,11 +185,15 @@ Result<IncomingSnapshot> IncomingSnapshot::begin(Files& files, const std::string
   if (auto lawful = decode_manifest(encode(manifest)); !lawful) return fail(lawful);
   if (auto made = files.make_directory(directory); !made) return fail(made);
   auto state = std::make_unique<State>(files, directory, std::move(manifest));
-  if (auto removed = state->remove_others(); !removed) return fail(removed);
   // If the transfer cannot be resumed, for any reason, it starts again. Errors of the disk are reported there.
   if (!state->is_same() || !state->go_on()) {
     state->file.reset();
-    if (auto started = state->start(); !started) return fail(started);
+    if (auto started = state->start(); !started) {
+      (void)state->remove_others();  // they may fill the disk
+      return fail(started);
+    }
+  } else if (auto removed = state->remove_others(); !removed) {
+    return fail(removed);
   }
   return IncomingSnapshot(std::move(state));
 }
@@ -188,7 +231,9 @@ Result<> IncomingSnapshot::finish() {
   if (auto synced = state_->sync_all(); !synced) return synced;
   if (auto right = state_->find_wrong(); !right) return right;
   state_->file.reset();
-  return give_name(state_->files, state_->directory, state_->path, state_->manifest.meta.last);
+  return give_name(state_->files, state_->directory, state_->path, state_->manifest.meta.last, &state_->stayed);
 }
+
+const std::optional<SnapshotManifest>& IncomingSnapshot::stayed() const { return state_->stayed; }
 
 }  // namespace zraft::storage

@@ -52,6 +52,13 @@ class Reader final : public node::SnapshotReader {
     return known;
   }
 
+  void in_parallel(std::size_t count, const Job& job) override {
+    files_.in_parallel(count, [&](std::size_t number) {
+      Reader own(files_, path_, manifest_, is_cancelled_);
+      job(number, own);
+    });
+  }
+
  private:
   Result<const SnapshotFile*> find(const std::string& name) const {
     const auto at = std::ranges::lower_bound(manifest_.files, name, {}, &SnapshotFile::name);
@@ -71,7 +78,7 @@ class Reader final : public node::SnapshotReader {
       file_ = std::move(*opened);
       opened_ = &file;
     }
-    auto bytes = read_chunk(*file_, path, file, chunk);
+    auto bytes = read_chunk(*file_, path, file, chunk, Reading::once);
     if (!bytes) return fail(bytes);
     chunk_ = std::move(*bytes);
     loaded_ = {&file, chunk};

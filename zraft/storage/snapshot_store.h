@@ -51,9 +51,14 @@ using Cancelled = std::function<bool()>;
 // nothing remains. Requires: `task` does not throw. Once `is_cancelled` returns true, all calls of `task` fail. Errors:
 // those of the task, bad_request (invalid file names), no_space, io, corrupt (the data read back differs from the data
 // written), stopped or timeout (cancelled).
+//
+// `task` may share the parts of `earlier`, a complete snapshot in `directory` whose state led to the present one.
+// Shared parts of about shared_bytes_verified are verified again, and each snapshot chooses other ones.
+constexpr std::uint64_t shared_bytes_verified = std::uint64_t{32} << 20;
 [[nodiscard]] Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directory, raft::GroupId group,
                                                       const std::string& backend, const raft::SnapshotMeta& meta,
-                                                      node::SnapshotTask task, const Cancelled& is_cancelled = nullptr);
+                                                      node::SnapshotTask task, const Cancelled& is_cancelled = nullptr,
+                                                      const SnapshotManifest& earlier = {});
 
 // Reads and verifies the whole snapshot. Calls `go_on` after each chunk, with its size: it can pause, or cancel by
 // returning false. Errors: corrupt (with file and offset), io, timeout (cancelled).
@@ -97,7 +102,9 @@ class IncomingSnapshot {
     friend auto operator<=>(const Chunk&, const Chunk&) = default;
   };
 
-  // Resumes an interrupted transfer if the same manifest was used, and verifies the chunks that exist.
+  // Resumes an interrupted transfer if the same manifest was used. Otherwise links the parts that other snapshots in
+  // the directory have too, also damaged and partial ones. Verifies the chunks that exist. put() repairs a linked part
+  // in all snapshots that share it.
   [[nodiscard]] static Result<IncomingSnapshot> begin(Files& files, const std::string& directory,
                                                       SnapshotManifest manifest);
 
@@ -106,10 +113,12 @@ class IncomingSnapshot {
   // Writes a chunk. Errors: corrupt (wrong length or checksum; nothing was written), bad_request (no such chunk),
   // no_space, io.
   [[nodiscard]] Result<> put(Chunk chunk, BytesView bytes);
-  // Makes the snapshot durable, verifies it again, and gives it its final name. Do not use this object after success.
+  // Makes the snapshot durable, verifies it again, and gives it its final name. Afterwards, only stayed() is allowed.
   // If a snapshot of this position exists, an intact one stays and a damaged one is replaced. Requires: no chunk is
   // missing. Errors: corrupt: the invalid chunks are missing again, fetch them; io, no_space: call begin() again.
   [[nodiscard]] Result<> finish();
+  // After finish(): the manifest of the intact snapshot that has stayed, which may have other parts. Empty: none has.
+  [[nodiscard]] const std::optional<SnapshotManifest>& stayed() const;
 
   IncomingSnapshot(IncomingSnapshot&&) noexcept;
   IncomingSnapshot& operator=(IncomingSnapshot&&) noexcept;

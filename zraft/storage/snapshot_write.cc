@@ -2,13 +2,16 @@
 //
 // Writes a snapshot. Checksums are calculated from the data that the state machine provides. At the end all files are
 // read back and verified before the snapshot gets its name. So errors of the disk are found while the log still has
-// all entries (I46; W-60).
+// all entries (I46; W-60). A shared part was verified when it was written. Each snapshot verifies some shared parts
+// again, so that a damaged one is not passed on for ever, even without the scrubber.
 //
 // Pauses between the chunks only spread the load: the group completes as many puts in all as without them.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "zraft/base/checksum.h"
+#include "zraft/base/random.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/snapshot_files.h"
 #include "zraft/storage/snapshot_store.h"
@@ -21,10 +24,31 @@ Result<> stopped() { return fail(Code::stopped, "this member stops, and needs no
 // Directory for libraries that write their own files. The name starts with a dot, so no file of a snapshot can have it.
 constexpr const char* library_directory = ".files";
 
+// The parts of a complete snapshot, which the next one may share.
+struct EarlierParts {
+  std::string path;
+  std::vector<SnapshotFile> files;  // sorted by name
+  std::set<std::string> doubted;    // are verified before they are shared
+};
+
+EarlierParts parts_of(const std::string& directory, const SnapshotManifest& earlier) {
+  EarlierParts parts;
+  parts.path = join(directory, snapshot_name(complete_prefix, earlier.meta.last));
+  std::ranges::copy_if(earlier.files, std::back_inserter(parts.files), is_shareable);
+  if (parts.files.empty()) return parts;
+  std::size_t at = Random(earlier.meta.last.index.value).below(parts.files.size());
+  for (std::uint64_t bytes = 0; bytes < shared_bytes_verified && parts.doubted.size() < parts.files.size(); ++at) {
+    const SnapshotFile& file = parts.files[at % parts.files.size()];
+    parts.doubted.insert(file.name);
+    bytes += file.size;
+  }
+  return parts;
+}
+
 class Writer final : public node::SnapshotWriter {
  public:
-  Writer(Files& files, std::string path, const Cancelled& is_cancelled)
-      : files_(files), path_(std::move(path)), is_cancelled_(is_cancelled) {}
+  Writer(Files& files, std::string path, const Cancelled& is_cancelled, EarlierParts earlier)
+      : files_(files), path_(std::move(path)), is_cancelled_(is_cancelled), earlier_(std::move(earlier)) {}
 
   Result<> begin(const std::string& name) override {
     return keep([&] { return begin_file(name); });
@@ -41,6 +65,25 @@ class Writer final : public node::SnapshotWriter {
     return known;
   }
 
+  [[nodiscard]] std::vector<node::SnapshotPart> earlier_parts() const override {
+    std::vector<node::SnapshotPart> parts;
+    for (const SnapshotFile& file : earlier_.files) parts.push_back({.name = file.name, .size = file.size});
+    return parts;
+  }
+  bool share(const std::string& name) override {
+    const auto file = std::ranges::lower_bound(earlier_.files, name, {}, &SnapshotFile::name);
+    if (file == earlier_.files.end() || file->name != name) return false;
+    const std::string from = join(earlier_.path, name);
+    const bool is_intact = earlier_.doubted.contains(name)
+                               ? verify_file(files_, earlier_.path, *file, nullptr, Reading::once).has_value()
+                               : open_file_of_snapshot(files_, from, file->size).has_value();
+    if (!is_intact || !files_.link(from, join(path_, name))) return false;
+    done_.push_back(*file);
+    shared_.insert(name);
+    return true;
+  }
+
+  [[nodiscard]] bool has_shared(const std::string& name) const { return shared_.contains(name); }
   [[nodiscard]] const std::optional<Error>& failed() const { return failed_; }
   // Returns all files, sorted. They are durable, except for their names.
   Result<std::vector<SnapshotFile>> finish() {
@@ -152,6 +195,8 @@ class Writer final : public node::SnapshotWriter {
   Files& files_;
   const std::string path_;
   const Cancelled& is_cancelled_;
+  const EarlierParts earlier_;
+  std::set<std::string> shared_;
   std::vector<SnapshotFile> done_;
   std::unique_ptr<File> file_;  // the current file
   SnapshotFile present_;
@@ -161,9 +206,9 @@ class Writer final : public node::SnapshotWriter {
 };
 
 Result<SnapshotManifest> write_into(Files& files, const std::string& path, SnapshotManifest manifest,
-                                    node::SnapshotTask task, const Cancelled& is_cancelled) {
+                                    node::SnapshotTask task, const Cancelled& is_cancelled, EarlierParts earlier) {
   if (auto made = files.make_directory(path); !made) return fail(made);
-  Writer writer(files, path, is_cancelled);
+  Writer writer(files, path, is_cancelled, std::move(earlier));
   const auto ran = task(writer);
   if (writer.failed()) return std::unexpected(*writer.failed());  // even if the task ignored the error
   if (!ran) return fail(ran);
@@ -176,7 +221,10 @@ Result<SnapshotManifest> write_into(Files& files, const std::string& path, Snaps
   if (!again) return fail(again);
   if (*again != manifest) return fail(Code::corrupt, path + ": the manifest on disk differs from the one written");
   const auto go_on = [&is_cancelled](std::size_t) { return !is_cancelled || !is_cancelled(); };
-  if (auto right = verify_files(files, path, manifest, go_on, Reading::once); !right) return fail(right);
+  for (const SnapshotFile& file : manifest.files) {
+    if (writer.has_shared(file.name)) continue;
+    if (auto right = verify_file(files, path, file, go_on, Reading::once); !right) return fail(right);
+  }
   return manifest;
 }
 
@@ -184,7 +232,8 @@ Result<SnapshotManifest> write_into(Files& files, const std::string& path, Snaps
 
 Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directory, raft::GroupId group,
                                         const std::string& backend, const raft::SnapshotMeta& meta,
-                                        node::SnapshotTask task, const Cancelled& is_cancelled) {
+                                        node::SnapshotTask task, const Cancelled& is_cancelled,
+                                        const SnapshotManifest& earlier) {
   if (auto made = files.make_directory(directory); !made) return fail(made);
   const std::string complete = join(directory, snapshot_name(complete_prefix, meta.last));
   auto present = files.exists(complete);
@@ -201,10 +250,11 @@ Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directo
   const std::string path = join(directory, snapshot_name(temporary_prefix, meta.last));
   if (auto removed = remove_tree(files, path); !removed) return fail(removed);
   const SnapshotManifest about{.group = group, .backend = backend, .meta = meta, .files = {}};
-  auto manifest = write_into(files, path, about, std::move(task), is_cancelled);
+  auto manifest = write_into(files, path, about, std::move(task), is_cancelled, parts_of(directory, earlier));
   if (manifest) {
-    auto named = give_name(files, directory, path, meta.last);
-    if (named) return manifest;
+    std::optional<SnapshotManifest> stayed;  // a snapshot that could not be read above may prove intact
+    auto named = give_name(files, directory, path, meta.last, &stayed);
+    if (named) return stayed.value_or(*manifest);
     manifest = fail(named);
   }
   (void)remove_tree(files, path);
