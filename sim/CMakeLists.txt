@@ -11,7 +11,7 @@ target_include_directories(zraft_simworld PUBLIC ${PROJECT_SOURCE_DIR})
 add_library(zraft_simcluster STATIC sim_host.cc kv_client.cc kv_model.cc revision_messages.cc session_checker.cc
                                session_client.cc session_clients.cc watch_client.cc revision_checker.cc follower.cc
                                lease_holder.cc locker.cc front_end.cc operator.cc restorer.cc scenario.cc forger.cc
-                               nemesis.cc churn.cc cluster.cc cluster_healed.cc connectivity.cc)
+                               nemesis.cc churn.cc cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc)
 target_link_libraries(zraft_simcluster PUBLIC zraft_simworld zraft_host zraft_client zraft_backup zraft_machines
                       zraft_etcd_group)
 

@@ -65,7 +65,7 @@ class RaftChecker {
   void on_applied(raft::NodeId member, const raft::Record& record);
   // A snapshot has replaced the state of the member's state machine.
   void on_installed(raft::NodeId member, const raft::SnapshotMeta& snapshot);
-  // A member has a durable snapshot. `checksum` covers all its bytes.
+  // A member has a durable snapshot. `checksum` covers its state.
   void on_snapshot(raft::NodeId member, const raft::SnapshotMeta& snapshot, std::uint32_t checksum);
   // The member itself reports that its state differs from the leader's.
   void on_difference(raft::NodeId member, const std::string& what) {

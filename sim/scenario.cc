@@ -273,6 +273,13 @@ void draw_store(Dice dice, Scenario& s) {
   if (user.has_default_quota) s.host.host.quota_bytes = 8 * s.groups * user.quota_max;
 }
 
+// Stores are small here, so the parts of their snapshots must be small too. Version 9 has snapshots without parts.
+void draw_parts(Dice dice, Scenario& s) {
+  s.host.limits.snapshot_part_bytes = (64 + s.client.value_bytes_max) << dice.up_to(5);
+  if (s.revisions.front_ends != 0 || s.client.is_counted) s.host.limits.snapshot_part_bytes *= 16;
+  if (dice.one_in(8)) s.host.host.version = 9;
+}
+
 void draw_churn(Dice dice, Scenario& s) {
   constexpr std::size_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5};
   s.members = sizes[dice.up_to(7)];
@@ -359,6 +366,7 @@ Scenario draw_scenario(std::uint64_t seed) {
   draw_restoration(Dice(random.fork()), s);
   draw_swaps(Dice(Random(seed ^ 0x5a4b)), s);
   draw_store(Dice(Random(seed ^ 0x5707e)), s);
+  draw_parts(Dice(Random(seed ^ 0x9a275)), s);
   s.host.is_timely = s.faults.pause_every == Duration{};
   return s;
 }

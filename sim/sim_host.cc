@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "sim/damage.h"
+#include "sim/snapshot_state.h"
 #include "zraft/base/check.h"
-#include "zraft/base/checksum.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/raft/describe.h"
@@ -177,7 +177,9 @@ void SimHost::look() {
       const auto& complete = group->snapshots().complete();
       if (complete.empty() || snapshots_[key] == complete.back().meta.last.index) continue;
       snapshots_[key] = complete.back().meta.last.index;
-      found->second.on_snapshot(key.second, complete.back().meta, crc32c(storage::encode(complete.back())));
+      const auto state = checksum_of_state(disk_, group->entry().log, complete.back());
+      if (!state) found->second.on_difference(key.second, "its snapshot cannot be restored: " + state.error().text);
+      if (state && *state) found->second.on_snapshot(key.second, complete.back().meta, **state);
     }
   }
 }

@@ -27,7 +27,21 @@ class MemorySnapshotWriter final : public node::SnapshotWriter {
     return {};
   }
   Result<std::string> directory() override { return fail(Code::unsupported, "these files are in memory"); }
+  [[nodiscard]] std::vector<node::SnapshotPart> earlier_parts() const override {
+    std::vector<node::SnapshotPart> parts;
+    for (const auto& [name, bytes] : earlier) {
+      if (name.starts_with(node::snapshot_part_prefix)) parts.push_back({.name = name, .size = bytes.size()});
+    }
+    return parts;
+  }
+  bool share(const std::string& part) override {
+    if (may_share) shared_bytes += (files[part] = earlier.at(part)).size();
+    return may_share;
+  }
 
+  SnapshotFiles earlier;
+  bool may_share = true;
+  std::size_t shared_bytes = 0;
   SnapshotFiles files;
   std::size_t append_max = 0;
 

@@ -31,7 +31,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
     };
   }
   [[nodiscard]] Result<> admit(raft::EntryType /*type*/, BytesView /*data*/) const override { return {}; }
-  Result<SnapshotTask> snapshot() override { return fail(Code::unsupported, "none"); }
+  Result<SnapshotTask> snapshot() override { return snapshot_of(state_); }
   Result<> restore(SnapshotReader& /*reader*/) override { return {}; }
   [[nodiscard]] bool may_block() const override { return false; }
   [[nodiscard]] Sessions sessions(ClusterTime /*now*/) const override { return {}; }
@@ -40,9 +40,15 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   [[nodiscard]] bool is_long_command(BytesView command) const override { return command.front() <= 'Z'; }
   [[nodiscard]] bool is_long_expiry(SessionId /*session*/) const override { return false; }
   [[nodiscard]] bool is_long_query(BytesView query) const override { return is_long_command(query); }
-  [[nodiscard]] StateUsage usage() const override { return {.data_bytes = state_.size()}; }
+  [[nodiscard]] StateUsage usage() const override {
+    StateUsage usage;
+    usage.data_bytes = state_.size();
+    usage.snapshot_work = snapshot_work;
+    return usage;
+  }
 
   mutable std::string on_worker;
+  std::optional<std::uint64_t> snapshot_work;
 
  private:
   void note(BytesView task) const {
@@ -55,7 +61,8 @@ class MachineWithLongTasks final : public Machine, public LargeState {
 
 class LongTasks : public MachineRunnerBench {
  protected:
-  LongTasks() {
+  LongTasks() { make_runner(); }
+  void make_runner() {
     runner.emplace(MachineRunner::Seams{.loop = loop, .worker = worker, .snapshots = snapshots, .machine = large_},
                    static_cast<MachineRunner::Owner&>(*this), rules, raft::GroupId{}, raft::Index{}, raft::Index{});
   }
@@ -81,6 +88,16 @@ TEST_F(LongTasks, ALongCommandRunsOnTheWorkerAndInItsTurn) {
   EXPECT_EQ(large_->on_worker, "C");
   EXPECT_EQ(answers, Texts{"q: abC@3"});
   EXPECT_EQ(runner->usage().data_bytes, 4U);
+}
+
+TEST_F(LongTasks, ASnapshotIsDueByItsWorkAndNotByTheSizeOfItsSharedParts) {
+  rules.entries = 2;
+  entry_bytes = std::size_t{4} << 20;
+  snapshots.size = std::size_t{1} << 30;
+  large_->snapshot_work = std::size_t{24} << 20;
+  make_runner();
+  for (int i = 0; i < 9; ++i) feed_and_run("x");
+  EXPECT_EQ(saved, (Indices{4, 8}));
 }
 
 TEST_F(LongTasks, CommandsAndShortQueriesPassLongQueries) {

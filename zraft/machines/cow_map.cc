@@ -66,6 +66,7 @@ CowMap::Item::Item(const NewItem& fresh)
 const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before) {
   static_assert(offsetof(Item, value_size_) + sizeof(value_size_) == members_size);
   static_assert(sizeof(Past) == 40);
+  if (fresh.made != nullptr) return fresh.made;
   const std::size_t owner_size = fresh.owner == 0 ? 0 : sizeof(fresh.owner);
   const std::size_t past_size = fresh.keeps_past ? sizeof(Past) : 0;
   const std::size_t value_size = fresh.buffer == nullptr ? fresh.value.size() : sizeof(void*);

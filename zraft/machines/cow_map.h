@@ -46,6 +46,7 @@ class CowMap {
     std::uint64_t writes = 0;
     // If not null, it keeps `value` valid and unchanged, and the item holds it instead of a copy.
     std::shared_ptr<const void> buffer = {};
+    const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
   };
 
   // One allocation: the members, the past and the owner if there are any, the key, and the value or a pointer to it.

@@ -170,7 +170,7 @@ Result<> take_history_header(CheckedReader& in) {
 
 }  // namespace
 
-Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& writer) {
+Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& writer, HistoryKeys keys) {
   if (auto ok = writer.begin(history_file_name); !ok) return ok;
   RecordWriter out(writer);
   if (auto ok = out.begin(); !ok) return ok;
@@ -194,6 +194,7 @@ Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& wr
       to.i64(lease.renewed);
     });
   });
+  if (keys == HistoryKeys::in_parts) return out.end();
   values.visit_first_state([&](const CowMap::Item& item) {
     return out.add(Kind::item, [&](Encoder& to) {
       to.u64(item.version());

@@ -29,8 +29,12 @@ constexpr const char* history_file_name = "history";
 constexpr BytesView history_file_magic = "zraft-kh";
 constexpr std::uint16_t history_file_version = 1;
 
+// Whether the file has the items and changes, or the files of part_files.h have them.
+enum class HistoryKeys : std::uint8_t { here, in_parts };
+
 // Requires: the map has a history. Errors: those of the writer.
-[[nodiscard]] Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& writer);
+[[nodiscard]] Result<> write_history_file(const VersionedMap& values, node::SnapshotWriter& writer,
+                                          HistoryKeys keys = HistoryKeys::here);
 // Errors: corrupt, with the offset; unsupported (another version); those of the reader.
 [[nodiscard]] Result<VersionedMap> read_history_file(node::SnapshotReader& reader);
 

@@ -16,6 +16,8 @@ struct KvLimits {
   std::size_t page_bytes_max = std::size_t{1} << 20;
   // A request that may pass more keys runs beside the loop of the host. This many take a few milliseconds.
   std::size_t steps_on_loop_max = 20'000;
+  // The backend `memory` cuts its snapshots into files of about this size, which later snapshots share.
+  std::size_t snapshot_part_bytes = std::size_t{64} << 20;
 
   // Errors: bad_request; the text names a limit that is 0, or larger than an entry of the log.
   [[nodiscard]] Result<> valid() const;

@@ -63,7 +63,7 @@ Result<node::Queried> MemoryKv::query(BytesView query) const {
                                               : answer_query(*store_, parts.message, limits_);
 }
 
-Result<node::SnapshotTask> MemoryKv::snapshot() { return store_->snapshot(); }
+Result<node::SnapshotTask> MemoryKv::snapshot() { return store_->snapshot(limits_.snapshot_part_bytes); }
 
 Result<> MemoryKv::restore(node::SnapshotReader& reader) {
   Result<MemoryStore> store = MemoryStore::restored(reader);

@@ -10,6 +10,7 @@
 #include "zraft/base/fields.h"
 #include "zraft/machines/history_file.h"
 #include "zraft/machines/kv_file.h"
+#include "zraft/machines/part_files.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines {
@@ -22,11 +23,32 @@ constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;  // abov
 constexpr std::size_t leases_copied_quickly = 10'000;                    // or tokens
 constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
+// A snapshot in parts sorts and lists all keys, but it only counts the earlier changes of the history.
+constexpr std::uint64_t history_work_divisor = 32;
 
 Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, BytesView bytes) {
   if (bytes.empty()) return {};
   const Result<> begun = writer.begin(file);
   return begun ? writer.append(bytes) : begun;
+}
+
+// `files`: without the settings, the accounts, the table and the parts.
+Result<VersionedMap> read_values(const std::vector<std::string>& files, bool has_parts, node::SnapshotReader& reader) {
+  if (has_parts && files.empty()) return read_part_files({}, reader);
+  if (files == std::vector<std::string>{history_file_name}) {
+    Result<VersionedMap> values = read_history_file(reader);
+    if (!values || !has_parts) return values;
+    if (values->now().size() == 0 && values->changes() == 0) return read_part_files(std::move(*values), reader);
+    return fail(Code::corrupt, "the snapshot has keys in parts and in the file history: fetch or take another one");
+  }
+  if (!has_parts && files == std::vector<std::string>{kv_file_name}) {
+    Result<CowMap> values = read_kv_file(reader);
+    if (!values) return fail(values);
+    return VersionedMap(std::move(*values));
+  }
+  return fail(Code::corrupt,
+              "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
+              "wrote it");
 }
 
 }  // namespace
@@ -103,6 +125,7 @@ node::StateUsage MemoryStore::usage() const {
   usage.deletions = deletions_;
   usage.counted_bytes = quota_.counted_bytes(values_);
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
+  if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (is_counted_) usage.revision = kv::version_of(revision());
   usage.upkeep_at = values_.has_compacted_changes() ? ClusterTime{last_command_.ns + free_interval.ns}
                                                     : quota_.next_forget(values_, last_command_);
@@ -208,21 +231,27 @@ MemoryStore MemoryStore::frozen() {
   return copy;
 }
 
+bool MemoryStore::has_parts() const { return is_restored_from_parts_ || entry_.version >= version_of_parts; }
+
 // An import needs the files in the order of their names.
-node::SnapshotTask MemoryStore::snapshot() {
+node::SnapshotTask MemoryStore::snapshot(std::size_t part_bytes) {
   Bytes settings;
   if (quota_.has_begun()) settings = encode_fields<OwnFields>(settings_file_version, is_counted_, entry_.index, quota_);
   Bytes accounts;
   if (accounts_.accounts().changes != 0) {
     accounts = encode_fields<OwnFields>(accounts_file_version, accounts_.accounts(), tokens_.all());
   }
-  return [values = values_.copy(), settings = std::move(settings),
-          accounts = std::move(accounts)](node::SnapshotWriter& writer) mutable -> Result<> {
+  return [values = values_.copy(), settings = std::move(settings), accounts = std::move(accounts),
+          has_parts = has_parts(), part_bytes](node::SnapshotWriter& writer) mutable -> Result<> {
     // Frees the memory here, and not on the thread that destroys the task.
-    const VersionedMap here = std::move(values);
+    VersionedMap here = std::move(values);
     Result<> ok = write_unless_empty(writer, accounts_file_name, accounts);
-    if (ok) ok = here.has_history() ? write_history_file(here, writer) : write_kv_file(here.now(), writer);
-    return ok ? write_unless_empty(writer, settings_file_name, settings) : ok;
+    if (ok && here.has_history()) {
+      ok = write_history_file(here, writer, has_parts ? HistoryKeys::in_parts : HistoryKeys::here);
+    }
+    if (ok && !here.has_history() && !has_parts) ok = write_kv_file(here.now(), writer);
+    if (ok) ok = write_unless_empty(writer, settings_file_name, settings);
+    return ok && has_parts ? write_part_files(std::move(here), part_bytes, writer) : ok;
   };
 }
 
@@ -251,6 +280,10 @@ Result<> MemoryStore::read_accounts_file(node::SnapshotReader& reader) {
 Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
   MemoryStore store;
   std::vector<std::string> files = reader.files();
+  store.is_restored_from_parts_ = std::erase(files, table_file_name) != 0;
+  if (store.is_restored_from_parts_) {
+    std::erase_if(files, [](const std::string& file) { return file.starts_with(node::snapshot_part_prefix); });
+  }
   if (std::erase(files, accounts_file_name) != 0) {
     if (const Result<> read = store.read_accounts_file(reader); !read) return fail(read);
   }
@@ -268,19 +301,9 @@ Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
       return fail(Code::corrupt, "the file settings of the snapshot is invalid: fetch or take another snapshot");
     }
   }
-  if (files == std::vector<std::string>{history_file_name}) {
-    Result<VersionedMap> values = read_history_file(reader);
-    if (!values) return fail(values);
-    store.set_values(std::move(*values));
-  } else if (files == std::vector<std::string>{kv_file_name}) {
-    Result<CowMap> values = read_kv_file(reader);
-    if (!values) return fail(values);
-    store.set_values(VersionedMap(std::move(*values)));
-  } else {
-    return fail(Code::corrupt,
-                "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
-                "wrote it");
-  }
+  Result<VersionedMap> values = read_values(files, store.is_restored_from_parts_, reader);
+  if (!values) return fail(values);
+  store.set_values(std::move(*values));
   return store;
 }
 

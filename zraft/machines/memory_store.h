@@ -3,8 +3,8 @@
 // The store of the backend `memory`: the keys with their history (versioned_map.h), the quota (quota.h), and the rule
 // that numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot.
 //
-// A snapshot has the file of kv_file.h, or with a history that of history_file.h. Since version 7 of the group it has a
-// second file, `settings`, with these fields (base/fields.h):
+// Since version 10 of the group, a snapshot has the files of part_files.h. Before, it has that of kv_file.h, or with a
+// history that of history_file.h. Since version 7 it also has the file `settings`, with these fields (base/fields.h):
 //
 //   u16 1 (the format's version), boolean: revisions are counted, u64 index of the last entry, the fields of Quota
 //
@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "zraft/kv/account_table.h"
+#include "zraft/machines/kv_limits.h"
 #include "zraft/machines/kv_store.h"
 #include "zraft/machines/quota.h"
 #include "zraft/machines/token_table.h"
@@ -86,11 +87,13 @@ class MemoryStore final : public KvStore {
 
   // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
   [[nodiscard]] MemoryStore frozen();
-  [[nodiscard]] node::SnapshotTask snapshot();
+  // `part_bytes`: see KvLimits::snapshot_part_bytes.
+  [[nodiscard]] node::SnapshotTask snapshot(std::size_t part_bytes = KvLimits().snapshot_part_bytes);
   // Errors: corrupt, unsupported, those of the reader.
   [[nodiscard]] static Result<MemoryStore> restored(node::SnapshotReader& reader);
 
  private:
+  [[nodiscard]] bool has_parts() const;  // in its snapshots
   void compact_if_restored(std::uint64_t entry);
   [[nodiscard]] Result<> read_accounts_file(node::SnapshotReader& reader);
   void gain(std::uint64_t owner, BytesView key);
@@ -101,6 +104,7 @@ class MemoryStore final : public KvStore {
   kv::AccountTable accounts_;
   TokenTable tokens_;
   bool is_counted_;
+  bool is_restored_from_parts_ = false;  // so the group has their version, even before the next entry tells it
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;

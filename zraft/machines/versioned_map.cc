@@ -97,6 +97,10 @@ void VersionedMap::free_compacted(std::size_t changes_max) {
   }
 }
 
+void VersionedMap::add_first(const CowMap::NewItem& item) {
+  if (const Item* before = now_.exchange(item).before) Item::drop(before);
+}
+
 void VersionedMap::set_numbers(const Numbers& numbers, std::deque<Moment> moments) {
   history_->numbers = numbers;
   history_->moments = std::move(moments);

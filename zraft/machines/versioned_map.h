@@ -112,7 +112,7 @@ class VersionedMap {
     this->visit({{}, kv::no_end}, first_state(), visit);
   }
   // Restores a map from the same parts: first its items without their changes, then put() and erase() for each change.
-  void add_first(const CowMap::NewItem& item) { now_.exchange(item); }
+  void add_first(const CowMap::NewItem& item);
   void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
 
  private:

@@ -22,6 +22,7 @@ struct StateUsage {
   std::uint64_t quota_bytes = 0;               // 0: none
   std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
   bool is_slow_to_copy = false;                // snapshot() takes long
+  std::optional<std::uint64_t> snapshot_work;  // a snapshot costs as much as one of so many bytes; empty: its size
   std::optional<std::uint64_t> revision;       // set if the versions of the keys are counted, and no indexes
   std::optional<ClusterTime> upkeep_at;        // from then on, a command would free memory
   std::uint64_t keys = 0;

@@ -64,6 +64,7 @@ MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raf
       snapshot_(snapshot),
       retry_after_(rules.retry_min) {
   read_usage();
+  snapshot_work_ = usage_.snapshot_work;
 }
 
 MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
@@ -338,14 +339,18 @@ void MachineRunner::answer_on_worker(std::vector<Question> questions) {
 
 // --- snapshots ---
 
+std::uint64_t MachineRunner::snapshot_work() const {
+  return snapshot_work_ ? *snapshot_work_ : seams_.snapshots.newest_bytes();
+}
+
 bool MachineRunner::is_due(raft::Index index) const {
   if (no_snapshots_ || index <= snapshot_) return false;
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, index);
   if (rules_.bytes > 0 && log_bytes >= rules_.bytes) return true;
   const std::uint64_t entries = rules_.entries;
   if (entries == 0 || (index.value + group_.value % entries) % entries != 0) return false;
-  // A snapshot has the whole state. So the log must grow with the state, or most of the disk's work would be snapshots.
-  const std::uint64_t state_bytes = seams_.snapshots.newest_bytes();
+  // A snapshot passes the whole state. So the log must grow with the state, or most of the work would be snapshots.
+  const std::uint64_t state_bytes = snapshot_work();
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;
 }
 
@@ -353,7 +358,7 @@ bool MachineRunner::is_due(raft::Index index) const {
 void MachineRunner::on_idle() {
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, applied_);
   const bool has_rules = rules_.entries > 0 || rules_.bytes > 0;
-  const bool is_long = long_log <= log_bytes && seams_.snapshots.newest_bytes() <= log_bytes * 8;
+  const bool is_long = long_log <= log_bytes && snapshot_work() <= log_bytes * 8;
   is_wanted_ |= has_rules && is_long && !no_snapshots_ && may_take();
   pump();
 }
@@ -377,6 +382,7 @@ void MachineRunner::take() {
     return;
   }
   is_saving_ = true;
+  snapshot_work_ = usage_.snapshot_work;
   served_ = std::move(waiting);
   on_machine<Result<SnapshotTask>>(usage_.is_slow_to_copy,
                                    [](Machine& machine) { return guarded([&] { return machine.snapshot(); }); },
@@ -461,6 +467,7 @@ void MachineRunner::restore() {
     is_lost_ = false;
     state_ = State::idle;
     read_usage();
+    snapshot_work_ = usage_.snapshot_work;
     owner_.on_restored(meta);
     if (!life.is_over()) pump();
   });

@@ -137,6 +137,7 @@ class MachineRunner {
   void answer_long();
   void read_usage();
   void restore();
+  [[nodiscard]] std::uint64_t snapshot_work() const;
   [[nodiscard]] bool is_due(raft::Index index) const;
   [[nodiscard]] bool may_take() const;
   [[nodiscard]] bool must_take() const;
@@ -160,6 +161,7 @@ class MachineRunner {
   raft::Index applied_;
   Span last_batch_;
   raft::Index snapshot_;  // the end of the newest one
+  std::optional<std::uint64_t> snapshot_work_;  // StateUsage::snapshot_work when the newest one was taken or restored
   Queue<raft::Record> queue_;
   Queue<Question> questions_;
   Queue<Question> long_questions_;
