@@ -1,0 +1,197 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+#
+# Measures one node with a million values of 4 KiB: the time from its start to its first answer, compared with etcd; its
+# peak memory while values are overwritten; and the bytes that it writes to the disk, compared with a store of a tenth
+# of the size. Needs 8 GB of memory and 15 GB on the disk.
+#
+#   bench/large_store.py [--keys N] [--seconds S] [--etcd PROGRAM | --no-etcd] [--data DIR] [--write]
+#
+# mypy: allow-untyped-calls
+import argparse
+import base64
+import concurrent.futures
+import json
+import os
+import pathlib
+import sys
+import time
+import urllib.request
+
+import clusters
+import results
+from clusters import Load
+
+VALUE_BYTES = 4096
+KEY_BYTES = 11  # key00000000
+WRITE_RATE = 20e6  # bytes of values a second
+START_MAX = 300  # seconds
+PUTS_IN_TRANSACTION = 125
+
+
+class OneNode(clusters.Cluster):
+    def answers(self) -> bool:
+        raise NotImplementedError
+
+    def start(self) -> None:
+        raise NotImplementedError
+
+    def wait_for_answer(self) -> None:
+        deadline = time.monotonic() + START_MAX
+        while not self.answers():
+            if time.monotonic() > deadline:
+                clusters.fail(f"{self.name} does not answer {START_MAX} s after its start")
+            time.sleep(0.05)  # polls until the node answers
+
+    def restart(self) -> float:
+        """Returns the seconds from the start to the first answer. No file is in the page cache, as after a reboot."""
+        process = self.processes.pop()[0]
+        process.terminate()
+        process.wait()
+        for path in self.data.rglob("*"):
+            if path.is_file():
+                with open(path, "rb") as file:
+                    os.fdatasync(file)
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        begun = time.monotonic()
+        self.start()
+        self.wait_for_answer()
+        return told(f"{self.name}, start", time.monotonic() - begun)
+
+
+class Zraft(OneNode, clusters.Zraft):
+    def __init__(self, data: pathlib.Path, keys: int) -> None:
+        super().__init__("zraft", data)
+        self.ports, self.keys = self.ports[:1], keys
+
+    def start(self) -> None:
+        clusters.Zraft.start(self)
+
+    def answers(self) -> bool:
+        return bool(clusters.is_done([clusters.BIN / "zraft", "--hosts", self.hosts(), "get", "ready"]))
+
+    def fill(self) -> None:
+        self.run(Load("get", value_bytes=VALUE_BYTES, keys=self.keys), 0.1)  # first writes each key once
+
+    def overwrite(self, puts: float, rate: float = float("inf")) -> int:
+        """Writes random keys in short bursts, and pauses to keep the rate. Returns the number of puts."""
+        done, begun = 0, time.monotonic()
+        while done < puts:
+            done += self.run(Load(value_bytes=VALUE_BYTES, keys=self.keys), 0.1 if rate < 1e9 else 0.5)["operations"]
+            time.sleep(max(0.0, begun + done * VALUE_BYTES / rate - time.monotonic()))
+        return done
+
+    def peak_memory(self) -> float:
+        """Since the start of the process, as a multiple of the keys and values."""
+        status = pathlib.Path(f"/proc/{self.pids()[0]}/status").read_text()
+        peak = int(status.partition("VmHWM:")[2].split()[0]) * 1024
+        return told("peak memory", peak / (self.keys * (KEY_BYTES + VALUE_BYTES)))
+
+    def disk_bytes_of_a_byte(self, seconds: float) -> float:
+        """The measurement begins and ends with a snapshot, so that it contains all that its puts cause."""
+        self.zraft("snapshot", "take", "kv")
+        before = clusters.written_bytes(self.data)
+        puts = self.overwrite(WRITE_RATE * seconds / VALUE_BYTES, WRITE_RATE)
+        self.zraft("snapshot", "take", "kv")
+        return told("disk bytes for each byte", (clusters.written_bytes(self.data) - before) / (puts * VALUE_BYTES))
+
+
+class Etcd(OneNode):
+    offset = 20
+
+    def __init__(self, data: pathlib.Path, program: str) -> None:
+        super().__init__("etcd", data)
+        self.program, self.url = program, f"http://127.0.0.1:{self.ports[0]}"
+
+    def start(self) -> None:
+        peer = f"http://127.0.0.1:{self.ports[1]}"
+        self.launch(self.ports[0], [self.program, "--name", "n0", "--data-dir", self.data / "n0", "--log-level",
+                                    "error", "--listen-client-urls", self.url, "--advertise-client-urls", self.url,
+                                    "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                                    "--initial-cluster", f"n0={peer}", "--quota-backend-bytes", 32 << 30])
+
+    def ready(self) -> None:
+        self.wait_for_answer()
+
+    def call(self, path: str, body: str) -> None:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"{self.url}/v3/kv/{path}", body.encode(), timeout=START_MAX) as answer:
+            answer.read()
+
+    def answers(self) -> bool:
+        try:
+            self.call("range", json.dumps({"key": base64.b64encode(b"ready").decode()}))
+        except OSError:
+            return False
+        return True
+
+    def fill(self, keys: int) -> None:
+        value = base64.b64encode(os.urandom(VALUE_BYTES)).decode()
+
+        def put_from(first: int) -> None:
+            names = (base64.b64encode(b"key%08d" % number).decode()
+                     for number in range(first, min(first + PUTS_IN_TRANSACTION, keys)))
+            puts = ",".join(f'{{"requestPut":{{"key":"{name}","value":"{value}"}}}}' for name in names)
+            self.call("txn", f'{{"success":[{puts}]}}')
+
+        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+            list(threads.map(put_from, range(0, keys, PUTS_IN_TRANSACTION)))
+
+
+def told(what: str, figure: float) -> float:
+    print(f"{what}: {figure:.2f}", file=sys.stderr, flush=True)
+    return figure
+
+
+def measure(arguments: argparse.Namespace) -> list[list[str]]:
+    keys = arguments.keys
+    with Zraft(arguments.data, keys) as large:
+        large.fill()
+        start = large.restart()
+        done = large.overwrite(keys / 4)
+        memory = large.peak_memory()
+        large.overwrite(keys - done)  # until snapshots have to write old parts again
+        large_bytes = large.disk_bytes_of_a_byte(arguments.seconds)
+        later_memory = large.peak_memory()
+        later_start = large.restart()
+    with Zraft(arguments.data, keys // 10) as small:
+        small.fill()
+        small.overwrite(keys / 10)
+        small_bytes = small.disk_bytes_of_a_byte(arguments.seconds)
+    rows = [["from the start to the first answer", f"{start:.1f} s"],
+            ["the same after as many overwrites as keys", f"{later_start:.1f} s"],
+            ["peak memory / data, after a start and a quarter as many overwrites as keys", f"{memory:.2f}"],
+            ["the same after as many overwrites as keys", f"{later_memory:.2f}"],
+            ["disk bytes for each byte, at 20 MB a second", f"{large_bytes:.2f}"],
+            ["the same with a tenth of the keys; ratio", f"{small_bytes:.2f}; {large_bytes / small_bytes:.2f}"]]
+    if arguments.no_etcd:
+        return rows
+    with Etcd(arguments.data, arguments.etcd) as etcd:
+        etcd.fill(keys)
+        theirs = etcd.restart()
+    version = clusters.output_of([arguments.etcd, "--version"]).split()[2]
+    rows.insert(1, [f"the same for etcd {version}; ratio", f"{theirs:.1f} s; {start / theirs:.2f}"])
+    return rows
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Measure one node with a large store.")
+    parser.add_argument("--keys", type=int, default=1_000_000)
+    parser.add_argument("--seconds", type=float, default=26, help="of the writes at 20 MB a second")
+    parser.add_argument("--etcd", default=str(clusters.etcd_program()), help="the program to compare with")
+    parser.add_argument("--no-etcd", action="store_true")
+    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
+    parser.add_argument("--write", action="store_true", help="update bench/results.md")
+    arguments = parser.parse_args()
+    if arguments.write and not results.wait_until_quiet():
+        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    rows = measure(arguments)
+    page = f"""{results.machine()}. One node, {arguments.keys:,} values of 4 KiB, no history in zraft. Before a start,
+the files are dropped from the page cache.
+
+{results.table(["what", "measured"], rows)}"""
+    results.report("bench/large_store.py", f"first answer after {rows[0][1]}", page, arguments.write)
+
+
+if __name__ == "__main__":
+    main()
