@@ -82,8 +82,9 @@ void limit_waste(std::vector<Run>& runs) {
     waste += run.waste;
     if (run.waste != 0) wasteful.push_back(&run);
   }
-  const auto use_of = [](const Run* run) { return run->bytes * 1024 / (run->bytes + run->waste); };
-  std::ranges::stable_sort(wasteful, {}, use_of);
+  std::ranges::sort(wasteful, {}, [](const Run* run) {
+    return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().version);
+  });
   for (Run* run : wasteful) {
     if (waste <= bytes / 2) return;
     waste -= run->waste;
@@ -146,7 +147,9 @@ std::vector<PartRecord> records_of(const VersionedMap& values) {
     return true;
   };
   values.has_history() ? values.visit_first_state(add_item) : values.visit({{}, kv::no_end}, 1, add_item);
-  std::ranges::stable_sort(records, {}, &PartRecord::version);
+  std::ranges::sort(records, [](const PartRecord& a, const PartRecord& b) {
+    return a.version != b.version ? a.version < b.version : a.item->key() < b.item->key();
+  });
   values.visit_changes(values.compacted(), [&records](const ChangeLog::Change& change) {
     records.push_back({.version = change.version, .item = change.now});
     return true;
