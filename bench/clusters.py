@@ -69,6 +69,7 @@ def written_bytes(path):
 
 class Cluster:
     offset = 0  # of its ports
+    binaries = BIN  # the directory of zraftd and zraft; a subclass can name another build
 
     def __init__(self, name, data):
         self.name, self.data, self.processes = name, data / name, []
@@ -135,14 +136,16 @@ class Cluster:
 
 class Zraft(Cluster):
     settings = ["--admin_listen", "none"]
+    # `zraft put` and the client libraries write in a session by default, and `zraft bench` only with this flag.
+    bench_flags = ["--exactly-once"]
 
     def start(self):
         for i, port in enumerate(self.ports):
-            self.launch(port, [BIN / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
+            self.launch(port, [self.binaries / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
                                self.data / f"n{i}", *self.settings])
 
     def zraft(self, *words):
-        return output_of([BIN / "zraft", "--hosts", self.hosts(), "--timeout", "60", *words])
+        return output_of([self.binaries / "zraft", "--hosts", self.hosts(), "--timeout", "60", *words])
 
     def create(self, group):
         self.zraft("create", group, *[f"n{i}@127.0.0.1:{port}" for i, port in enumerate(self.ports)])
@@ -152,9 +155,9 @@ class Zraft(Cluster):
         self.zraft("put", "ready", "1")
 
     def load_command(self, load, seconds):
-        return [BIN / "zraft", "--hosts", self.hosts(), "--output", "json", "bench", "--clients", load.clients,
-                "--connections", load.connections, "--value-bytes", load.value_bytes, "--keys", load.keys, "--seconds",
-                seconds, "--op", load.op]
+        return [self.binaries / "zraft", "--hosts", self.hosts(), "--output", "json", "bench", "--clients",
+                load.clients, "--connections", load.connections, "--value-bytes", load.value_bytes, "--keys", load.keys,
+                "--seconds", seconds, "--op", load.op, *self.bench_flags]
 
 
 class Floor(Cluster):
@@ -175,11 +178,14 @@ class Floor(Cluster):
 class Etcd(Cluster):
     offset = 20
 
+    def program(self):
+        return [etcd_program()]
+
     def start(self):
         initial = ",".join(f"n{i}=http://127.0.0.1:{port + 5}" for i, port in enumerate(self.ports))
         for i, port in enumerate(self.ports):
             mine, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 5}"
-            self.launch(port, [etcd_program(), "--name", f"n{i}", "--data-dir", self.data / f"n{i}", "--log-level",
+            self.launch(port, [*self.program(), "--name", f"n{i}", "--data-dir", self.data / f"n{i}", "--log-level",
                                "error", "--listen-client-urls", mine, "--advertise-client-urls", mine,
                                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                                "--initial-cluster", initial])
@@ -198,7 +204,7 @@ class ZraftByEtcd(Zraft):
 
     def start(self):
         for i, port in enumerate(self.ports):
-            self.launch(port, [BIN / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
+            self.launch(port, [self.binaries / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
                                self.data / f"n{i}", "--etcd_listen", f"127.0.0.1:{port + 5}", *self.settings])
 
     def endpoints(self):
@@ -307,6 +313,14 @@ func main() { etcdmain.Main(os.Args) }
                 and is_done(["go", "mod", "tidy"], cwd=place)
                 and is_done(["go", "build", "-o", "etcd", "."], cwd=place)):
             shutil.rmtree(place)
+
+
+def build_go_load(program):
+    """Builds the clients that use etcd's library for Go, and etcd."""
+    if shutil.which("go") is None:
+        fail("the client is written in Go: install Go")
+    fetch_etcd()
+    output_of(["go", "build", "-o", program, "."], cwd=ROOT / "test/etcd/load")
 
 
 def fetch_zookeeper():

@@ -12,7 +12,6 @@ import argparse
 import json
 import os
 import pathlib
-import shutil
 import statistics
 from collections import defaultdict
 
@@ -109,10 +108,7 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
-    if shutil.which("go") is None:
-        clusters.fail("the client is written in Go: install Go")
-    clusters.fetch_etcd()
-    clusters.output_of(["go", "build", "-o", PROGRAM, "."], cwd=clusters.ROOT / "test/etcd/load")
+    clusters.build_go_load(PROGRAM)
     clusters.output_of(["g++", "-std=c++20", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")

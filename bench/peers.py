@@ -176,15 +176,16 @@ def page(arguments, runs):
     loads = LOADS | (SIZES if arguments.sizes else {})
     systems = arguments.systems
     scales = f"""
-Puts of clients inside the process of the leader, each to a random group. The groups have three members where the row
-gives no number, and all members run in one process:
+Puts of clients inside the process of the leader, each to a random group, and like `Node::propose` without a session.
+The groups have three members where the row gives no number, and all members run in one process:
 
 {speeds_of_scales(runs)}
 """ if arguments.scale else ""
     return f"""{results.machine()}; {versions()}. Rounds: {arguments.rounds}, of {arguments.seconds:g} s for each load.
 
 Redis has one node, the others have three members. The floor is the limit: the same bytes on the disks of three
-replicas, without consensus. zraft-etcd is zraft with the load generator of etcd, through the API of etcd. Values have
+replicas, without consensus. zraft writes exactly once, in a session for each connection, as its clients do by default.
+zraft-etcd is zraft with the load generator of etcd, through the API of etcd. Values have
 {clusters.VALUE_BYTES} bytes where the row gives no size.
 Before the first measurement, each system was under load for {WARM_UP} s.
 

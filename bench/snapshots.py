@@ -39,14 +39,14 @@ class Nodes(bench.Zraft):
         self.zraft("put", "ready", "1")
 
     def zraft(self, *words, check=True):
-        command = [bench.BIN / "zraft", "--hosts", self.hosts(), *words]
+        command = [self.binaries / "zraft", "--hosts", self.hosts(), *words]
         return subprocess.run([str(word) for word in command], check=check, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, text=True)
 
     def put(self, keys, seconds):
-        command = [bench.BIN / "zraft", "--hosts", self.hosts(), "--output", "json", "bench", "--clients", CLIENTS,
+        command = [self.binaries / "zraft", "--hosts", self.hosts(), "--output", "json", "bench", "--clients", CLIENTS,
                    "--connections", bench.CONNECTIONS, "--value-bytes", bench.VALUE_BYTES, "--keys", keys,
-                   "--seconds", seconds, "--op", "put"]
+                   "--seconds", seconds, "--op", "put", *self.bench_flags]
         done = subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True)
         return json.loads(done.stdout)
 
