@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+#
+# Puts the load of a large Kubernetes cluster (test/etcd/load/kubernetes.go) on three members of etcd, and on three of
+# zraft with the same flags. Both get the same requests at the same times. Reports processor time, memory, disk and
+# latency, and fails if a request fails or a watch has a gap.
+#
+#   make bench-build && bench/kubernetes.py [--seconds S] [--systems LIST] [--binaries DIR] [--data DIR] [--write]
+#
+# mypy: allow-untyped-calls
+import argparse
+import json
+import os
+import pathlib
+import re
+import subprocess
+import time
+from collections.abc import Callable
+from typing import Any
+
+import clusters
+import results
+
+PROGRAM = clusters.BUILT / "go_load"
+MIB = 1 << 20
+REQUESTS = {
+    "update": "update of an object",
+    "renewal": "renewal of a small key",
+    "update_event": "from an update to its event at a watch",
+    "renewal_event": "from a renewal to its event",
+    "page": "page of a list",
+}
+COSTS = {
+    "cores": ("processor time of all members", "{:.2f} cores"),
+    "busiest_cores": ("of the busiest member", "{:.2f} cores"),
+    "client_cores": ("of the clients", "{:.2f} cores"),
+    "VmRSS": ("memory of the largest member, at the end", "{:,.0f} MiB"),
+    "RssAnon": ("the same without mapped files", "{:,.0f} MiB"),
+    "VmHWM": ("its peak, with the creation of the objects", "{:,.0f} MiB"),
+    "written": ("written to the disk by all members", "{:.1f} MiB/s"),
+    "creation": ("creation of the objects", "{:.1f} s"),
+}
+
+Figures = dict[str, float]
+
+
+class Etcd(clusters.Etcd):
+    def ready(self) -> None:
+        """The first request of the driver waits for a leader."""
+
+
+class Zraft(Etcd):
+    offset = 70
+
+    def program(self) -> list[Any]:
+        return [self.binaries / "zraftd", "etcd"]
+
+
+SYSTEMS = {"zraft": Zraft, "etcd": Etcd}
+
+
+def step(driver: subprocess.Popen[str], words: str) -> Any:
+    assert driver.stdin and driver.stdout
+    print(words, file=driver.stdin, flush=True)
+    answer = driver.stdout.readline()
+    if not answer:
+        clusters.fail(f"the step `{words}` has failed; the reason is above")
+    return json.loads(answer)
+
+
+def memory_of(pid: int) -> Figures:
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    return {name: int(size) / 1024 for name, size in re.findall(r"(?m)^(VmRSS|RssAnon|VmHWM):\s+(\d+) kB", status)}
+
+
+def measure(cluster: Etcd, seconds: int) -> Figures:
+    command = [str(PROGRAM), "kubernetes", *cluster.hosts().split(",")]
+    # With its small heap, the client would otherwise collect garbage many times a second.
+    environment = os.environ | {"GOGC": "800"}
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment) as driver:
+        begun = time.monotonic()
+        step(driver, "create")
+        figures = {"creation": time.monotonic() - begun}
+        step(driver, "watch")
+        pids = [driver.pid, *cluster.pids()]
+        cpu, written = [clusters.cpu_seconds(pid) for pid in pids], clusters.written_bytes(cluster.data)
+        begun = time.monotonic()
+        latencies = step(driver, f"run {seconds}")
+        took = time.monotonic() - begun
+        client, *members = ((clusters.cpu_seconds(pid) - before) / took for pid, before in zip(pids, cpu, strict=True))
+        figures["written"] = (clusters.written_bytes(cluster.data) - written) / took / MIB
+        figures |= max(map(memory_of, cluster.pids()), key=lambda memory: memory["VmRSS"])
+    figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client}
+    return figures | {f"{kind} {name}": value for kind, found in latencies.items() for name, value in found.items()}
+
+
+def page(seconds: int, measured: dict[str, Figures]) -> str:
+    are_compared = len(measured) == len(SYSTEMS)
+
+    def row(what: str, field: str, cell: Callable[[Figures], str]) -> list[str]:
+        ratio = [f"{measured['zraft'][field] / measured['etcd'][field]:.2f}"] if are_compared else []
+        return [what, *map(cell, measured.values()), *ratio]
+
+    def cost_row(field: str, what: str, form: str) -> list[str]:
+        return row(what, field, lambda figures: form.format(figures[field]))
+
+    def latency_row(kind: str, what: str) -> list[str]:
+        fields = [f"{kind} {name}" for name in ("p50", "p99", "max")]
+        return row(what, f"{kind} p99", lambda figures: ", ".join(f"{figures[one]:.1f}" for one in fields) + " ms")
+
+    head = ["", *measured, *(["zraft / etcd"] if are_compared else [])]
+    count = {kind: next(iter(measured.values()))[f"{kind} count"] for kind in [*REQUESTS, "list", "compaction"]}
+    version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
+    return f"""{results.machine()}; etcd {version}. {seconds} s for each system.
+
+Three members with the same flags hold 100,000 objects of 4 KiB below 20 prefixes, and 10,000 keys of 400 bytes. Each
+second, transactions update {count["update"] / seconds:,.0f} objects and renew {count["renewal"] / seconds:,.0f} small \
+keys, at all members. 1,000 watches follow the objects
+and three the small keys, with the previous values. There were {count["list"]:.0f} lists of 5,000 objects in pages of \
+500, and {count["compaction"]:.0f} compactions,
+a minute apart. No watch had a gap in {count["update_event"] + count["renewal_event"]:,.0f} events.
+
+{results.table(head, [cost_row(field, *cost) for field, cost in COSTS.items()])}
+
+Median, 99th percentile and maximum, from the time at which a request was due. The ratio is that of the 99th percentiles:
+
+{results.table(head, [latency_row(*request) for request in REQUESTS.items()])}"""
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Compare zraft with etcd under the load of a Kubernetes cluster.")
+    parser.add_argument("--seconds", type=int, default=110, help="of load for each system")
+    parser.add_argument("--systems", type=lambda text: text.split(","), default=list(SYSTEMS), help="default: both")
+    parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
+    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
+    parser.add_argument("--write", action="store_true", help="update bench/results.md")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.systems) - set(SYSTEMS):
+        parser.error(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")
+    if arguments.seconds < 5:
+        parser.error("--seconds must be at least 5, the interval of the lists")
+    Zraft.binaries = arguments.binaries
+    clusters.build_go_load(PROGRAM)
+    if arguments.write and not results.wait_until_quiet():
+        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    measured = {}
+    for name in arguments.systems:
+        with SYSTEMS[name](name, arguments.data) as cluster:
+            measured[name] = measure(cluster, arguments.seconds)
+    summary = "; ".join(f"{name}: {figures['cores']:.2f} cores, {figures['VmRSS']:,.0f} MiB, "
+                        f"p99 of an update {figures['update p99']:.1f} ms" for name, figures in measured.items())
+    results.report("bench/kubernetes.py", summary, page(arguments.seconds, measured), arguments.write)
+
+
+if __name__ == "__main__":
+    main()
