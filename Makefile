@@ -13,7 +13,7 @@ RUN ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-peers bench-micro profile test-aarch64
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -30,6 +30,7 @@ help:
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
+	@echo "make bench-all     measure all of bench/results.md again (30 minutes)"
 	@echo "make bench-peers   compare the speed with etcd, ZooKeeper, redis and the limit of the disk (10 minutes)"
 	@echo "make bench-micro   measure the processor time of the steps of a write"
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
@@ -91,6 +92,7 @@ test-etcd:
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 ifeq ($(SUITE)$(value RUN),)
+	@$(WITH_GO) go -C test/etcd/load test .
 	@$(WITH_GO) test/etcd/beside.py
 	@$(WITH_GO) test/etcd/restore.py
 	@$(WITH_GO) test/etcd/move_in.py
@@ -125,6 +127,9 @@ bench-build:
 	@tools/install_deps.sh build bench
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded
+
+bench-all: bench-build
+	@$(WITH_GO) bench/run_all.py
 
 bench-peers: bench-build
 	@bench/peers.py --sizes --scale --write

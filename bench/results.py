@@ -7,7 +7,8 @@ import pathlib
 import platform
 import time
 
-LOAD = os.getloadavg()[0]  # of other programs, before the benchmark starts
+KNOWN_LOAD = "ZRAFT_BENCH_LOAD"  # a variable of the environment: the load before a series of benchmarks (run_all.py)
+LOAD = float(os.environ.get(KNOWN_LOAD, os.getloadavg()[0]))  # of other programs, before the benchmark starts
 LOAD_MAX = 1  # above it, figures are not published
 QUIET_WAIT = 300  # seconds. The average still contains a build that has just ended
 PAGE = pathlib.Path(__file__).resolve().parent / "results.md"
@@ -16,6 +17,8 @@ PAGE = pathlib.Path(__file__).resolve().parent / "results.md"
 def wait_until_quiet():
     """Waits for the end of the load before this run, and returns whether it ended."""
     global LOAD
+    if KNOWN_LOAD in os.environ:
+        return LOAD <= LOAD_MAX
     end = time.monotonic() + QUIET_WAIT
     if os.getloadavg()[0] > LOAD_MAX:
         print(f"waiting until the load average is {LOAD_MAX}", flush=True)
