@@ -4,12 +4,13 @@
 # Installs the Debian packages for the given groups of tasks. Installs only missing packages, so a second run does
 # nothing and needs neither root nor a network.
 #
-#   tools/install_deps.sh [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
+#   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
 #     [package_test] [etcd_test] [go] [aarch64]      (no group: build)
 set -euo pipefail
 
-build=(g++ cmake ninja-build ccache libssl-dev liburing-dev libcli11-dev libbrotli-dev
-  libtomlplusplus-dev nlohmann-json3-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
+library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
+build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
+  libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
 test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
@@ -28,6 +29,7 @@ aarch64=(cmake ninja-build g++-aarch64-linux-gnu googletest qemu-user)
 wanted=()
 for group in "${@:-build}"; do
   case "$group" in
+    library) wanted+=("${library[@]}") ;;
     build) wanted+=("${build[@]}") ;;
     test) wanted+=("${test[@]}") ;;
     clang) wanted+=("${clang[@]}") ;;

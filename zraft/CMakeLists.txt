@@ -1,5 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach(layer base kv raft node session storage net machines snapshots directories roles monitoring host client backup
-        http etcd c)
+#
+# A layer comes after those that it needs. cmake/parts.cmake decides which parts this build has.
+set(layers base kv raft node session machines)
+if(zraft_has_host)
+  list(APPEND layers storage net snapshots directories roles monitoring host client c)
+endif()
+if(zraft_has_backup)
+  list(APPEND layers backup)
+endif()
+if(zraft_has_http)
+  list(APPEND layers http)
+endif()
+if(zraft_has_server)
+  list(APPEND layers etcd)
+endif()
+foreach(layer ${layers})
   add_subdirectory(${layer})
 endforeach()

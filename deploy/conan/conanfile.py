@@ -2,8 +2,9 @@
 #
 # A recipe for Conan 2 that builds this source tree. The libraries that zraft uses are Debian packages, so install them
 # first:
-#   tools/install_deps.sh build
+#   tools/install_deps.sh library
 #   conan create deploy/conan
+# With `-o "zraft/*:server=True"`, the package has the programs too. They need `tools/install_deps.sh build`.
 import os
 import re
 
@@ -18,6 +19,8 @@ class Zraft(ConanFile):
     description = "Raft library with a replicated key-value and coordination server"
     package_type = "static-library"
     settings = "os", "arch", "compiler", "build_type"
+    options = {"server": [True, False]}
+    default_options = {"server": False}
     generators = "CMakeToolchain"
 
     def tree(self):
@@ -38,7 +41,8 @@ class Zraft(ConanFile):
 
     def build(self):
         cmake = CMake(self)
-        cmake.configure(variables={"ZRAFT_TESTS": "OFF", "CMAKE_UNITY_BUILD": "ON"})
+        server = "ON" if self.options.server else "OFF"
+        cmake.configure(variables={"ZRAFT_SERVER": server, "ZRAFT_TESTS": "OFF", "CMAKE_UNITY_BUILD": "ON"})
         cmake.build()
 
     def package(self):
