@@ -5,7 +5,8 @@
 # zraft with the same flags. Both get the same requests at the same times. Reports processor time, memory, disk and
 # latency, and fails if a request fails or a watch has a gap.
 #
-#   make bench-build && bench/kubernetes.py [--seconds S] [--systems LIST] [--binaries DIR] [--data DIR] [--write]
+#   make bench-build && bench/kubernetes.py [--seconds S] [--updates N] [--systems LIST] [--binaries DIR] [--data DIR]
+#                                           [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -38,6 +39,7 @@ COSTS = {
     "RssAnon": ("the same without mapped files", "{:,.0f} MiB"),
     "VmHWM": ("its peak, with the creation of the objects", "{:,.0f} MiB"),
     "written": ("written to the disk by all members", "{:.1f} MiB/s"),
+    "took": ("until the last answer and event", "{:.1f} s"),
     "creation": ("creation of the objects", "{:.1f} s"),
 }
 
@@ -73,7 +75,7 @@ def memory_of(pid: int) -> Figures:
     return {name: int(size) / 1024 for name, size in re.findall(r"(?m)^(VmRSS|RssAnon|VmHWM):\s+(\d+) kB", status)}
 
 
-def measure(cluster: Etcd, seconds: int) -> Figures:
+def measure(cluster: Etcd, seconds: int, updates: int) -> Figures:
     command = [str(PROGRAM), "kubernetes", *cluster.hosts().split(",")]
     # With its small heap, the client would otherwise collect garbage many times a second.
     environment = os.environ | {"GOGC": "800"}
@@ -82,6 +84,7 @@ def measure(cluster: Etcd, seconds: int) -> Figures:
         step(driver, "create")
         figures = {"creation": time.monotonic() - begun}
         step(driver, "watch")
+        step(driver, f"updates {updates}")
         pids = [driver.pid, *cluster.pids()]
         cpu, written = [clusters.cpu_seconds(pid) for pid in pids], clusters.written_bytes(cluster.data)
         begun = time.monotonic()
@@ -90,7 +93,7 @@ def measure(cluster: Etcd, seconds: int) -> Figures:
         client, *members = ((clusters.cpu_seconds(pid) - before) / took for pid, before in zip(pids, cpu, strict=True))
         figures["written"] = (clusters.written_bytes(cluster.data) - written) / took / MIB
         figures |= max(map(memory_of, cluster.pids()), key=lambda memory: memory["VmRSS"])
-    figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client}
+    figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client, "took": took}
     return figures | {f"{kind} {name}": value for kind, found in latencies.items() for name, value in found.items()}
 
 
@@ -110,15 +113,16 @@ def page(seconds: int, measured: dict[str, Figures]) -> str:
 
     head = ["", *measured, *(["zraft / etcd"] if are_compared else [])]
     count = {kind: next(iter(measured.values()))[f"{kind} count"] for kind in [*REQUESTS, "list", "compaction"]}
+    updates, renewals = count["update"] / seconds, count["renewal"] / seconds
     version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
     return f"""{results.machine()}; etcd {version}. {seconds} s for each system.
 
-Three members with the same flags hold 100,000 objects of 4 KiB below 20 prefixes, and 10,000 keys of 400 bytes. Each
-second, transactions update {count["update"] / seconds:,.0f} objects and renew {count["renewal"] / seconds:,.0f} small \
-keys, at all members. 1,000 watches follow the objects
-and three the small keys, with the previous values. There were {count["list"]:.0f} lists of 5,000 objects in pages of \
-500, and {count["compaction"]:.0f} compactions,
-a minute apart. No watch had a gap in {count["update_event"] + count["renewal_event"]:,.0f} events.
+Three members with the same flags hold 100,000 objects of 4 KiB below 20 prefixes, and 10,000 keys of 400 bytes.
+In each second, transactions at all members update {updates:,.0f} objects and renew {renewals:,.0f} small keys.
+1,000 watches follow the objects, and three the small keys, with the previous values.
+Lists of 5,000 objects in pages of 500: {count["list"]:.0f}. Compactions, a minute apart: {count["compaction"]:.0f}.
+No watch had a gap in {count["update_event"] + count["renewal_event"]:,.0f} events.
+
 
 {results.table(head, [cost_row(field, *cost) for field, cost in COSTS.items()])}
 
@@ -130,6 +134,8 @@ Median, 99th percentile and maximum, from the time at which a request was due. T
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare zraft with etcd under the load of a Kubernetes cluster.")
     parser.add_argument("--seconds", type=int, default=110, help="of load for each system")
+    # Each update is 50 events. With 100 a second, three members of etcd fall behind on two cores.
+    parser.add_argument("--updates", type=int, default=20, help="of objects, in each second")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=list(SYSTEMS), help="default: both")
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
@@ -137,8 +143,8 @@ def main() -> None:
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - set(SYSTEMS):
         parser.error(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")
-    if arguments.seconds < 5:
-        parser.error("--seconds must be at least 5, the interval of the lists")
+    if arguments.seconds < 5 or arguments.updates < 1:
+        parser.error("--seconds must be at least 5, the interval of the lists, and --updates at least 1")
     Zraft.binaries = arguments.binaries
     clusters.build_go_load(PROGRAM)
     if arguments.write and not results.wait_until_quiet():
@@ -146,7 +152,7 @@ def main() -> None:
     measured = {}
     for name in arguments.systems:
         with SYSTEMS[name](name, arguments.data) as cluster:
-            measured[name] = measure(cluster, arguments.seconds)
+            measured[name] = measure(cluster, arguments.seconds, arguments.updates)
     summary = "; ".join(f"{name}: {figures['cores']:.2f} cores, {figures['VmRSS']:,.0f} MiB, "
                         f"p99 of an update {figures['update p99']:.1f} ms" for name, figures in measured.items())
     results.report("bench/kubernetes.py", summary, page(arguments.seconds, measured), arguments.write)

@@ -2,7 +2,8 @@
 //
 // The load of a large Kubernetes cluster, for bench/kubernetes.py. Each member has an API server with one connection for
 // each resource. Requests start at fixed times, whatever the earlier ones do, and their latency counts from that time.
-// So both systems get the same load, and a stall shows in all requests that it delays.
+// So both systems get the same load, and a stall shows in all requests that it delays. Above a limit of requests in
+// flight, they wait in the client, as they do in the API server.
 
 package main
 
@@ -25,8 +26,8 @@ const (
 	objectsOfResource = 5_000
 	objectSize        = 4 << 10
 	watchesOfResource = 50
-	updateInterval    = 10 * time.Millisecond // between two updates of any object
-	kubelets          = 10_000                // each has a small key
+	inFlightMax       = 600    // requests of one kind; an API server allows 200 writes by default
+	kubelets          = 10_000 // each has a small key
 	smallSize         = 400
 	renewalInterval   = 10 * time.Second // of one small key
 	listInterval      = 5 * time.Second
@@ -239,13 +240,16 @@ type schedule struct {
 }
 
 func (s *schedule) repeat(first, interval time.Duration, times *latencies, request func(turn int, due time.Time)) {
+	inFlight := make(chan struct{}, inFlightMax)
 	s.requests.Go(func() {
 		for turn, at := 0, first; at < s.length; turn, at = turn+1, at+interval {
 			due := s.begun.Add(at)
 			time.Sleep(time.Until(due))
+			inFlight <- struct{}{}
 			s.requests.Go(func() {
 				request(turn, due)
 				times.addSince(due)
+				<-inFlight
 			})
 		}
 	})
@@ -267,7 +271,12 @@ func kubernetes(endpoints []string) steps {
 		defer cancel()
 		return must(small.client(0).Get(scope, "/")).Header.Revision
 	}
+	updateInterval := time.Second // between two updates of any object
 	return steps{
+		"updates": func(perSecond int) any {
+			updateInterval = time.Second / time.Duration(perSecond)
+			return nil
+		},
 		"create": func(int) any {
 			inParallel(writers, func(writer int) {
 				for number := writer; number < len(all); number += writers {
