@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Which parts of zraft this build has, and which of them it compiles (docs/reference.md). The core needs no package. With
-# ZRAFT_SERVER, all other parts are required. Otherwise a part exists if its packages are installed, so that a program
-# needs only the packages of what it links.
+# Which parts of zraft this build has, and which of them it compiles (docs/reference.md). The core needs no package.
+# With ZRAFT_SERVER, all other parts are required. Otherwise a part exists if its packages are installed, so that a
+# program needs only the packages of what it links.
 
 # zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ...) sets zraft_has_<name>. Each header
 # stands for the Debian package after it. The property zraft_lacks_<target> lists the packages that a target lacks.
