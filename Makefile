@@ -13,7 +13,7 @@ RUN ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -22,6 +22,7 @@ help:
 	@echo "make docs          build the API reference and all pages as HTML: build/docs/html/index.html"
 	@echo "make packages      build Debian packages, and an archive for other systems: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
+	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
@@ -67,6 +68,10 @@ packages:
 test-packages: packages
 	@tools/install_deps.sh package_test
 	@test/packages_test.sh build/packages
+
+test-library:
+	@tools/install_deps.sh package_test
+	@test/library_test.sh
 
 # The other commit is built in a clone, build/upgrade.
 test-upgrade:

@@ -3,9 +3,10 @@
 #
 # Tests that another project can use the installed package. Installs it to a temporary directory, builds the examples
 # with find_package(zraft), and runs the counter (test/system/examples_test.py runs the others). Also limits the number
-# of lines of the examples. Another project uses the Raft core from the source tree. A C program is built in two ways:
-# by a project without C++, and by the compiler with pkg-config, which also links an example in C++. Also tests the man
-# pages, and the completions for bash and, if they are installed, for zsh and fish.
+# of lines of the examples. Other projects add the source tree, with few or no packages; one is the counter of
+# README.md. A C program is built in two ways: by a project without C++, and by the compiler with pkg-config, which also
+# links an example in C++. Also tests the man pages, and the completions for bash and, if they are installed, for zsh
+# and fish.
 #
 #   test/install_test.sh BUILD_DIRECTORY CXX
 set -euo pipefail
@@ -15,6 +16,7 @@ build_dir=$(cd "$1" && pwd)
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 prefix=$place/prefix
+source "$source_dir/test/readme_counter.sh"
 
 cmake --install "$build_dir" --prefix "$prefix" >"$place/install.log"
 diff <(cd "$prefix/include" && find . -type f | sed 's|^./||' | sort) \
@@ -47,7 +49,7 @@ try_example counter 60
 try_example lock 40
 try_example election 45
 
-if grep -E 'rocksdb|-luring' "$place/build/counter/build.ninja"; then
+if grep -E 'rocksdb|protobuf|nghttp2|zstd|-luring' "$place/build/counter/build.ninja"; then
   echo "install_test: a program that links zraft::host needs the libraries above" >&2
   exit 1
 fi
@@ -55,6 +57,7 @@ fi
 # The examples of earlier versions still build, and the counter still counts. A shallow clone does not have them.
 for version in ef23f4b 85c0f8c; do
   git -C "$source_dir" cat-file -e "$version^{commit}" 2>/dev/null || continue
+  ! git -C "$source_dir" diff --quiet "$version" -- examples || continue  # the same as those above
   mkdir "$place/$version"
   git -C "$source_dir" archive "$version" examples | tar x -C "$place/$version" --strip-components=1
   for example in counter election lock; do
@@ -85,12 +88,16 @@ fi
 build_against store -DCMAKE_CXX_COMPILER="$cxx"
 "$place/build/store/store" "$place/database"
 
-# The Raft core alone, from the source tree. A unity build is faster.
+# The source tree in other projects. With these options, CMake finds only what is below $sysroot.
+sysroot=$place/sysroot
+confined=("-DCMAKE_FIND_ROOT_PATH=$sysroot" -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY)
+
+# The Raft core needs no package. A unity build is faster.
 mkdir "$place/core"
 cat >"$place/core/CMakeLists.txt" <<END
 cmake_minimum_required(VERSION 3.25)
 project(core LANGUAGES CXX)
-add_subdirectory($source_dir zraft EXCLUDE_FROM_ALL)
+add_subdirectory($source_dir zraft)
 add_executable(core main.cc)
 target_link_libraries(core PRIVATE zraft::raft)
 END
@@ -98,13 +105,64 @@ cat >"$place/core/main.cc" <<'END'
 #include <zraft/raft/core.h>
 int main() { return zraft::raft::Core({.self = {1}}, {}, {}).is_leader() ? 1 : 0; }
 END
-build_against core -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_UNITY_BUILD=ON
+build_against core -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_UNITY_BUILD=ON "${confined[@]}"
 "$place/build/core/core"
 if cmake --build "$place/build/core" --target help | grep -E '^(micro|embedded|package):' ||
   grep -rl --include=cmake_install.cmake 'file(INSTALL' "$place/build/core"; then
   echo "install_test: these targets or install rules of zraft are part of the other project" >&2
   exit 1
 fi
+
+# configure_parent ARGUMENT...: prints what CMake says about the project in $parent
+parent=$place/readme
+configure_parent() { cmake -S "$parent" -B "$parent/tree" -G Ninja -DCMAKE_CXX_COMPILER="$cxx" "$@" 2>&1; }
+
+# expect_compiled TARGET FOLDERS: the folders of zraft whose sources the target compiles match this pattern
+expect_compiled() {
+  local found
+  found=$(ninja -C "$parent/tree" -t commands "$1" | sed -n "s|.* -c $parent/zraft/\(.*\)/[^/]*\$|\1|p" |
+    sed 's|^zraft/||' | sort -u | xargs)
+  # shellcheck disable=SC2053
+  [[ $found == $2 ]] || { echo "install_test: $1 of another project compiles: $found" >&2 && exit 1; }
+}
+
+# The counter of README.md. Without packages, CMake names those of the README. With them, it compiles no server.
+write_counter "$parent"
+ln -s "$source_dir" "$parent/zraft"
+packages=$(line_of_readme 'apt install' | sed 's/.* make //')
+if said=$(configure_parent "${confined[@]}") || [[ $(xargs <<<"$said") != *"install: $packages "* ]]; then
+  echo "install_test: without packages, CMake said: $said" >&2
+  exit 1
+fi
+mkdir -p "$sysroot/usr/include" "$sysroot/usr/lib"
+ln -s /usr/include/{openssl,liburing.h,nlohmann} "$sysroot/usr/include"
+ln -s "$("$cxx" -print-file-name=libssl.so)" "$("$cxx" -print-file-name=libcrypto.so)" "$sysroot/usr/lib"
+said=$(configure_parent) || { echo "$said" && exit 1; }
+libraries='base client directories host kv monitoring net node raft roles session snapshots storage'
+expect_compiled all "$libraries"
+others='#include <(rocksdb|google|nghttp2|zstd|zlib|brotli)'
+if (cd "$source_dir/zraft" && xargs grep -rE "$others" <<<"$libraries"); then
+  echo "install_test: the libraries include the headers above, of packages that README.md does not name" >&2
+  exit 1
+fi
+# To save minutes, the program links the installed libraries.
+ninja -C "$parent/tree" CMakeFiles/counter.dir/counter.cc.o
+mkdir "$parent/build"
+# shellcheck disable=SC2046  # several words
+"$cxx" "$parent/tree/CMakeFiles/counter.dir/counter.cc.o" -o "$parent/build/counter" \
+  $(pkg-config --libs "$(find "$prefix" -name zraft.pc)")
+run_counter "$parent"
+
+# Where all packages are installed, it still compiles no server, but can link RocksDB and ask for the programs.
+# A project that links no library gets the programs without asking.
+echo 'target_link_libraries(counter zraft::rocksdb zraft::backup)' >>"$parent/CMakeLists.txt"
+said=$(configure_parent -DCMAKE_FIND_ROOT_PATH=/) || { echo "$said" && exit 1; }
+expect_compiled all "backup ${libraries/kv/kv machines}"
+expect_compiled zraftd '* etcd * server *'
+expect_compiled zraft-cli '* cli *'
+sed -i /target_link_libraries/d "$parent/CMakeLists.txt"
+said=$(configure_parent) || { echo "$said" && exit 1; }
+expect_compiled all '* cli * server *'
 
 # It prints its usage without connecting, so no cluster is needed.
 expect_usage() {
@@ -177,4 +235,4 @@ if [[ -n $(type -p zsh) ]]; then
   [[ $(complete_with_zsh zraft create --back) == *--backend:Backend* ]]
   [[ $(complete_with_zsh zraft --output j) == "table json" ]]
 fi
-echo "install_test: 9 passed, 0 failed"
+echo "install_test: 11 passed, 0 failed"

@@ -4,6 +4,8 @@
 # REAL_ETCD.
 import json
 import os
+import pathlib
+import re
 import socket
 import subprocess
 import unittest
@@ -13,6 +15,7 @@ from processes import BIN, Node, SystemTest, die_with_parent, free_ports
 
 READY = "ready to serve client requests"
 REAL_ETCD = os.environ.get("REAL_ETCD")
+README = pathlib.Path(__file__).parents[2] / "README.md"
 ZRAFT = [str(BIN / "zraftd"), "etcd"]
 
 
@@ -113,6 +116,37 @@ class EtcdClusterTest(SystemTest):
         (self.place / "member/snap/db").touch()
         said = self.refuses_to_start(1, "--name=n1", "--listen=127.0.0.1:0", f"--data={self.place}")
         self.assertIn("has data of etcd", said)
+
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
+    def test_the_swap_of_the_readme(self):
+        """Stands in for apt and systemd; test/packages_test.sh installs the real packages."""
+        members = self.cluster(3)
+        for member in members:
+            member.program = [REAL_ETCD]
+        self.start_all(members)
+        members[0].ask("put", "a", "1")
+        before = members[0].ask("get", "a")["kvs"]
+        block = re.search(r"If you run etcd.*?\n\n(.*?)\n\n", README.read_text(), re.DOTALL)[1]
+        environment = os.environ | {"ETCDCTL_ENDPOINTS": members[0].url}
+        for command in (line.partition("#")[0].strip() for line in block.splitlines()):
+            if command.startswith("make packages && apt install "):
+                for member in members:
+                    member.program = ZRAFT
+            elif command == "systemctl restart etcd":
+                for member in members:
+                    member.stop()
+                    member.start()
+                for member in members:
+                    member.says(READY)
+            else:
+                said = subprocess.check_output(
+                    command.split(), cwd=self.place, env=environment, text=True, timeout=wait.PATIENCE
+                )
+        self.assertTrue((self.place / "before.db").exists())
+        for member in members:
+            self.assertIn(member.url, said)
+            self.assertTrue((member.data / "member/zraft").is_dir())
+            self.assertEqual(member.ask("get", "a")["kvs"], before)
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_zraft_takes_over_from_members_that_differ_and_only_once(self):
