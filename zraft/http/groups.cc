@@ -26,7 +26,7 @@ bool belongs_to(const kv::Answer& answer, const kv::Query& query) {
 
 // --- one group ---
 
-GroupRequests::Group(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
+GroupRequests::GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
     : loop_(loop),
       random_(random),
       client_(loop, network, settings, random_.fork()),

@@ -126,7 +126,7 @@ std::uint64_t CowMap::Item::digest() const {
   const std::uint64_t of_text = is_borrowed_ ? mix_some(version_, key(), value())
                                              : mix_some(version_, {text(), std::size_t{key_size_} + value_size_});
   const std::uint64_t digest = mix(mix(of_text, key_size_), owner());
-  return created() == version_ && writes() == 1 ? digest : mix(mix(digest, created()), writes());
+  return create_revision() == version_ && writes() == 1 ? digest : mix(mix(digest, create_revision()), writes());
 }
 
 void CowMap::Item::hold(const Item* item) { item->holders_.fetch_add(1, std::memory_order_relaxed); }

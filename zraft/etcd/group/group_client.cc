@@ -45,7 +45,7 @@ Error caller_has_left() { return {Code::cancelled, "the client has left before t
 
 }  // namespace
 
-GroupClient::Group(node::Loop& loop, node::Network& network, Options options, Random random)
+GroupClient::GroupClient(node::Loop& loop, node::Network& network, Options options, Random random)
     : loop_(loop),
       options_(std::move(options)),
       client_(loop, network,
