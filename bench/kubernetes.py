@@ -126,7 +126,7 @@ No watch had a gap in {count["update_event"] + count["renewal_event"]:,.0f} even
 
 {results.table(head, [cost_row(field, *cost) for field, cost in COSTS.items()])}
 
-Median, 99th percentile and maximum, from the time at which a request was due. The ratio is that of the 99th percentiles:
+Median, 99th percentile and maximum, from the time at which a request was due. The ratio compares the 99th percentiles:
 
 {results.table(head, [latency_row(*request) for request in REQUESTS.items()])}"""
 
