@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The load of a large Kubernetes cluster, for bench/kubernetes.py. Each member has an API server with one connection for
-// each resource. Requests start at fixed times, whatever the earlier ones do, and their latency counts from that time.
-// So both systems get the same load, and a stall shows in all requests that it delays. Above a limit of requests in
-// flight, they wait in the client, as they do in the API server.
+// The load of a large Kubernetes cluster, for bench/kubernetes.py. Each member has an API server with one connection
+// for each resource. Requests start at fixed times, whatever the earlier ones do, and their latency counts from that
+// time. So both systems get the same load, and a stall shows in all requests that it delays. Above a limit of requests
+// in flight, they wait in the client, as they do in the API server.
 
 package main
 

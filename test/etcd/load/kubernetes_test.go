@@ -11,7 +11,8 @@ func TestOnlyTheWritesInTheirOrderAreNoGap(t *testing.T) {
 		t.Error(err)
 	}
 	for fault, seen := range map[string][]change{
-		"lost": {a, c}, "last lost": {a, b}, "repeated": {a, b, c, c}, "reordered": {a, c, b}, "other key": {a, {5, "x"}, c},
+		"lost": {a, c}, "last lost": {a, b}, "repeated": {a, b, c, c}, "reordered": {a, c, b},
+		"other key": {a, {5, "x"}, c},
 	} {
 		if gapBetween(written, seen) == nil {
 			t.Errorf("not found: %s", fault)
