@@ -32,8 +32,7 @@ run_counter() (
     eval "$start" >&3
     found=$(timeout 90 head -n 3 <&3 | sort | xargs) || true
     # shellcheck disable=SC2046  # several words
-    kill -KILL $(jobs -p) || true
-    wait 2>/dev/null
+    { kill -KILL $(jobs -p) || true; wait; } 2>/dev/null
     [[ $found == "$expected" ]] || { echo "the counter of README.md printed '$found', not '$expected'" >&2 && exit 1; }
   done
 )
