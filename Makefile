@@ -13,7 +13,7 @@ RUN ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-peers bench-micro profile test-aarch64
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -22,6 +22,7 @@ help:
 	@echo "make docs          build the API reference and all pages as HTML: build/docs/html/index.html"
 	@echo "make packages      build Debian packages, and an archive for other systems: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
+	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
@@ -30,6 +31,7 @@ help:
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
+	@echo "make bench-all     measure all of bench/results.md again (30 minutes)"
 	@echo "make bench-peers   compare the speed with etcd, ZooKeeper, redis and the limit of the disk (10 minutes)"
 	@echo "make bench-micro   measure the processor time of the steps of a write"
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
@@ -67,6 +69,10 @@ test-packages: packages
 	@tools/install_deps.sh package_test
 	@test/packages_test.sh build/packages
 
+test-library:
+	@tools/install_deps.sh package_test
+	@test/library_test.sh
+
 # The other commit is built in a clone, build/upgrade.
 test-upgrade:
 	@test -n "$(FROM)" || { echo "test-upgrade: name another commit: make test-upgrade FROM=COMMIT" >&2; exit 2; }
@@ -91,6 +97,7 @@ test-etcd:
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 ifeq ($(SUITE)$(value RUN),)
+	@$(WITH_GO) go -C test/etcd/load test .
 	@$(WITH_GO) test/etcd/beside.py
 	@$(WITH_GO) test/etcd/restore.py
 	@$(WITH_GO) test/etcd/move_in.py
@@ -125,6 +132,9 @@ bench-build:
 	@tools/install_deps.sh build bench
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded
+
+bench-all: bench-build
+	@$(WITH_GO) bench/run_all.py
 
 bench-peers: bench-build
 	@bench/peers.py --sizes --scale --write
