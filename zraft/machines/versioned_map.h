@@ -1,9 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The keys of the backend `memory`, and since begin_history() also their earlier versions: reads at a revision, and all
-// changes since one. Old versions are chained at their items, and the log of changes owns them (change_log.h), so a
-// write costs about the same with and without a history. Deleted keys are in a map of their own until their deletion is
-// compacted.
+// The keys of the backend `memory`, and since begin_history() also their earlier versions. Each write makes a revision:
+//
+//   revision  write     find("a", revision)                               the items of "a", newest first
+//   2         put a=x   x, create_revision 2, mod_revision 2, writes 1    x@2
+//   3         put b=y   the same                                          x@2
+//   4         put a=z   z, create_revision 2, mod_revision 4, writes 2    z@4 -> x@2
+//   5         delete a  nothing                                           deleted@5 -> z@4 -> x@2
+//   6         put a=w   w, create_revision 6, mod_revision 6, writes 1    w@6 -> deleted@5 -> z@4 -> x@2
+//
+// A read at revision 3 follows the chain from w@6 to the first item that is not newer, x@2. A watch from revision 4
+// gets the changes 4, 5 and 6 from the log of changes (change_log.h), which also owns the old items. compact(4) frees
+// x@2 and ends reads before revision 4; z@4 stays, because it is the value at that revision. Between 5 and 6, "a" is in
+// a second map, of deleted keys. So a write costs about the same with and without a history.
 //
 // After a compaction, memory is freed in small steps with the next entries. Laws:
 //   1. Revisions from compacted() on can be read. Nothing outside this class depends on older ones, or on how much of

@@ -99,8 +99,8 @@ void PagedReads::resume() {
 }
 
 void PagedReads::start(QueuedRead waiting) {
-  auto then = [this, life = lifetime_.watch(),
-               done = std::move(waiting.then)](std::expected<kv::RevisionAnswer, Status> answer) mutable {
+  GroupClient::Then<kv::RevisionAnswer> then = [this, life = lifetime_.watch(),
+                                                done = std::move(waiting.then)](auto answer) mutable {
     if (life.is_over()) return;
     --in_flight_;
     done(page_of(std::move(answer)));
