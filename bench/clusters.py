@@ -315,6 +315,19 @@ func main() { etcdmain.Main(os.Args) }
             shutil.rmtree(place)
 
 
+def programs_of(commit):
+    """Builds zraftd and zraft of an earlier commit, once. Returns their directory."""
+    clone = BUILT / commit
+    if not clone.exists():
+        output_of(["git", "clone", "--quiet", "--shared", ROOT, clone])
+        output_of(["git", "checkout", "--quiet", commit], cwd=clone)
+    programs = clone / "build/release/bin"
+    if not all((programs / name).exists() for name in ("zraftd", "zraft")):
+        output_of(["cmake", "--preset", "release", "-DZRAFT_TESTS=OFF"], cwd=clone)
+        output_of(["cmake", "--build", "--preset", "release", "--target", "zraftd", "zraft-cli"], cwd=clone)
+    return programs
+
+
 def build_go_load(program):
     """Builds the clients that use etcd's library for Go, and etcd."""
     if shutil.which("go") is None:

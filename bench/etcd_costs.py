@@ -5,7 +5,7 @@
 # depend on other work on the machine. Then measures processor time and rates, in interleaved rounds with etcd and with
 # an earlier build.
 #
-#   make bench-build && bench/etcd_costs.py --old DIR [--only copies|instructions|time] [--data DIR] [--write]
+#   make bench-build && bench/etcd_costs.py [--old DIR] [--only copies|instructions|time] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -40,7 +40,7 @@ class Nodes(clusters.ZraftByEtcd):
 
     def __init__(self, programs: pathlib.Path, data: pathlib.Path, members: int = 3) -> None:
         super().__init__("etcd_costs", data)
-        self.programs = programs
+        self.binaries = programs
         self.ports: list[int] = self.ports[:members]
 
     def wrapper(self, port: int) -> list[str]:
@@ -48,12 +48,9 @@ class Nodes(clusters.ZraftByEtcd):
 
     def start(self) -> None:
         for number, port in enumerate(self.ports):
-            self.launch(port, [*self.wrapper(port), self.programs / "zraftd", "--name", f"n{number}", "--listen",
+            self.launch(port, [*self.wrapper(port), self.binaries / "zraftd", "--name", f"n{number}", "--listen",
                                f"127.0.0.1:{port}", "--data", self.data / f"n{number}", "--etcd_listen",
                                f"127.0.0.1:{port + 5}", *self.settings])
-
-    def zraft(self, *words: str) -> str:
-        return str(clusters.output_of([self.programs / "zraft", "--hosts", self.hosts(), "--timeout", "60", *words]))
 
     def leader(self) -> int:
         found = re.search(r'"leader": ?"n\d@127.0.0.1:(\d+)"', self.zraft("--output", "json", "status"))
@@ -63,9 +60,8 @@ class Nodes(clusters.ZraftByEtcd):
         return str(super().endpoints()) if self.is_spread else f"127.0.0.1:{self.leader() + 5}"
 
     def load_command(self, load: Load, seconds: float) -> list[object]:
-        if not self.is_native:
-            return list(super().load_command(load, seconds))
-        return [self.programs / "zraft", *clusters.Zraft.load_command(self, load, seconds)[1:]]
+        protocol = clusters.Zraft if self.is_native else clusters.ZraftByEtcd
+        return list(protocol.load_command(self, load, seconds))
 
 
 class CountedCopies(Nodes):
@@ -100,9 +96,8 @@ class CountedInstructions(Nodes):
 
     def instructions(self, load: Load, keep: pathlib.Path | None) -> float:
         self.run(dataclasses.replace(load, op="put"), WARM_UP)
-        self.run(load, 1)
         self.control("--zero")
-        operations = self.run(load, 5)["operations"]
+        operations = self.run(load, 4)["operations"]
         self.control("--dump")
         total = 0
         for dump in self.data.glob("counts.*.*"):
@@ -172,7 +167,7 @@ def count_rows(what: str, form: str, new: dict[str, float], old: dict[str, float
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Count what a request through the etcd port costs.")
-    parser.add_argument("--old", type=pathlib.Path, required=True, help="folder with the programs of f0706b5")
+    parser.add_argument("--old", type=pathlib.Path, help="folder with the programs of f0706b5; default: build them")
     parser.add_argument("--new", type=pathlib.Path, default=clusters.BIN)
     parser.add_argument("--only", choices=["copies", "instructions", "time"])
     parser.add_argument("--rounds", type=int, default=3)
@@ -187,6 +182,7 @@ def main() -> None:
     cxx = ["g++", "-std=c++20", "-O2", "-o"]
     clusters.output_of([*cxx, clusters.BUILT / "etcd_load", clusters.DRIVERS / "etcd_load.cc", "-lnghttp2"])
     clusters.output_of([*cxx, COUNTER, "-shared", "-fPIC", "-fno-builtin", clusters.DRIVERS / "copy_counter.cc"])
+    arguments.old = arguments.old or clusters.programs_of("f0706b5")
     new, old, data = arguments.new, arguments.old, arguments.data
     rows = []
     if arguments.only in (None, "copies"):
@@ -199,7 +195,7 @@ def main() -> None:
         if arguments.write and not results.wait_until_quiet():
             clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or leave out --write")
         rows += time_rows(arguments)
-    text = f"""{results.machine()}. 64 clients with a connection each.
+    text = f"""{results.machine()}. 64 clients with a connection each. Native puts are in a session.
 
 Copies are the bytes that `memcpy` and `memmove` move in one node, for a value of 4 KiB. Instructions are those of three
 members in user space (callgrind), for 256 bytes, with the clients at the leader. Rates and processor time of three

@@ -24,6 +24,7 @@ COMMANDS = {
     "bench/many_keys.py --keys 1000000": "bench/many_keys.py --keys 1000000 --rounds 2",
     "bench/etcd_client.py": "bench/etcd_client.py --seconds 3",
     "bench/kubernetes.py": "bench/kubernetes.py",
+    "bench/etcd_costs.py": "bench/etcd_costs.py",
 }
 
 

@@ -91,6 +91,7 @@ std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
 struct FrontEnd::World {
   [[nodiscard]] Result<> open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                     Methods methods);
+  void connect_group(const Options& options, host::EmbeddedHost& host);
   [[nodiscard]] Result<> prepare_logins(const AuthSettings& settings);
 
   std::unique_ptr<net::EventLoop> loop;
@@ -138,6 +139,34 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   if (!opened) return fail(opened);
   metrics_port = std::move(*opened);
   return {};
+}
+
+void FrontEnd::World::connect_group(const Options& options, host::EmbeddedHost& host) {
+  network = std::make_unique<host::EmbeddedNetwork>(host, *loop);
+  access = std::make_unique<host::EmbeddedAccess>(host, *loop);
+  const auto authorise = [this](const node::Principal& client, std::string from, net::RequestBody request,
+                                std::move_only_function<void(Result<GroupClient::Audited>)> then) {
+    access->check(client, std::move(from), std::move(request),
+                  [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
+                    then(may ? Result<GroupClient::Audited>(std::move(may->audited)) : fail(may));
+                  });
+  };
+  const auto allows_all_keys = [this, name = options.group] { return access->allows_all_keys(name); };
+  const auto identify = [this](const Answers& call) { return credentials->caller_of(call); };
+  group =
+      std::make_unique<GroupClient>(*loop, *network,
+                                    GroupClient::Options{.own_address = host.address(),
+                                                         .name = options.group,
+                                                         .tls = host.tls(),
+                                                         .raises_alarm = options.cluster.quota_bytes != 0,
+                                                         .needs_own_member = !options.cluster.initial_cluster.empty(),
+                                                         .authorise = authorise,
+                                                         .allows_all_keys = allows_all_keys,
+                                                         .identify = identify},
+                                    Random(net::seed_of_the_system()));
+  network->set_own([this](const std::string& address) {
+    return group->has_member() && group->member().peer.ends_with("@" + address);
+  });
 }
 
 // Logins get a quarter of the processors, from one to eight threads.
@@ -190,35 +219,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   world->loop = std::move(*loop);
-  world->network = std::make_unique<host::EmbeddedNetwork>(host, *world->loop);
-
-  world->access = std::make_unique<host::EmbeddedAccess>(host, *world->loop);
-  const auto authorise = [&access = *world->access](const node::Principal& client, std::string from,
-                                                    net::RequestBody request,
-                                                    std::move_only_function<void(Result<GroupClient::Audited>)> then) {
-    access.check(client, std::move(from), std::move(request),
-                 [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
-                   then(may ? Result<GroupClient::Audited>(std::move(may->audited)) : fail(may));
-                 });
-  };
-  const auto allows_all_keys = [&access = *world->access, group = options.group] {
-    return access.allows_all_keys(group);
-  };
-  const auto identify = [&all = *world](const Answers& call) { return all.credentials->caller_of(call); };
-  world->group =
-      std::make_unique<GroupClient>(*world->loop, *world->network,
-                                    GroupClient::Options{.own_address = host.address(),
-                                                         .name = options.group,
-                                                         .tls = host.tls(),
-                                                         .raises_alarm = options.cluster.quota_bytes != 0,
-                                                         .needs_own_member = !options.cluster.initial_cluster.empty(),
-                                                         .authorise = authorise,
-                                                         .allows_all_keys = allows_all_keys,
-                                                         .identify = identify},
-                                    Random(net::seed_of_the_system()));
-  world->network->set_own([&group = *world->group](const std::string& address) {
-    return group.has_member() && group.member().peer.ends_with("@" + address);
-  });
+  world->connect_group(options, host);
   if (const Result<> prepared = world->prepare_logins(options.auth); !prepared) return fail(prepared);
   world->reads = std::make_unique<PagedReads>(*world->group);
   world->watches = std::make_unique<WatchHub>(*world->group, WatchHubOptions{.log = options.log});
