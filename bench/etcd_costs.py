@@ -9,12 +9,12 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import dataclasses
 import http.client
 import json
 import os
 import pathlib
 import re
+import shutil
 import statistics
 import subprocess
 import sys
@@ -86,7 +86,9 @@ class CountedCopies(Nodes):
 
 
 class CountedInstructions(Nodes):
-    settings = [*Nodes.settings, "--election_timeout", "3000"]  # callgrind makes the nodes 50 times slower
+    def start(self) -> None:
+        self.settings: list[str] = [*self.settings, "--election_timeout", "3000"]  # callgrind is 50 times slower
+        super().start()
 
     def wrapper(self, port: int) -> list[str]:
         return ["valgrind", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={self.data}/counts.%p"]
@@ -95,15 +97,15 @@ class CountedInstructions(Nodes):
         clusters.output_of(["callgrind_control", option, *self.pids()], stderr=subprocess.DEVNULL)
 
     def instructions(self, load: Load, keep: pathlib.Path | None) -> float:
-        self.run(dataclasses.replace(load, op="put"), WARM_UP)
         self.control("--zero")
-        operations = self.run(load, 4)["operations"]
+        operations = self.run(load, 5)["operations"]
         self.control("--dump")
         total = 0
         for dump in self.data.glob("counts.*.*"):
-            total += sum(map(int, re.findall(r"^totals: (\d+)", dump.read_text(), re.M)))
-            name = f"{'native' if self.is_native else 'etcd'}-{load.op}-{operations}-{dump.name}"
-            dump.replace(keep / name) if keep else dump.unlink()
+            total += sum(map(int, re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)))
+            if keep:
+                shutil.copy(dump, keep / f"{load.op}-{operations}-{dump.name}")
+            dump.unlink()
         return float(total / operations)
 
 
@@ -121,13 +123,9 @@ def count_copies(programs: pathlib.Path, data: pathlib.Path) -> dict[str, float]
 
 
 def count_instructions(programs: pathlib.Path, data: pathlib.Path, keep: pathlib.Path | None) -> dict[str, float]:
-    found = {}
     with CountedInstructions(programs, data) as nodes:
-        for nodes.is_native in (True, False):
-            for load in (PUT, GET):
-                name = f"native {load.op}" if nodes.is_native else f"{load.op} of etcd"
-                found[name] = nodes.instructions(load, keep)
-    return found
+        nodes.run(PUT, 3 * WARM_UP)  # writes most keys
+        return {f"{load.op} of etcd": nodes.instructions(load, keep) for load in (PUT, GET)}
 
 
 def measure_time(programs: pathlib.Path, data: pathlib.Path, seconds: float) -> dict[str, float]:

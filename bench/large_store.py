@@ -178,11 +178,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Measure one node with a large store.")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--seconds", type=float, default=26, help="of the writes at 20 MB a second")
-    parser.add_argument("--etcd", default=str(clusters.etcd_program()), help="the program to compare with")
+    parser.add_argument("--etcd", help="the program to compare with; default: build it")
     parser.add_argument("--no-etcd", action="store_true")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    if not arguments.etcd and not arguments.no_etcd:
+        clusters.fetch_etcd()
+        arguments.etcd = str(clusters.etcd_program())
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
     rows = measure(arguments)

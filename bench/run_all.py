@@ -25,6 +25,8 @@ COMMANDS = {
     "bench/etcd_client.py": "bench/etcd_client.py --seconds 3",
     "bench/kubernetes.py": "bench/kubernetes.py",
     "bench/etcd_costs.py": "bench/etcd_costs.py",
+    "bench/snapshot_costs.py": "bench/snapshot_costs.py",
+    "bench/large_store.py": "bench/large_store.py",
 }
 
 

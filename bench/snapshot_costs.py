@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Measures what snapshots cost the writes of three members: the disk bytes that a history adds, and the slowest puts
-# while snapshots are written. With --old, the latencies are compared with another build, in interleaved rounds.
+# while snapshots are written. The latencies are compared with 85c0f8c, in interleaved rounds.
 #
 #   bench/snapshot_costs.py [--old DIR] [--rounds N] [--seconds S] [--data DIR] [--write]
 #
@@ -85,10 +85,9 @@ def run_with_snapshots(nodes: Nodes, load: Load, seconds: float) -> Figures:
 
 
 def latency_table(arguments: argparse.Namespace) -> str:
-    builds = {"this build": (clusters.BIN, clusters.BIN)}
-    if arguments.old is not None:
-        builds["this build, a group of the old version"] = (clusters.BIN, arguments.old)
-        builds[arguments.old.name] = (arguments.old, arguments.old)
+    builds = {"this build": (clusters.BIN, clusters.BIN),
+              "this build, a group of the old version": (clusters.BIN, arguments.old),
+              "85c0f8c": (arguments.old, arguments.old)}
     measured: dict[tuple[str, str], list[Figures]] = defaultdict(list)
     for _ in range(arguments.rounds):
         for build, (server, client) in builds.items():
@@ -109,12 +108,13 @@ def latency_table(arguments: argparse.Namespace) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Measure what snapshots cost the writes of three members.")
-    parser.add_argument("--old", type=pathlib.Path, help="directory with zraftd and zraft of another build")
+    parser.add_argument("--old", type=pathlib.Path, help="folder with the programs of 85c0f8c; default: build them")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3, help="of each measurement of latencies")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    arguments.old = arguments.old or clusters.programs_of("85c0f8c")
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
     history, ratio = history_table(arguments)

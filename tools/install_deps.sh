@@ -20,7 +20,7 @@ packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
-bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace)
+bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)
