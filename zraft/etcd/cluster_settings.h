@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a node finds its place in the group `kv` without a command of an operator, in the terms of etcd.
+// The settings, in etcd's terms, with which a node founds or joins the group `kv` without an operator's command.
 #pragma once
 
 #include <cstddef>
@@ -19,10 +19,10 @@ struct ClusterSettings {
   // "NAME=URL,NAME=URL". A name may occur with several URLs. Empty: the node forms and joins no group by itself.
   std::string initial_cluster = {};
   State initial_state = State::fresh;          // existing: a node without data never founds the group
-  std::string initial_token = "etcd-cluster";  // the ids of the first members and of the cluster follow from it
-  std::string member_name = {};                // in initial_cluster and in the list of members; empty: that of the node
-  std::vector<std::string> peer_urls = {};     // of this node; empty: those that initial_cluster has for its name
-  std::vector<std::string> client_urls = {};   // of this node, for the list of members; empty: the open addresses
+  std::string initial_token = "etcd-cluster";  // seeds the ids of the first members and of the cluster
+  std::string member_name = {};                // this member's name, also in initial_cluster; empty: the node's name
+  std::vector<std::string> peer_urls = {};     // this node's peer URLs; empty: taken from initial_cluster
+  std::vector<std::string> client_urls = {};   // this node's advertised client URLs; empty: the open addresses
 
   // The folder `member` of a stopped etcd, whose data the group begins with. Empty: none.
   std::string etcd_data = {};
@@ -30,9 +30,9 @@ struct ClusterSettings {
 
   bool is_forced_alone = false;                 // at its start, this node removes all other members
   bool has_strict_changes = true;               // refuses changes of members after which no majority would run
-  std::size_t learners_max = 1;                 // that clients of etcd can add
-  std::uint64_t quota_bytes = 0;                // of the store, with an alarm above it; 0: not chosen
-  std::optional<kv::Retention> retention = {};  // of the store; none: not chosen
+  std::size_t learners_max = 1;                 // limit for learners that clients of etcd add
+  std::uint64_t quota_bytes = 0;                // the store's quota, with an alarm above it; 0: not chosen
+  std::optional<kv::Retention> retention = {};  // the store's retention; no value: not chosen
 };
 
 }  // namespace zraft::etcd

@@ -16,9 +16,9 @@ namespace zraft::kv {
 
 class AccountTable {
  public:
-  // The same at all members, or their answers would differ.
+  // These limits must be equal at all members, or their answers would differ.
   static constexpr std::size_t name_bytes_max = 1'000;
-  static constexpr std::size_t bytes_max = std::size_t{16} << 20;  // encoded
+  static constexpr std::size_t bytes_max = std::size_t{16} << 20;  // limit of the encoded accounts
 
   // Sorts the lists. Returns nothing if a name occurs twice, or a limit is exceeded.
   [[nodiscard]] static std::optional<AccountTable> of(Accounts accounts);
@@ -31,8 +31,8 @@ class AccountTable {
 
   // Whether the roles of the user together cover all these keys.
   [[nodiscard]] bool allows(BytesView user, const KeyUse& use) const;
-  // The first key after `key` that they do not cover; `no_end`: there is none. Nothing: they do not cover `key`.
-  // Valid until the next call.
+  // Returns the first key after `key` that the user's roles do not cover (`no_end` if there is no such key), or
+  // nothing if the roles do not cover `key`. The view is valid until the next call.
   [[nodiscard]] std::optional<BytesView> covered_until(const User& user, BytesView key, bool is_write) const;
 
   // After a denial, nothing has changed.
@@ -65,7 +65,7 @@ class AccountTable {
 
   Accounts accounts_;
   std::size_t bytes_ = 0;
-  // For each list of roles that was needed since the last change. So a check is one search, however many there are.
+  // Cache by list of roles, cleared by each change. A check is one search, however many roles a user has.
   mutable std::map<std::vector<Bytes>, std::shared_ptr<const Coverage>> coverages_;
   mutable std::map<Bytes, std::shared_ptr<const Coverage>> coverages_by_user_;
   mutable std::size_t coverage_bytes_ = 0;

@@ -23,8 +23,8 @@
 
 namespace zraft::kv {
 
-constexpr std::uint16_t version_of_accounts = 9;  // of a group
-constexpr BytesView root_name = "root";           // of a user, and of the role that allows everything
+constexpr std::uint16_t version_of_accounts = 9;  // the first group version with accounts
+constexpr BytesView root_name = "root";           // names the root user, and the role that allows everything
 
 struct Permission {
   enum class Type : std::uint8_t { read, write, read_write, last = read_write };
@@ -47,10 +47,10 @@ struct User {
   friend bool operator==(const User&, const User&) = default;
 };
 struct Accounts {
-  bool is_on = false;            // authentication
+  bool is_on = false;            // authentication is enabled
   std::uint64_t revision = 1;    // etcd's revision of the rights, which does not count `auth enable`
   std::uint64_t changes = 0;     // counts every change
-  std::vector<User> users = {};  // both are sorted by name
+  std::vector<User> users = {};  // users and roles are sorted by name
   std::vector<Role> roles = {};
   static void list(auto& self, auto& fields) {
     fields(self.is_on, self.revision, self.changes, self.users, self.roles);
@@ -75,11 +75,11 @@ enum class Denial : std::uint8_t {
   permission_not_granted,
   no_root_user,
   no_root_role,
-  invalid_change,  // it takes away root, or has an empty range
-  too_large,       // a name, or the accounts
+  invalid_change,  // the change would remove root, or has an empty key range
+  too_large,       // a name or the accounts would exceed their size limit
   last = too_large,
 };
-// For zraft's own clients.
+// Translates a denial into an error for zraft's own clients.
 [[nodiscard]] Error error_of(Denial why);
 
 // --- callers ---
@@ -87,15 +87,15 @@ enum class Denial : std::uint8_t {
 struct Caller {
   enum class Kind : std::uint8_t {
     nobody,
-    node,     // for its own work. It may do everything
+    node,     // a node that does its own work; may do everything
     user,     // a node has verified a certificate or a JWT
     token,    // a simple token, which the store looks up
     invalid,  // a token that proves nothing
     last = invalid,
   };
   Kind kind = Kind::nobody;
-  Bytes name = {};                             // of the user, or the SHA-256 of the token
-  std::optional<std::uint64_t> revision = {};  // of the rights in a JWT. After their next change, it opens no key
+  Bytes name = {};                             // the user's name, or the SHA-256 of the token
+  std::optional<std::uint64_t> revision = {};  // the rights revision in a JWT; a stale one gives access to no key
   static void list(auto& self, auto& fields) { fields(self.kind, self.name, self.revision); }
   friend bool operator==(const Caller&, const Caller&) = default;
 };
@@ -175,11 +175,11 @@ struct ChangeAccounts {
   friend bool operator==(const ChangeAccounts&, const ChangeAccounts&) = default;
 };
 
-// A node has found that a password has this hash. The store refuses if the user has got another one meanwhile.
+// A node has verified a password against `hash`. The store refuses the login if the user's hash has changed since.
 struct LogIn {
   Bytes user = {};
   Bytes hash = {};
-  Bytes token = {};  // its SHA-256. Empty: the client gets a JWT, which the store need not know
+  Bytes token = {};  // SHA-256 of the new token. Empty: the client gets a JWT, which the store need not know
   Duration lifetime = {};
   static void list(auto& self, auto& fields) { fields(self.user, self.hash, self.token, self.lifetime); }
   friend bool operator==(const LogIn&, const LogIn&) = default;
@@ -197,9 +197,9 @@ struct RenewTokens {
 struct ReadAccounts {
   enum class Part : std::uint8_t {
     all,
-    names,     // of all users and roles
-    user,      // with the roles, and without the hash
-    password,  // the user with the hash
+    names,     // only the names of all users and roles
+    user,      // one user with its roles, without the password hash
+    password,  // one user with its password hash
     role,
     last = role,
   };
@@ -223,12 +223,12 @@ struct LeaseUse {
   static void list(auto& self, auto& fields) { fields(self.lease, self.is_write); }
   friend bool operator==(const LeaseUse&, const LeaseUse&) = default;
 };
-// What a message needs of its caller (needs.h). As a query, it asks whether the caller has that.
+// The rights that a message requires (needs.h). Sent as a query, Needs asks whether the caller has these rights.
 struct Needs {
   enum class Rank : std::uint8_t {
     anybody,
     user,
-    current_user,  // whose JWT has the newest revision of the rights
+    current_user,  // a user whose JWT, if any, has the newest revision of the rights
     root,
     last = root,
   };

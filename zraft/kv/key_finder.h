@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The keys that the messages of the key-value store touch. An invalid message counts as one for all keys.
+// Finds the keys that a message of the key-value store touches. An invalid message counts as touching all keys.
 #pragma once
 
 #include "zraft/base/key_access.h"

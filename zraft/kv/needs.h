@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What each message of the store needs of its caller. etcd's permissions (account_table.h) and zraft's roles
-// (key_finder.h) are both held against this one list.
+// The rights that each message of the store requires of its caller. etcd's permissions (account_table.h) and zraft's
+// roles (key_finder.h) are both checked against this list.
 #pragma once
 
 #include "zraft/kv/messages.h"

@@ -53,20 +53,20 @@ constexpr std::uint64_t version_of(Revision revision) { return static_cast<std::
 // The index of the log entry that granted or renewed a lease. A renewal makes no revision.
 using Renewal = std::int64_t;
 
-// Versions of a group.
+// The group versions that introduced each feature.
 constexpr std::uint16_t version_of_revisions = 5;
-constexpr std::uint16_t version_of_own_leases = 6;  // a negative id owns other keys than its twin
+constexpr std::uint16_t version_of_own_leases = 6;  // leases whose ids differ only in the sign bit own separate keys
 constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
 constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and a retention
-constexpr std::uint16_t version_of_alarms = 8;      // SetAlarm
+constexpr std::uint16_t version_of_alarms = 8;      // the store accepts SetAlarm
 
 // A key as it was at some revision.
 struct MvccKeyValue {
   Bytes key = {};
   Bytes value = {};
-  Revision create_revision = 0;  // since when the key exists
-  Revision mod_revision = 0;     // of its last write
-  std::int64_t writes = 0;       // since it was created
+  Revision create_revision = 0;  // the revision that created the key
+  Revision mod_revision = 0;     // the revision of the key's last write
+  std::int64_t writes = 0;       // number of writes since the key was created
   std::uint64_t owner = 0;       // the lease (owner_of_lease) or session that owns it; 0: none
   static void list(auto& self, auto& fields) {
     fields(self.key, self.value, self.create_revision, self.mod_revision, self.writes, self.owner);
@@ -80,7 +80,7 @@ struct MvccKeyValue {
 //   2^53 to 2^63 - 1   leases with a negative id, since version 6 of the group
 //   above 2^63         leases with a positive id
 //
-// A negative id without a number of its own has that of its twin, which differs only in the highest bit.
+// A negative id without its own owner number shares that of the id that differs only in the sign bit.
 constexpr std::uint64_t lease_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t sessions_end = std::uint64_t{1} << 53;
 // Moves the ids that have no number of their own to 0xda40... to 0xda5f..., away from those that people choose.
@@ -106,20 +106,20 @@ constexpr std::int64_t id_of_owner(std::uint64_t owner) {
 struct RangeOperation {
   enum class SortedBy : std::uint8_t { key, writes, create_revision, mod_revision, value, last = value };
   KeyRange keys = {};
-  Revision revision = 0;   // 0 or less: now
-  std::int64_t limit = 0;  // 0 or less: none
+  Revision revision = 0;   // the revision to read; 0 or less: the current one
+  std::int64_t limit = 0;  // maximum number of items; 0 or less: no limit
   SortedBy sorted_by = SortedBy::key;
   bool is_descending = false;
   bool has_limit_first = false;  // the limit applies to the first keys, before they are sorted
   bool without_values = false;
   bool only_count = false;
   bool without_count = false;
-  // 0: no condition.
+  // Filters on the revisions of a key. 0 disables a filter.
   Revision min_mod_revision = 0;
   Revision max_mod_revision = 0;
   Revision min_create_revision = 0;
   Revision max_create_revision = 0;
-  std::uint32_t page_bytes = 0;  // 0: no pages. Otherwise the result may end earlier, with `is_cut`
+  std::uint32_t page_bytes = 0;  // page size, 0: unlimited. A full page ends the result early and sets `is_cut`
   static void list(auto& self, auto& fields) {
     fields(self.keys, self.revision, self.limit, self.sorted_by, self.is_descending, self.has_limit_first,
            self.without_values, self.only_count, self.without_count, self.min_mod_revision, self.max_mod_revision,
@@ -127,15 +127,15 @@ struct RangeOperation {
   }
   friend bool operator==(const RangeOperation&, const RangeOperation&) = default;
 };
-// Only such a range can be read in pages. Other orders need all keys at once.
+// Only a range in ascending key order can be read in pages. Other orders need all keys at once.
 [[nodiscard]] inline bool is_in_key_order(const RangeOperation& range) {
   return range.sorted_by == RangeOperation::SortedBy::key && !range.is_descending;
 }
 struct PutOperation {
   Bytes key = {};
   Bytes value = {};
-  std::int64_t lease = 0;    // owns the key; 0: none
-  bool keeps_value = false;  // writes the present value again. Refused if the key does not exist, like the next one
+  std::int64_t lease = 0;    // the lease that will own the key; 0: none
+  bool keeps_value = false;  // keeps the current value. This flag and `keeps_owner` require that the key exists
   bool keeps_owner = false;
   bool wants_previous = false;
   static void list(auto& self, auto& fields) { list(self, self.value, fields); }
@@ -151,7 +151,7 @@ struct DeleteOperation {
   friend bool operator==(const DeleteOperation&, const DeleteOperation&) = default;
 };
 
-// Holds if it is true for each key of the range. A key that does not exist counts as one with zeros, but has no value.
+// A comparison must hold for each key of the range. A missing key has 0 in all its numbers, and has no value.
 struct Comparison {
   enum class Of : std::uint8_t { writes, create_revision, mod_revision, value, lease, last = lease };
   enum class Is : std::uint8_t { equal, greater, less, not_equal, last = not_equal };
@@ -159,7 +159,7 @@ struct Comparison {
   Of of = Of::writes;
   Is is = Is::equal;
   std::int64_t number = 0;
-  Bytes value = {};  // with Of::value
+  Bytes value = {};  // the operand for Of::value
   static void list(auto& self, auto& fields) { fields(self.keys, self.of, self.is, self.number, self.value); }
   friend bool operator==(const Comparison&, const Comparison&) = default;
 };
@@ -180,14 +180,14 @@ struct Operation {
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
-// Whether both branches have nothing but ranges.
+// True if both branches contain only range reads.
 [[nodiscard]] bool is_read_only(const Txn& operations);
 
 struct RangeResult {
-  Revision revision = 0;  // of the store at that moment, like in the other results
+  Revision revision = 0;  // the store's revision when the operation ran, as in the other results
   std::vector<MvccKeyValue> items = {};
-  std::int64_t count = 0;  // of all keys in the range
-  bool has_more = false;   // than the limit
+  std::int64_t count = 0;  // number of keys in the whole range
+  bool has_more = false;   // the limit left out some items
   bool is_cut = false;     // the page is full: continue after the last key, at the same revision
   static void list(auto& self, auto& fields) {
     fields(self.revision, self.items, self.count, self.has_more, self.is_cut);
@@ -210,7 +210,7 @@ struct DeleteResult {
 struct OperationResult;
 struct TxnResult {
   Revision revision = 0;
-  bool has_held = false;  // the comparisons
+  bool has_held = false;  // all comparisons held
   std::vector<OperationResult> results;
   static void list(auto& self, auto& fields) { fields(self.revision, self.has_held, self.results); }
   friend bool operator==(const TxnResult&, const TxnResult&) = default;
@@ -223,7 +223,7 @@ struct OperationResult {
 
 // --- further commands ---
 
-// A lease owns keys, which are deleted with it. It ends when nobody has renewed it for its time to live.
+// A lease owns keys, which are deleted when the lease ends. A lease expires unless renewed within its time to live.
 struct GrantLease {
   std::int64_t lease = 0;  // 0: the store chooses
   std::int64_t seconds = 0;
@@ -240,7 +240,7 @@ struct RenewLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const RenewLeases&, const RenewLeases&) = default;
 };
-// Ends leases that nobody has renewed since. So a renewal that arrives at the last moment wins.
+// Ends each listed lease unless it was renewed after `renewed`. So a renewal at the last moment wins.
 struct EndLeases {
   struct Overdue {
     std::int64_t lease = 0;
@@ -252,19 +252,19 @@ struct EndLeases {
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const EndLeases&, const EndLeases&) = default;
 };
-// Earlier revisions can no longer be read.
+// Drops the history before `revision`. Earlier revisions can no longer be read.
 struct Compact {
   Revision revision = 0;
   static void list(auto& self, auto& fields) { fields(self.revision); }
   friend bool operator==(const Compact&, const Compact&) = default;
 };
-// Begins the history, and otherwise only drops what is too old.
+// Starts the history if the store has none. Otherwise the command only drops history that is too old.
 struct KeepHistory {
   static void list(auto&, auto&) {}
   friend bool operator==(const KeepHistory&, const KeepHistory&) = default;
 };
 
-// Changes the settings that have a value. Begins no history.
+// Changes the settings whose fields have a value. This command does not start the history.
 struct Configure {
   std::optional<std::uint64_t> chosen_quota = {};
   std::optional<std::uint64_t> default_quota = {};
@@ -273,9 +273,9 @@ struct Configure {
   friend bool operator==(const Configure&, const Configure&) = default;
 };
 
-// Raises or ends etcd's alarm NOSPACE. While there is one, the store takes no put and grants no lease.
+// Raises or clears etcd's alarm NOSPACE. While an alarm is raised, the store refuses puts and lease grants.
 struct SetAlarm {
-  std::uint64_t member = 0;  // in whose name
+  std::uint64_t member = 0;  // the member for which the alarm is raised or cleared
   bool is_raised = false;
   static void list(auto& self, auto& fields) { fields(self.member, self.is_raised); }
   friend bool operator==(const SetAlarm&, const SetAlarm&) = default;
@@ -294,13 +294,13 @@ struct Refusal {
     future_revision,
     result_too_large,
     too_many_leases,
-    no_revisions,  // the backend keeps none
+    no_revisions,  // the backend keeps no revisions
     no_space,      // the store has reached its quota
     has_alarm,     // see SetAlarm
     last = has_alarm,
   };
   Why why = Why::key_not_found;
-  Revision revision = 0;  // of the store
+  Revision revision = 0;  // the store's current revision
   static void list(auto& self, auto& fields) { fields(self.why, self.revision); }
   friend bool operator==(const Refusal&, const Refusal&) = default;
 };
@@ -333,7 +333,7 @@ struct Denied {
 struct Admitted {
   Revision revision = 0;
   Bytes user = {};
-  bool is_on = false;  // this and the next two are the numbers of Accounts
+  bool is_on = false;  // this field and the next two copy `is_on`, `revision` and `changes` of Accounts
   std::uint64_t rights_revision = 1;
   std::uint64_t account_changes = 0;
   static void list(auto& self, auto& fields) {
@@ -351,12 +351,12 @@ struct ReadChanges {
   KeyRange keys = {};
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
-  // Without a value, the changes of one revision are never separated, and a large revision may not fit into an answer.
-  // With one, the answer leaves out so many changes of the revision `from`, and may end inside a revision. Builds
-  // before group version 7 refuse a value.
+  // If `passed` is unset, an answer never splits a revision, so a large revision may not fit. If it is set, the answer
+  // skips that number of changes of the revision `from`, and may end inside a revision. Builds before group version 7
+  // refuse a query that sets `passed`.
   std::optional<std::uint64_t> passed = {};
-  // Unless it is empty, only keys in these ranges are reported. They ascend, and do not overlap. Requires: `passed` has
-  // a value. Builds before group version 10 refuse ranges.
+  // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
+  // `passed` is set. Builds before group version 10 refuse `among`.
   std::vector<KeyRange> among = {};
   static void list(auto& self, auto& fields) {
     fields(self.from, self.keys, self.wants_previous, self.page_bytes);
@@ -371,10 +371,10 @@ struct ReadLease {
   static void list(auto& self, auto& fields) { fields(self.lease, self.wants_keys); }
   friend bool operator==(const ReadLease&, const ReadLease&) = default;
 };
-// The leases that were granted or renewed after this entry, in this order. Continue after the last one of the
-// answer until Leases::is_last_page(). A lease that is renewed meanwhile comes again, so an empty page may never come.
+// Lists the leases granted or renewed after the entry `after`, by renewal. Continue after the last lease of each answer
+// until Leases::is_last_page(). A lease renewed meanwhile is listed again, so an empty page may never come.
 struct ReadLeases {
-  static constexpr std::size_t page_size = 10'000;  // and the rest of those with the same renewal
+  static constexpr std::size_t page_size = 10'000;  // a page also includes all further leases of its last renewal
   Renewal after = 0;
   static void list(auto& self, auto& fields) { fields(self.after); }
   friend bool operator==(const ReadLeases&, const ReadLeases&) = default;
@@ -383,7 +383,7 @@ struct ReadOverview {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadOverview&, const ReadOverview&) = default;
 };
-// Only the answer of the leader is exact.
+// Asks when the time to live of a lease started. Only the leader's answer is exact.
 struct ReadLeaseStart {
   std::int64_t lease = 0;
   static void list(auto& self, auto& fields) { fields(self.lease); }
@@ -402,17 +402,17 @@ using RevisionQuery = std::variant<Txn, ReadChanges, ReadLease, ReadLeases, Read
                                    ReadStoreStatus, ReadAlarms, ReadAccounts, Needs>;
 
 struct ChangeOfKey {
-  MvccKeyValue now = {};  // of a deleted key: only the key and `mod_revision`
+  MvccKeyValue now = {};  // the key after the change; a deletion sets only `key` and `mod_revision`
   bool is_deletion = false;
-  std::optional<MvccKeyValue> previous = {};  // if it was wanted
+  std::optional<MvccKeyValue> previous = {};  // the key before the change, if `wants_previous` was set
   static void list(auto& self, auto& fields) { fields(self.now, self.is_deletion, self.previous); }
   friend bool operator==(const ChangeOfKey&, const ChangeOfKey&) = default;
 };
 struct Changes {
-  Revision revision = 0;  // of the store
-  Revision next = 0;      // all changes before this revision are here
+  Revision revision = 0;  // the store's current revision
+  Revision next = 0;      // the changes before this revision are complete
   std::vector<ChangeOfKey> changes = {};
-  // For ReadChanges::passed: so many changes of the revision `next` were read too, those of other keys included.
+  // The value for the next ReadChanges::passed: how many changes of revision `next` were read, for any key.
   std::uint64_t passed = 0;
   std::uint64_t account_changes = 0;  // Accounts::changes; 0: authentication is off
   static void list(auto& self, auto& fields) {
@@ -430,19 +430,19 @@ struct LeaseState {
 };
 struct Leases {
   Revision revision = 0;
-  std::int64_t count = 0;  // of all leases
+  std::int64_t count = 0;  // number of all leases in the store
   std::vector<LeaseState> leases = {};
-  std::vector<Bytes> keys = {};  // of ReadLease
+  std::vector<Bytes> keys = {};  // the keys that the lease owns; only for ReadLease
   [[nodiscard]] bool is_last_page() const { return leases.size() < ReadLeases::page_size; }
   static void list(auto& self, auto& fields) { fields(self.revision, self.count, self.leases, self.keys); }
   friend bool operator==(const Leases&, const Leases&) = default;
 };
 struct Overview {
   Revision revision = 0;
-  Revision compacted = 0;  // the lowest one that can be read; -1: all
+  Revision compacted = 0;  // the oldest readable revision; -1: never compacted
   std::int64_t keys = 0;
-  std::int64_t changes = 0;  // in the history
-  std::uint64_t digest = 0;  // of the state
+  std::int64_t changes = 0;  // number of changes in the history
+  std::uint64_t digest = 0;  // checksum of the state
   bool has_history = false;
   static void list(auto& self, auto& fields) {
     fields(self.revision, self.compacted, self.keys, self.changes, self.digest, self.has_history);
@@ -451,18 +451,18 @@ struct Overview {
 };
 struct LeaseStart {
   Revision revision = 0;
-  ClusterTime time = {};  // since when the time to live runs: the last renewal, or the start of the term if it is later
+  ClusterTime time = {};  // start of the time to live: the last renewal, or the start of the term if that is later
   static void list(auto& self, auto& fields) { fields(self.revision, self.time); }
   friend bool operator==(const LeaseStart&, const LeaseStart&) = default;
 };
 struct StoreStatus {
   Revision revision = 0;
   Revision compacted = 0;
-  bool is_counted = false;    // the revisions
+  bool is_counted = false;    // the store counts revisions as etcd does
   bool has_settings = false;  // the group has version 7
-  bool has_history = false;   // otherwise the revision is 1
+  bool has_history = false;   // false: the store keeps no history, and `revision` is 1
   std::uint64_t keys = 0;
-  std::uint64_t data_bytes = 0;  // as the quota counts them
+  std::uint64_t data_bytes = 0;  // size of the data, as the quota counts it
   std::uint64_t history_bytes = 0;
   StoreSettings settings = {};
   static void list(auto& self, auto& fields) {
@@ -473,13 +473,13 @@ struct StoreStatus {
 };
 struct Alarms {
   Revision revision = 0;
-  std::vector<std::uint64_t> members = {};  // in whose names they were raised
+  std::vector<std::uint64_t> members = {};  // the members for which an alarm is raised
   static void list(auto& self, auto& fields) { fields(self.revision, self.members); }
   friend bool operator==(const Alarms&, const Alarms&) = default;
 };
 struct AccountsRead {
   Revision revision = 0;
-  Accounts accounts = {};  // with only the part that was wanted
+  Accounts accounts = {};  // holds only the part that the query asked for
   static void list(auto& self, auto& fields) { fields(self.revision, self.accounts); }
   friend bool operator==(const AccountsRead&, const AccountsRead&) = default;
 };
@@ -491,7 +491,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] Bytes encode(const RevisionQuery& query);
 [[nodiscard]] Bytes encode(const RevisionAnswer& answer);
 
-// Whether the bytes are one of these messages, and not one of messages.h.
+// Each tells whether the bytes are the named kind of message from this file, rather than one from messages.h.
 [[nodiscard]] bool is_revision_command(BytesView bytes);
 [[nodiscard]] bool is_revision_query(BytesView bytes);
 [[nodiscard]] bool is_configure(BytesView bytes);
@@ -500,7 +500,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);
-// The same, but the values of puts stay empty, which saves their copies.
+// Like decode_revision_command(), but leaves the values of puts empty to avoid copying them.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command_without_values(BytesView bytes);
 [[nodiscard]] Result<RevisionOutcome> decode_revision_outcome(BytesView bytes);
 [[nodiscard]] Result<RevisionQuery> decode_revision_query(BytesView bytes);

@@ -9,16 +9,16 @@
 
 namespace zraft::kv {
 
-// By default, the history may take this part of the quota, in addition to the data.
+// By default, the history may take 1 / history_share of the quota, in addition to the data.
 constexpr std::uint64_t history_share = 4;
 
 // When the store compacts its history by itself.
 struct Retention {
   enum class By : std::uint8_t {
     quota,      // when the history outgrows its share of the quota
-    age,        // also when it is older than `amount` seconds
-    revisions,  // also when it reaches back more than `amount` revisions
-    size,       // when it outgrows `amount` bytes
+    age,        // like `quota`, and when the history is older than `amount` seconds
+    revisions,  // like `quota`, and when the history spans more than `amount` revisions
+    size,       // when the history outgrows `amount` bytes
     off,        // never: the history counts for the quota, as in etcd
     last = off,
   };
@@ -29,11 +29,11 @@ struct Retention {
 };
 
 struct StoreSettings {
-  std::uint64_t chosen_quota = 0;   // by an operator, in bytes; 0: none
-  std::uint64_t default_quota = 0;  // by the leader, from the memory of the members; 0: it has named none yet
+  std::uint64_t chosen_quota = 0;   // bytes, set by an operator; 0: not set
+  std::uint64_t default_quota = 0;  // bytes, set by the leader from the memory of the members; 0: not set yet
   Retention retention = {};
 
-  // The limit of the keys, values and leases. 0: none.
+  // The size limit for keys, values and leases, in bytes. 0: no limit.
   [[nodiscard]] std::uint64_t quota() const { return chosen_quota != 0 ? chosen_quota : default_quota; }
   static void list(auto& self, auto& fields) { fields(self.chosen_quota, self.default_quota, self.retention); }
   friend bool operator==(const StoreSettings&, const StoreSettings&) = default;

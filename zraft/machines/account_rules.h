@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The commands and queries of kv/accounts.h, and the one place that decides whether a user of etcd may do something.
-// It runs just before the message, on the same state. So all members decide alike, whichever port the message came
-// through, and a right that is taken away is gone for every later entry of the log.
+// The commands and queries of kv/accounts.h, and the only permission check for users of etcd. The check runs just
+// before the message, on the same state. So all members decide alike, whichever port received the message, and a
+// revoked right is gone for every later entry of the log.
 #pragma once
 
 #include <expected>
@@ -12,8 +12,8 @@
 
 namespace zraft::machines {
 
-// The name of the caller, which is empty if it has none, or if authentication is off. It refers to the store or to the
-// caller.
+// The name of an admitted caller. The name is empty for an anonymous caller, or if authentication is off. The view
+// points into the store or the Caller.
 using Admission = std::expected<BytesView, kv::Denial>;
 [[nodiscard]] Admission check_command(const MemoryStore& store, const kv::Signed& command);
 [[nodiscard]] Admission check_query(const MemoryStore& store, const kv::Signed& query);

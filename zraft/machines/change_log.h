@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The changes of a store since its last compaction, in order. The log owns the items that they replaced, so dropping
-// the first changes frees the old versions of the keys. A copy for a snapshot takes a pointer for each 256 changes; the
-// changes in it stay, on any thread, until it is destroyed.
+// The changes of a store since its last compaction, in order. The log owns the replaced items, so dropping the oldest
+// changes frees the old versions of the keys. A copy for a snapshot costs one pointer per 256 changes. The changes of a
+// copy stay valid, on any thread, until the copy is destroyed.
 #pragma once
 
 #include <algorithm>
@@ -26,8 +26,8 @@ class ChangeLog {
   };
 
   ChangeLog() = default;
-  ChangeLog(ChangeLog& other);  // later changes of either go to chunks of their own
-  // An empty log that keeps the items of another one alive. It reads no chunk, so the other log may fill its last one.
+  ChangeLog(ChangeLog& other);  // shares the chunks; each log adds later changes to new chunks
+  // Makes an empty log that keeps the items of `of` alive. The new log reads no chunk, so `of` may fill its last chunk.
   struct OnlyItems {
     const ChangeLog& of;
   };
@@ -44,7 +44,7 @@ class ChangeLog {
   // this version.
   template <class Visit>
   void visit_from(std::uint64_t version, Visit visit, std::uint64_t passed) const;
-  // At least the number of these changes.
+  // Returns an upper bound for the number of changes from `version` on.
   [[nodiscard]] std::size_t count_from(std::uint64_t version) const {
     return (chunks_.size() - chunk_of(version)) * chunk_changes;
   }
@@ -61,9 +61,9 @@ class ChangeLog {
   [[nodiscard]] std::size_t chunk_of(std::uint64_t version) const;
 
   std::deque<Chunk*> chunks_;
-  std::uint32_t first_ = 0;  // in the first chunk
+  std::uint32_t first_ = 0;  // index of the oldest change in the first chunk
   std::size_t size_ = 0;
-  bool is_shared_ = false;  // a copy has the last chunk too, so it must not change
+  bool is_shared_ = false;  // a copy shares the last chunk, so that chunk must not change
 };
 
 template <class Visit>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Writes and reads a file of a snapshot in blocks. Each block is a u32 length and that many bytes, and a u32 CRC32C of
-// every byte of the file before it. A block of length 0 ends the file, and has a u64 after it, which counts with it.
+// every byte of the file before the CRC. The last block has length 0, and a u64 between its length and its CRC.
 #pragma once
 
 #include <cstdint>
@@ -63,7 +63,7 @@ class CheckedReader {
     return bytes;
   }
 
-  // Reads n bytes and the checksum after them, and compares it.
+  // Reads n bytes and verifies the checksum that follows them.
   Result<Bytes> take_sealed(std::size_t n) {
     Result<Bytes> bytes = take(n);
     if (!bytes) return bytes;

@@ -3,9 +3,9 @@
 // Runs the operations of kv/revisions.h on a store. Every read and write of a key passes through here, whichever
 // protocol sent it and whichever backend stores it: kv_rules.h translates the native messages to these operations.
 //
-// A Txn runs in three steps: the comparisons choose the branches, then everything that could be refused is checked,
-// and then nothing is refused. So a refused command has changed nothing. The result depends only on the entries of the
-// log, and not on any setting of this process (P67).
+// A Txn runs in three steps: the comparisons choose the branches, all reasons for a refusal are checked, and then the
+// operations run. So a refused command has changed nothing. The result depends only on the entries of the log, and not
+// on any setting of this process (P67).
 #pragma once
 
 #include <cstddef>
@@ -22,22 +22,22 @@
 
 namespace zraft::machines {
 
-constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // of operations; the same at all members
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // size limit of a result; equal at all members
 
-// One entry of the log, or one query.
+// An Evaluator runs one log entry or one query.
 class Evaluator {
  public:
   using Why = kv::Refusal::Why;
 
-  // For a query. Requires: no operation writes.
+  // Makes an evaluator for a query. Requires: no operation writes.
   explicit Evaluator(const KvStore& store) : store_(store) {}
   // `owner`: the session that owns the keys which are put without a lease; 0: none.
   Evaluator(KvStore& store, raft::Index entry, std::uint64_t owner = 0)
       : store_(store), writable_(&store), entry_(entry), owner_(owner) {}
 
-  // Each of these three makes at most one revision.
+  // run(), put() and erase_keys_of() each make at most one revision.
   [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
-  // The most frequent operation, without a copy of the value. `buffer`: see node::Command.
+  // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
   // Deletes the keys of sessions or leases that have ended.
   void erase_keys_of(std::span<const std::uint64_t> owners);
@@ -46,19 +46,19 @@ class Evaluator {
   [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
-  // Adds a kv::Event for each change to the result. Errors: the first one of the store.
+  // Returns the result with a kv::Event for each change. Errors: the first error that the store reported.
   [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
   // What the chosen operations will do.
   struct Plan {
     std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
-    std::size_t step = 0;         // in `path`
+    std::size_t step = 0;         // the next position in `path`
     std::size_t bytes_read = 0;
     std::size_t bytes_written = 0;
     std::size_t ranges = 0;
     bool has_written = false;
-    // The results of the ranges with a limit before the first write. They are read when their size is checked.
+    // Results of the limited ranges that precede the first write. The size check reads these ranges early.
     std::vector<kv::RangeResult> read_early = {};
     std::size_t next_read = 0;
   };
@@ -91,9 +91,9 @@ class Evaluator {
   KvStore* const writable_ = nullptr;
   const raft::Index entry_;
   const std::uint64_t owner_ = 0;
-  std::uint64_t version_ = 0;  // of the changes
+  std::uint64_t version_ = 0;  // the version that the changes get
   Plan plan_;
-  std::vector<KvItem> puts_;  // of the plan
+  std::vector<KvItem> puts_;  // the puts that the plan will make
   std::vector<Keys> erased_;
   std::vector<node::Change> changes_;
   std::size_t failed_comparison_ = 0;

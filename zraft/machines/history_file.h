@@ -29,7 +29,7 @@ constexpr const char* history_file_name = "history";
 constexpr BytesView history_file_magic = "zraft-kh";
 constexpr std::uint16_t history_file_version = 1;
 
-// Whether the file has the items and changes, or the files of part_files.h have them.
+// Says where a snapshot keeps the items and changes: in this file, or in the files of part_files.h.
 enum class HistoryKeys : std::uint8_t { here, in_parts };
 
 // Requires: the map has a history. Errors: those of the writer.

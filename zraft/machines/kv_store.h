@@ -43,7 +43,7 @@ struct Keys {
   }
 };
 
-// What a key counts for the quota. The constants cover the item, its place in the tree, and the index of the owners.
+// The bytes that a key counts for the quota. The constants cover the item, its tree slot, and the owner index.
 [[nodiscard]] constexpr std::int64_t quota_bytes(std::size_t key, std::size_t value, bool has_owner) {
   return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
 }
@@ -57,25 +57,25 @@ class KvStore {
   // revision is not before compacted().
   virtual Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const = 0;
   [[nodiscard]] virtual Result<std::int64_t> count(Keys keys, kv::Revision revision) const = 0;
-  // Returns the keys of a session or lease, in byte order. The time depends only on their number.
+  // Returns the keys of a session or lease, in byte order. The cost depends only on the number of these keys.
   [[nodiscard]] virtual Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const = 0;
 
-  // Both return whether the key existed before. Only commands of kv/revisions.h read what their entry wrote, so other
-  // stores may delay the change until the end of the entry. `buffer` keeps the value valid, and holds little else; it
-  // may be null. The store sets `create_revision` and `writes`.
+  // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so other
+  // stores may delay the change until the end of the entry. `buffer` keeps the value valid, holds little else, and may
+  // be null. The store sets `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
 
-  // Returns the version of the changes that follow. They are one revision.
+  // Starts a revision. Returns the version that the following changes get.
   virtual std::uint64_t begin_change(raft::Index entry) { return entry.value; }
-  // The version that the answer to a native command names.
+  // Returns the version to report in the answer to a native command.
   [[nodiscard]] virtual std::uint64_t version_after(raft::Index entry) const { return entry.value; }
-  [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // of the last change
-  [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the lowest that can be read; -1: all
+  [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // the revision of the last change
+  [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the oldest readable revision; -1: all
 
-  // Returns nothing if the lease does not exist.
+  // Returns the owner number of the lease, or nothing if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
-  // Whether the quota allows a write that makes the data larger by so many bytes, which may be negative.
+  // True if the quota allows the data to grow by `growth` bytes. `growth` may be negative.
   [[nodiscard]] virtual bool has_room(std::int64_t /*growth*/) const { return true; }
 };
 

@@ -26,7 +26,7 @@ using kv::PutEvent;
 using kv::Refused;
 using kv::Scan;
 
-// The type of this name without `Kv` in kv/messages.h.
+// Each alias stands for the type in kv/messages.h that has the same name without `Kv`.
 using KvAnswer = kv::Answer;
 using KvCommand = kv::Command;
 using KvEvent = kv::Event;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The leases of a store: their time to live, and the index of the entry that renewed each last. A lease never ends by
-// itself: a command ends it, and only if it was not renewed meanwhile (kv::EndLeases). Which keys a lease owns is in
-// the store's index of owners.
+// The leases of a store, each with its time to live and the index of its last renewal. A lease never expires by itself:
+// the command kv::EndLeases ends it, unless it was renewed meanwhile. The store's index of owners records which keys a
+// lease owns.
 #pragma once
 
 #include <cstddef>
@@ -16,18 +16,18 @@
 
 namespace zraft::machines {
 
-// The same at all members, or their answers would differ.
+// This limit must be equal at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
-constexpr std::int64_t lease_bytes = 128;  // for the quota
+constexpr std::int64_t lease_bytes = 128;  // what one lease counts for the quota
 
 class LeaseTable {
  public:
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
-  // When the lease was granted or renewed last. Snapshots do not contain it, so it is 0 after one. A leader does not
-  // need it then, because its term began later. Requires: the lease exists.
+  // Returns the time of the last grant or renewal. Snapshots omit this time, so it is 0 after a restore. A leader does
+  // not need the time then, because its term began later. Requires: the lease exists.
   [[nodiscard]] ClusterTime renewed_at(std::int64_t lease) const { return leases_.at(lease).renewed_at; }
-  void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: it does not exist
+  void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
   // Returns the time to live in seconds, 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
   bool end(std::int64_t lease);  // false: there is no such lease
@@ -48,7 +48,7 @@ class LeaseTable {
   };
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
-  std::uint64_t digest_ = 0;  // a sum, so the order does not matter
+  std::uint64_t digest_ = 0;  // a sum over the leases, so their order does not matter
 };
 
 }  // namespace zraft::machines

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tells the node which requests to the backend `memory` are too long for its loop (node/large_state.h). The estimate
-// counts the keys that a request may pass, in both branches of each transaction. It uses the counts of the tree, so it
-// reads no keys itself. Native queries are short, because they count or end with a page.
+// Tells the node which requests to the backend `memory` would block its loop too long (node/large_state.h). The
+// estimate counts the keys that a request may visit, in both branches of each transaction. It uses the tree's counts
+// and reads no keys. Native queries are short, because they only count or return one page.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,7 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] bool is_long_native(BytesView command) const;
   [[nodiscard]] std::uint64_t keys_in(Keys keys) const;
   [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
-  // Adds to `steps`, and stops early once they are too many.
+  // Adds the estimated cost of the operations to `steps`. Stops early once `steps` exceeds the limit.
   void add_steps(const kv::Txn& operations, std::uint64_t& steps) const;
   [[nodiscard]] std::uint64_t steps_of(const kv::RangeOperation& range, bool is_after_write) const;
 

@@ -7,8 +7,8 @@
 //   first snapshot   part 1..3: a=1 b=2 c=3                   table: part 1..3 (all)
 //   after b=4        part 1..3 (shared), part 4..4: b=4       table: part 1..3 (a, c), part 4..4 (all)
 //
-// A store with a history also has the file of history_file.h, without items and changes. Its changes from the compacted
-// revision on always count, so the table does not list them. Which parts a snapshot shares: part_plan.h.
+// A store with a history also has the file of history_file.h, without items and changes. Changes from the compacted
+// revision on always count, so the table does not list them. part_plan.h decides which parts a snapshot shares.
 //
 //   name    "zraft.part-" first version "-" last version "-" number of records, each with 16 hexadecimal digits
 //   file    "zraft-kp", u16 1 (the format's version), blocks. A block has records of kv_block_bytes, or a little more
@@ -33,7 +33,7 @@
 
 namespace zraft::machines {
 
-constexpr std::uint16_t version_of_parts = 10;  // of a group
+constexpr std::uint16_t version_of_parts = 10;  // the first group version whose snapshots have parts
 constexpr const char* table_file_name = "table";
 constexpr BytesView part_file_magic = "zraft-kp";
 constexpr std::uint16_t part_file_version = 1;
@@ -41,8 +41,8 @@ constexpr std::uint16_t part_file_version = 1;
 // Writes the table, and then the parts in the order of their names. Destroys `values` before it writes the parts, so
 // that the store can free the items that it replaces meanwhile. Errors: those of the writer.
 [[nodiscard]] Result<> write_part_files(VersionedMap values, std::size_t part_bytes, node::SnapshotWriter& writer);
-// Adds the keys and changes to `values`. Requires: `values` has none. Errors: corrupt; unsupported (another version);
-// those of the reader.
+// Reads the keys and changes into `values`. Requires: `values` has no keys or changes. Errors: corrupt; unsupported
+// (another version); those of the reader.
 [[nodiscard]] Result<VersionedMap> read_part_files(VersionedMap values, node::SnapshotReader& reader);
 
 }  // namespace zraft::machines

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Divides the records of a store into the parts of a snapshot (part_files.h). A part of the earlier snapshot is shared,
-// unless one of these rules has its remaining records written again:
+// unless one of these rules applies. Then the part's remaining records are written again:
 //   1. The list of these records in the table would be more than half as large as the records.
 //   2. The snapshot would be more than 1.5 times as large as its records. The emptiest parts go first.
 //   3. The part and its neighbour are both small. This rule limits the number of files.
@@ -30,9 +30,9 @@ struct PartRecord {
   const CowMap::Item* item = nullptr;
 };
 
-// The records of a closed range of versions only ever become fewer. So the name of a part determines its records.
+// A finished range of versions can lose records but never gain any. So the name of a part determines its records.
 struct PartName {
-  std::uint64_t first = 0;  // version
+  std::uint64_t first = 0;  // the first version of the range
   std::uint64_t last = 0;
   std::uint64_t records = 0;
 
@@ -42,14 +42,14 @@ struct PartName {
 
 struct PlannedPart {
   PartName name;
-  std::span<const PartRecord> records;  // those that the store still has; never empty
+  std::span<const PartRecord> records;  // the part's records that the store still has; never empty
   bool is_shared = false;
 };
 
-// Sorted by version. Within a version, items are sorted by key, and changes keep their order.
+// Returns all records, sorted by version. Within a version, items are sorted by key, and changes keep their order.
 [[nodiscard]] std::vector<PartRecord> records_of(const VersionedMap& values);
 
-// Returns the parts, sorted by version. `writer` has then shared those that are not to be written.
+// Returns the parts, sorted by version. Ensures: `writer` has already shared each part with `is_shared`.
 [[nodiscard]] std::vector<PlannedPart> plan_parts(std::span<const PartRecord> records, std::size_t part_bytes,
                                                   node::SnapshotWriter& writer);
 

@@ -3,10 +3,10 @@
 // Keeps a store within its memory: refuses writes above the quota, and compacts the history as the retention says
 // (kv/store_settings.h). Both follow from the entries of the log, so all members decide alike.
 //
-// The keys, values and leases may fill the quota, and the history a quarter of it in addition. A deletion only moves
-// bytes from the data to the history. So the history may also use what the data has lost in the last minute, and
-// watchers have time to read the events of a large deletion. With a retention that an operator has chosen, it may use
-// all that the data leaves of the quota.
+// Keys, values and leases may fill the quota, and the history may take another quarter of the quota. A deletion only
+// moves bytes from the data to the history. So the history may also use the bytes that the data lost in the last
+// minute, which gives watchers time to read a large deletion. If an operator has chosen the retention, the history may
+// use all of the quota that the data leaves free.
 //
 // The history is measured at its moments (VersionedMap::Moment), and compacted from one moment to the next.
 #pragma once
@@ -20,13 +20,13 @@
 
 namespace zraft::machines {
 
-// Before version 7, a group keeps its history for this time and up to this size. The size also holds without a quota.
+// Age and size limits of the history before group version 7. The size limit also applies to a store without a quota.
 constexpr Duration history_age = Duration::seconds(600);
 constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
 
 class Quota {
  public:
-  // The group has reached version 7, and the settings begin to hold.
+  // Called when the group reaches version 7. The settings apply from then on.
   void begin(const VersionedMap& values);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
@@ -38,14 +38,14 @@ class Quota {
   [[nodiscard]] bool has_room(const VersionedMap& values, std::int64_t growth) const;
   // What the quota limits: the data, and if the retention is off, also the history beyond its share.
   [[nodiscard]] std::uint64_t counted_bytes(const VersionedMap& values) const;
-  // Too large by at most the changes between two moments.
+  // Returns the size of the history. It overestimates by at most the changes between two moments.
   [[nodiscard]] std::uint64_t history_bytes(const VersionedMap& values) const;
-  // Compacts the history that is too old or too large. Call it before each command, and after a compaction.
+  // Compacts the history that is too old or too large. Call forget() before each command and after a compaction.
   void forget(VersionedMap& values, ClusterTime time);
   // When forget() should be called if no command comes. `last`: the time of the last command.
   [[nodiscard]] std::optional<ClusterTime> next_forget(const VersionedMap& values, ClusterTime last) const;
 
-  // For snapshots.
+  // The fields that a snapshot stores.
   static void list(auto& self, auto& fields) {
     fields(self.has_begun_, self.settings_, self.forgotten_bytes_, self.minute_began_, self.data_peak_,
            self.data_peak_before_);
@@ -53,10 +53,10 @@ class Quota {
   }
 
  private:
-  [[nodiscard]] std::uint64_t share() const;  // of the history
-  // `peak`: the size of the data in the last minute.
+  [[nodiscard]] std::uint64_t share() const;  // the bytes that the history may take in addition to the quota
+  // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
-  // Of the history: what a compaction has left only because watches may begin at its revision.
+  // Returns the history bytes that a compaction kept only because watches may start at the compacted revision.
   [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
   [[nodiscard]] std::optional<Duration> age_limit() const;
   void note_data(std::uint64_t bytes, ClusterTime time);
@@ -64,11 +64,11 @@ class Quota {
 
   bool has_begun_ = false;
   kv::StoreSettings settings_;
-  std::uint64_t forgotten_bytes_ = 0;  // of all changes before the history
+  std::uint64_t forgotten_bytes_ = 0;  // size of all changes that compactions have dropped
   ClusterTime minute_began_;
-  std::uint64_t data_peak_ = 0;         // in this minute
-  std::uint64_t data_peak_before_ = 0;  // in the minute before it
-  std::vector<std::uint64_t> alarms_;   // the members in whose names they were raised
+  std::uint64_t data_peak_ = 0;         // largest size of the data in the current minute
+  std::uint64_t data_peak_before_ = 0;  // largest size of the data in the previous minute
+  std::vector<std::uint64_t> alarms_;   // the members for which an alarm is raised
 };
 
 }  // namespace zraft::machines

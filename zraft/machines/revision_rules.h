@@ -16,7 +16,7 @@ namespace zraft::machines {
 constexpr std::int64_t lease_seconds_min = 2;
 
 [[nodiscard]] node::Applied apply_revision_command(MemoryStore& store, const node::Command& command);
-// `user`: who asks (account_rules.h). Errors: bad_request.
+// `user`: the name of the caller (account_rules.h). Errors: bad_request.
 [[nodiscard]] Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query,
                                                           BytesView user = {});
 

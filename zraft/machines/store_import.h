@@ -4,8 +4,8 @@
 // snapshot of a group. The revisions stay as they are. Call add() for all changes, end_history(), apply() for leases
 // and later commands, and finish(). Any input is safe.
 //
-// A store derives when a key was created, and how often it was written, from its version before. For the changes of the
-// compacted revision that version is gone, so it gets a stand-in without a value, which nobody can read.
+// A store derives a key's create revision and write count from the key's previous version. For changes at the compacted
+// revision that version is gone, so the import adds a placeholder without a value, which nobody can read.
 #pragma once
 
 #include <cstdint>
@@ -23,28 +23,28 @@ class StoreImport {
   static constexpr kv::Revision revision_max = std::int64_t{1} << 55;
   static constexpr std::int64_t lease_seconds_max = 9'000'000'000;
 
-  // `compacted`: the lowest revision that can be read; -1: all. Requires: it is at most revision_max.
+  // `compacted`: the oldest readable revision; -1: all. Requires: compacted <= revision_max.
   explicit StoreImport(kv::Revision compacted);
 
-  // Takes the changes in their order. Those before the compacted revision only make the first state, and may have gaps.
-  // Both return false if a change is impossible; the import is useless then.
+  // Call add() in the order of the changes. Changes before the compacted revision only build the first state, and may
+  // have gaps. Both functions return false for an impossible change; the import cannot continue then.
   [[nodiscard]] bool add(const kv::ChangeOfKey& change);
   [[nodiscard]] bool end_history();
   void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
-  // Runs the command without a quota. It is no error if the store refuses it as etcd does. Errors: unsupported.
+  // Runs the command without a quota. A refusal that etcd would also give is not an error. Errors: unsupported.
   [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
 
   struct Finished {
-    raft::Index index;  // of the snapshot, whose cluster time is 0
-    // Both write the same files. The memory is free when both have run.
+    raft::Index index;  // index of the snapshot, whose cluster time is 0
+    // Both tasks write the same files. The store's memory is freed when both have run.
     node::SnapshotTask write;
     node::SnapshotTask write_again;
-    std::string summary;  // for users
+    std::string summary;  // describes the import for users
   };
-  // `quota`: the default quota that the group will have; 0: none. If the default retention would not keep the history
-  // then, the store gets a retention by size.
+  // `quota`: the default quota that the group will have; 0: none. If the default retention would drop imported history
+  // under that quota, the store gets a retention by size.
   [[nodiscard]] Finished finish(std::uint64_t quota) &&;
 
  private:
@@ -54,9 +54,9 @@ class StoreImport {
   void begin_entry();
 
   kv::Revision compacted_;
-  kv::Revision last_ = 2;                      // of the changes so far
+  kv::Revision last_ = 2;                      // revision of the last change so far
   CowMap first_;                               // the state before the compacted revision
-  std::vector<kv::ChangeOfKey> at_compacted_;  // they wait until `first_` is complete
+  std::vector<kv::ChangeOfKey> at_compacted_;  // these changes wait until `first_` is complete
   bool is_first_complete_ = false;
   std::unique_ptr<MemoryStore> store_;
   raft::Index index_;

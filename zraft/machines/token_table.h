@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The simple tokens of a store. It has only the SHA-256 of each, so nobody gets a token from a log or a backup.
+// The simple tokens of a store. The table keeps only their SHA-256, so no log or backup reveals a token.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@ namespace zraft::machines {
 class TokenTable {
  public:
   static constexpr std::size_t digest_bytes = 32;
-  static constexpr std::size_t tokens_max = 100'000;  // a further one replaces the token that would end first
+  static constexpr std::size_t tokens_max = 100'000;  // in a full table, a new token evicts the one that expires first
 
   struct Token {
     Bytes digest = {};

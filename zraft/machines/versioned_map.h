@@ -37,7 +37,7 @@
 
 namespace zraft::machines {
 
-constexpr std::uint64_t change_bytes = 128;  // of a change, besides the key and value that it replaced
+constexpr std::uint64_t change_bytes = 128;  // bytes that a change counts besides the replaced key and value
 
 class VersionedMap {
  public:
@@ -46,7 +46,7 @@ class VersionedMap {
   struct Moment {
     ClusterTime time;
     kv::Revision revision = 0;
-    std::uint64_t bytes = 0;  // size of all changes before
+    std::uint64_t bytes = 0;  // total size of all earlier changes
   };
 
   VersionedMap() = default;
@@ -54,36 +54,36 @@ class VersionedMap {
   VersionedMap(VersionedMap&&) = default;
   VersionedMap& operator=(VersionedMap&&) = default;
   [[nodiscard]] VersionedMap copy();
-  // A copy without the leases and moments, and in which changes() is 0. Only its ranges can be read.
+  // Returns a copy that serves only range reads: it has no leases or moments, and its changes() is 0.
   [[nodiscard]] VersionedMap frozen();
 
   // All changes until the next call have this version.
   void begin_change(std::uint64_t version) { version_ = version; }
-  void begin_history();  // does nothing if there is one
+  void begin_history();  // does nothing if the map already has a history
   [[nodiscard]] bool has_history() const { return history_ != nullptr; }
 
-  // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist. `buffer`: see
-  // CowMap::NewItem.
+  // put() and erase() return the previous owner of the key (0: no owner), or nothing if the key did not exist.
+  // `buffer`: see CowMap::NewItem.
   std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner,
                                    std::shared_ptr<const void> buffer = {});
   std::optional<std::uint64_t> erase(BytesView key);
 
   [[nodiscard]] const CowMap& now() const { return now_; }
-  // Of the keys and leases, as the quota counts them.
+  // Returns the size of the keys and leases, as the quota counts it.
   [[nodiscard]] std::uint64_t data_bytes() const;
-  // A number for the whole state, in constant time.
+  // Returns a checksum of the whole state, in constant time.
   [[nodiscard]] std::uint64_t digest() const;
 
   // --- revisions; without a history, everything was written in the first one ---
 
-  [[nodiscard]] kv::Revision revision() const;   // of the last change; at least 1
-  [[nodiscard]] kv::Revision compacted() const;  // the lowest that can be read; -1: all
+  [[nodiscard]] kv::Revision revision() const;   // the revision of the last change; at least 1
+  [[nodiscard]] kv::Revision compacted() const;  // the oldest readable revision; -1: all
   // Requires, here and below: the revision can be read.
   [[nodiscard]] const Item* find(BytesView key, kv::Revision revision) const;
   // Calls `visit` for the items of a range, in order, until it returns false.
   template <class Visit>
   void visit(Keys keys, kv::Revision revision, Visit visit) const;
-  // The time depends on the keys of the range that were created or deleted since the revision, and not on the others.
+  // Counts the keys of the range. The cost grows only with the range's keys created or deleted since the revision.
   [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
   // See ChangeLog::visit_from().
   template <class Visit>
@@ -93,12 +93,12 @@ class VersionedMap {
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
   // Requires: compacted() < revision <= revision().
   void compact(kv::Revision revision);
-  // Makes this later revision the present one, and the lowest that can be read.
+  // Jumps to a later revision, which becomes both the current and the oldest readable revision.
   void skip_to(kv::Revision revision) { history_->numbers.revision = history_->numbers.compacted = revision; }
-  // At least the number of items that a read of the range at this revision passes, besides those that it finds.
+  // Returns an upper bound for the items that a read of the range at this revision visits but does not return.
   [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
   [[nodiscard]] bool has_compacted_changes() const;
-  // Frees at most this many old versions.
+  // Frees at most `changes_max` compacted versions.
   void free_compacted(std::size_t changes_max);
 
   // Requires: has_history().
@@ -110,17 +110,17 @@ class VersionedMap {
   struct Numbers {
     kv::Revision revision = 1;
     kv::Revision compacted = -1;
-    std::uint64_t bytes = 0;  // of all changes since the history began
+    std::uint64_t bytes = 0;  // total size of all changes since the history began
   };
   [[nodiscard]] const Numbers& numbers() const { return history_->numbers; }
   [[nodiscard]] const std::deque<Moment>& moments() const { return history_->moments; }
   [[nodiscard]] std::deque<Moment>& moments() { return history_->moments; }
-  // The state before the first change that is kept.
+  // Visits the items as they were before the oldest change that is kept.
   template <class Visit>
   void visit_first_state(Visit visit) const {
     this->visit({{}, kv::no_end}, first_state(), visit);
   }
-  // Restores a map from the same parts: first its items without their changes, then put() and erase() for each change.
+  // To restore a map, call add_first() for each item of the first state, then put() or erase() for each change.
   void add_first(const CowMap::NewItem& item);
   void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
 

@@ -2,9 +2,9 @@
 //
 // Tells the store who a client is, from its token or its certificate, and makes new tokens.
 //
-// A simple token is random. The store has its SHA-256, so it works at every node. It lasts as long as a client uses it:
-// each node renews those that it has seen, with one write in each tenth of their lifetime. A JWT needs no state, but
-// all nodes need its key, and clocks that agree.
+// A simple token is random. The store has its SHA-256, so the token works at every node. A token lasts as long as a
+// client uses it: each node renews the tokens that it has seen, with one write per tenth of their lifetime. A JWT needs
+// no state, but all nodes need the JWT key, and clocks that agree.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ class Credentials {
  public:
   using Calendar = std::function<std::int64_t()>;  // seconds since 1970
 
-  // Reads the keys that the settings name. Nothing: they ask for no JWT. Errors: bad_request.
+  // Reads the keys that the settings name. Returns nothing if the settings ask for no JWT. Errors: bad_request.
   [[nodiscard]] static Result<std::optional<Jwt>> load_jwt(const AuthSettings& settings);
   [[nodiscard]] static std::int64_t system_seconds();
 
@@ -35,7 +35,7 @@ class Credentials {
   [[nodiscard]] const std::optional<Jwt>& jwt() const { return jwt_; }
   [[nodiscard]] kv::Caller caller_of(const Answers& call);
 
-  // Returns a new simple token, and enters it into the command. Nothing: the system has no random numbers.
+  // Returns a new simple token, and puts its digest into `login`. Returns nothing if the system has no random numbers.
   [[nodiscard]] std::optional<std::string> draw_token(kv::LogIn& login) const;
   [[nodiscard]] Jwt::Claims claims_for(const kv::Admitted& login) const;
 
@@ -49,8 +49,8 @@ class Credentials {
   const AuthSettings settings_;
   const std::optional<Jwt> jwt_;
   const Calendar calendar_;
-  std::set<Bytes> used_;                         // the digests of simple tokens, since the last renewal
-  std::map<std::string, Jwt::Claims> verified_;  // by token, because a signature takes longer than most requests
+  std::set<Bytes> used_;                         // digests of the simple tokens used since the last renewal
+  std::map<std::string, Jwt::Claims> verified_;  // cache by token: verifying takes longer than most requests
   node::Lifetime lifetime_;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Limits something that all clients of a node can make grow. A share counts until it is destroyed, so it also counts
-// while work goes on for a client that has left. For one thread.
+// A budget for a resource that all clients of a node consume. A share counts until it is destroyed, so work for a
+// client that has left still counts. Not thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ class Allowance {
   // Copies refer to the same allowance.
   explicit Allowance(std::size_t amount) : left_(std::make_shared<std::size_t>(amount)) {}
 
-  // Null: not so much is left.
+  // Returns a share of `amount`, or null if less than `amount` is left.
   [[nodiscard]] Share take(std::size_t amount) const {
     if (*left_ < amount) return nullptr;
     *left_ -= amount;

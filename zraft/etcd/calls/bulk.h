@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bulk of a transaction: the keys of its ranges, and the previous keys of its puts and deletions. The store refuses
-// a transaction with too much of it, and changes nothing. The transaction can then run without its bulk, which is read
-// from the history afterwards.
+// The bulk of a transaction is the keys that its ranges return, and the previous keys of its puts and deletions. The
+// store refuses a transaction with too much bulk, and changes nothing. The transaction can then run without its bulk,
+// which is read from the history afterwards.
 //
-// The history has the state before a transaction and the state after it, but none between its operations. So an
-// operation keeps its bulk if it needs such a state. A range that is sorted by value keeps it too.
+// The history has the states before and after a transaction, but none between its operations. So an operation that
+// needs an intermediate state keeps its bulk. A range that is sorted by value keeps its bulk too.
 #pragma once
 
 #include <vector>
@@ -14,15 +14,15 @@
 
 namespace zraft::etcd {
 
-// Changes the store exactly as `request` does.
+// Returns a transaction that changes the store exactly as `request` does, but leaves out the bulk.
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
 struct Bulk {
-  kv::OperationResult* result = nullptr;  // which lacks it
-  kv::RangeOperation range = {};          // reads it, at a fixed revision
+  kv::OperationResult* result = nullptr;  // the result that lacks its bulk
+  kv::RangeOperation range = {};          // reads the bulk, at a fixed revision
 };
 
-// `result`: that of without_bulk(request). The list is in the order of the results.
+// Lists the bulk that `result` lacks, in the order of the results. `result` comes from without_bulk(request).
 [[nodiscard]] std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 }  // namespace zraft::etcd

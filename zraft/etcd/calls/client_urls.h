@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where the members of the group serve clients of etcd. Each node tells only its own address. A member that is dead
-// must keep it, or health checks of the cluster would leave that member out. So this node asks the others from time to
-// time, and keeps their answers, also across its own restart. The text that it saves has one line for each member:
+// The addresses at which the members serve clients of etcd. Each node reports only its own address. A dead member must
+// keep its address, or health checks of the cluster would omit that member. So this node polls the others and saves
+// their answers across its own restarts. The saved text has one line for each member:
 //
 //   ID HOST:PORT
 #pragma once
@@ -18,7 +18,7 @@ namespace zraft::etcd {
 
 class ClientUrls {
  public:
-  // Returns false if it has failed; then it is called again later.
+  // Saves the text. Returns false on failure; the save is then retried later.
   using Save = std::function<bool(const std::string& text)>;
 
   // `saved`: the last text that `save` got; invalid lines are ignored. Requires: the group outlives this object.
@@ -26,7 +26,7 @@ class ClientUrls {
 
   // Asks all members now. Calls `then` when all have answered, or after half a second.
   void refresh(std::move_only_function<void()> then);
-  // Empty: the member has no open port that clients can reach, or has never answered.
+  // Returns an empty URL if the member has no open port that clients can reach, or has never answered.
   [[nodiscard]] std::string url_of(const raft::Member& member) const;
 
  private:
@@ -36,9 +36,9 @@ class ClientUrls {
 
   GroupClient& group_;
   const Save save_;
-  std::map<raft::NodeId, std::string> addresses_;  // empty: the member has said that it has none
+  std::map<raft::NodeId, std::string> addresses_;  // an empty address: the member reported no address
   std::string saved_;
-  raft::Membership asked_;  // at the last look
+  raft::Membership asked_;  // the membership at the last poll
   Instant asked_at_;
   node::Lifetime lifetime_;
 };

@@ -20,14 +20,14 @@ class EncodedEvents {
 
   EncodedEvents(const WatchHub::Page& page, bool with_previous);
 
-  // The events of these changes. The bytes are valid as long as this object.
+  // Returns the encoded events of the run. The bytes are valid as long as this object.
   [[nodiscard]] BytesView bytes(WatchHub::Run run) const {
     return BytesView(bytes_).substr(starts_[run.begin], starts_[run.end] - starts_[run.begin]);
   }
 
  private:
   Bytes bytes_;
-  std::vector<std::size_t> starts_;  // of each event, and the end of the last one
+  std::vector<std::size_t> starts_;  // the offset of each event, then the end of the last event
   std::shared_ptr<const void> share_;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The store checks the user of each read and write. Other methods, such as those for members, would not reach it, or
-// only after costly work. A gate asks the store about the caller before such a method begins.
+// The store checks the user of each read and write. Other methods, such as those for members, reach the store late or
+// never. A gate asks the store about the caller before such a method begins.
 #pragma once
 
 #include "zraft/etcd/group/group_client.h"

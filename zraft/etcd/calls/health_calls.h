@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The health service of gRPC. As in etcd, it knows only the node as a whole, which is the service with an empty name.
+// The health service of gRPC. As in etcd, it reports only on the whole node, under the empty service name.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,7 @@
 
 namespace zraft::etcd {
 
-// `problem`: why this node does not serve; empty if it does. The loop must outlive the methods.
+// `problem` returns why this node does not serve, or an empty string. The loop must outlive the methods.
 void add_health_calls(Methods& methods, node::Loop& loop, std::function<std::string()> problem);
 
 }  // namespace zraft::etcd

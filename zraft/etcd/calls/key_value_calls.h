@@ -12,8 +12,8 @@
 namespace zraft::etcd {
 
 struct KeyValueLimits {
-  int operations = 128;  // of one branch of a transaction
-  // For all clients together: see large_answer.h.
+  int operations = 128;  // maximum number of operations in one branch of a transaction
+  // Memory limits for the large answers of all clients together: see large_answer.h.
   std::size_t kept_bytes = std::size_t{128} << 20;
   std::size_t sorted_bytes = std::size_t{256} << 20;
 };

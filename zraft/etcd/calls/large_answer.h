@@ -19,15 +19,15 @@ namespace zraft::etcd {
 
 // What the large answers of a node share. The group and `reads` must outlive the calls.
 struct LargeAnswers {
-  enum class Shape : std::uint8_t { transaction, only_operation };  // whose response the client gets
+  enum class Shape : std::uint8_t { transaction, only_operation };  // the response type that the client gets
 
-  // Sends the answer and ends the call. `result`: that of without_bulk(request). A range may have its first page.
+  // Sends the answer and ends the call. `result` comes from without_bulk(request); a range may hold its first page.
   void send(std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result, Shape shape) const;
 
   GroupClient& group;
   PagedReads& reads;
-  Allowance kept_bytes;    // of pages; above it, they are read again
-  Allowance sorted_bytes;  // of keys; above it, the request is refused
+  Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
+  Allowance sorted_bytes;  // memory for keys to sort; beyond this limit, the request is refused
 };
 
 }  // namespace zraft::etcd

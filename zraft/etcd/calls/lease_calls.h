@@ -10,8 +10,8 @@
 
 namespace zraft::etcd {
 
-// Requires: the group and the clock outlive the methods and their calls. `renewals_max`: of all clients together that
-// wait for their answer.
+// Requires: the group and the clock outlive the methods and their calls. `renewals_max` limits the unanswered renewals
+// of all clients together.
 void add_lease_calls(Methods& methods, GroupClient& group, LeaseClock& clock, std::size_t renewals_max = 1'000'000);
 
 }  // namespace zraft::etcd

@@ -19,7 +19,7 @@ namespace zraft::etcd {
 
 struct CountedMethod {
   std::string name;  // "/SERVICE/METHOD"
-  std::string type;  // in the words of gRPC: unary, server_stream, bidi_stream
+  std::string type;  // gRPC's method type: unary, server_stream, bidi_stream
   std::shared_ptr<const CallCounts> counts;
 };
 
@@ -27,9 +27,9 @@ struct CountedMethod {
 
 struct MetricValues {
   std::string version = {};
-  const net::PeerStatus* member = nullptr;       // null: none runs on this node
+  const net::PeerStatus* member = nullptr;       // null: no member runs on this node
   const monitoring::MemberLoad* load = nullptr;  // null: not known
-  std::uint64_t pending_writes = 0;              // from this node
+  std::uint64_t pending_writes = 0;              // writes in flight from this node
   std::uint64_t failed_writes = 0;
   HealthCounts health = {};
   std::map<raft::NodeId, node::Histogram::Reading> round_trips = {};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The health of this node for clients of etcd, from the status of its member. Probes, the health service of gRPC and
-// the list of alarms all show this one.
+// the list of alarms all report this same health.
 #pragma once
 
 #include "zraft/etcd/group/group_client.h"
@@ -9,24 +9,24 @@
 
 namespace zraft::etcd {
 
-// Of the member on this node.
+// Returns the alarm of the member on this node.
 [[nodiscard]] Health::Alarm alarm_of(const GroupClient& group);
 
 class NodeHealth {
  public:
-  // Requires: the group outlives it.
+  // Requires: the group outlives this object.
   explicit NodeHealth(GroupClient& group);
 
   [[nodiscard]] Health now();
-  // The same after the member has served a linearizable read, or has failed to. A node that is cut off still knows a
-  // leader until its election timeout, and one whose state machine hangs for ever.
+  // Reports the health after a linearizable read has succeeded or failed. Without that read, a partitioned node looks
+  // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever.
   void confirm(std::move_only_function<void(const Health&)> then);
 
  private:
   void look();
 
   GroupClient& group_;
-  raft::NodeId caught_up_;  // the member here, once it has known a leader and had its state
+  raft::NodeId caught_up_;  // id of this node's member, once it has known a leader and caught up
   node::Lifetime lifetime_;
 };
 

@@ -21,13 +21,13 @@ class NodeMetrics {
  public:
   using Then = std::move_only_function<void(std::string page)>;
 
-  // Requires: the first three outlive it.
+  // Requires: `access`, `group` and `health` outlive this object.
   NodeMetrics(host::EmbeddedAccess& access, GroupClient& group, NodeHealth& health, const Methods& methods)
       : access_(access), group_(group), health_(health), methods_(counted_methods(methods)) {}
 
   // Calls `then` within seconds, also if the loop of the member is stalled.
   void collect(Then then);
-  // Gives a port the page, and probes that are confirmed and counted.
+  // Adds the metrics page to a port's options, and makes the port confirm and count its health probes.
   void serve_in(ServiceOptions& service);
 
  private:
@@ -40,7 +40,7 @@ class NodeMetrics {
   NodeHealth& health_;
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
-  std::vector<Then> waiting_;  // they share one collection
+  std::vector<Then> waiting_;  // the requests that share the collection in progress
   std::uint64_t round_ = 0;
   std::map<raft::NodeId, node::Histogram> round_trips_;
   Instant next_measurement_;

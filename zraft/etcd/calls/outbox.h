@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The answers of a stream of watches that its client is not ready for. They go to the transport as the client reads,
-// and the end of the call frees the others.
+// Queues the answers of a watch stream until the client is ready. The answers go to the transport as the client reads.
+// The end of the call frees the answers that still wait.
 //
-// The transport keeps shared pieces until the client reads them, even after the end of the call. So it gets them only
-// while the hub has much memory left, and otherwise copies of small parts. Then clients that never read cannot keep the
-// memory that the events of others need.
+// The transport keeps shared pieces until the client reads them, even after the end of the call. So the transport gets
+// shared pieces only while the hub has plenty of memory, and otherwise copies of small parts. Clients that never read
+// then cannot hold the memory that other clients' events need.
 #pragma once
 
 #include <cstddef>
@@ -19,18 +19,18 @@ namespace zraft::etcd {
 
 class Outbox {
  public:
-  // Requires: both outlive it.
+  // Requires: `answers` and `hub` outlive this object.
   Outbox(Answers& answers, const WatchHub& hub) : answers_(answers), hub_(hub) {}
 
-  // Each answer follows all earlier ones.
+  // Answers reach the client in the order of these calls.
   void send(Pieces answer);
   void send(const google::protobuf::Message& answer);
-  // To be called when the client has read.
+  // Passes waiting answers to the transport. Call pass_on() when the client has read data.
   void pass_on();
 
   [[nodiscard]] std::size_t waiting_bytes() const { return waiting_bytes_; }
   [[nodiscard]] std::size_t unread_bytes() const { return waiting_bytes_ + answers_.queued_bytes(); }
-  // Returns true if the client has taken nothing since the last call of this function, although it could.
+  // Returns true if the client had data to read but has read nothing since the last check_stalled().
   [[nodiscard]] bool check_stalled();
 
  private:
@@ -40,11 +40,11 @@ class Outbox {
   const WatchHub& hub_;
   std::list<Pieces> waiting_;  // an empty deque would allocate
   std::size_t waiting_bytes_ = 0;
-  bool has_shared_ = false;   // the transport may have pieces, which parts would overtake
-  bool is_in_parts_ = false;  // the first answer has begun
-  std::size_t piece_ = 0;     // of that answer, the first one that is not passed completely
+  bool has_shared_ = false;   // the transport may hold shared pieces, which copied parts would overtake
+  bool is_in_parts_ = false;  // the first waiting answer is being sent in parts
+  std::size_t piece_ = 0;     // index of that answer's first piece that is not completely passed on
   std::size_t queued_at_check_ = 0;
-  bool has_passed_ = false;  // something, since the last check
+  bool has_passed_ = false;  // data went to the transport since the last check
 };
 
 }  // namespace zraft::etcd

@@ -17,7 +17,7 @@ namespace zraft::etcd {
 
 constexpr std::uint32_t range_page_bytes = 1U << 20;
 
-// Makes `range` the rest after this page, which is cut: at the same revision, and with what is left of the limit.
+// Advances `range` past a cut page. The rest is read at the same revision, with the remaining limit.
 void continue_after(const kv::RangeResult& page, kv::RangeOperation& range);
 
 class PagedReads {
@@ -26,22 +26,22 @@ class PagedReads {
 
   explicit PagedReads(GroupClient& group) : group_(group) {}
 
-  // `take` gets each page. `then` gets the revision of the store at the first one, or `cancelled` if the call has
+  // `take` gets each page. `then` gets the store's revision at the first page, or `cancelled` if the call has
   // ended.
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
             GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
   // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status.
   void read_page(std::shared_ptr<const Answers> caller, kv::Txn page, Pace pace, GroupClient::Then<kv::TxnResult> then);
-  // Calls `then` in a task of its own, when the client can take another page. Not if the call ends first.
+  // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.
   void await_client(std::shared_ptr<const Answers> caller, node::Task then);
-  // Starts the pages that need not wait any more. Call it when a client has taken its answers.
+  // Starts the page reads that need not wait any more. Call resume() when a client has read its answers.
   void resume();
 
  private:
   struct Read {
     std::shared_ptr<const Answers> caller;
-    kv::RangeOperation range;  // the rest
+    kv::RangeOperation range;  // the part of the range that is still unread
     Pace pace = Pace::of_store;
     Take take;
     GroupClient::Then<kv::Revision> then;
@@ -49,7 +49,7 @@ class PagedReads {
   };
   struct QueuedRead {
     std::shared_ptr<const Answers> caller;
-    kv::Txn page;  // without operations: nothing is read
+    kv::Txn page;  // an empty Txn only waits and reads nothing
     Pace pace = Pace::of_store;
     GroupClient::Then<kv::TxnResult> then;
   };

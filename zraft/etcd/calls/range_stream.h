@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The method RangeStream of etcd's service KV: a list in parts, all of one revision. A part is read when the client has
-// taken most of those before it, so a list of any length needs little memory.
+// read most of the earlier parts, so a list of any length needs little memory.
 #pragma once
 
 #include "zraft/etcd/calls/paged_reads.h"

@@ -5,7 +5,7 @@
 //   add<pb::PutRequest, pb::PutResponse>(methods, "/etcdserverpb.KV/Put",
 //                                        [](const pb::PutRequest& request, Reply<pb::PutResponse> reply) { ... });
 //
-// add_answer_stream() adds one with one request and several answers, add_stream() one with several of both.
+// add_answer_stream() adds a server-streaming method, and add_stream() a bidirectional streaming method.
 #pragma once
 
 #include <memory>

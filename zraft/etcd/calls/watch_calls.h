@@ -10,11 +10,11 @@
 
 namespace zraft::etcd {
 
-// The memory is for all clients of a node together.
+// The memory limits apply to all clients of a node together.
 struct WatchLimits {
   std::size_t watches_bytes = std::size_t{1} << 30;     // about a million watches
-  std::size_t requests_bytes = std::size_t{256} << 20;  // that are not answered yet
-  Duration progress_interval = Duration::seconds(600);  // between the notices to a quiet watch that wants them
+  std::size_t requests_bytes = std::size_t{256} << 20;  // memory for unanswered requests
+  Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };
 
 // Requires: the group and the hub outlive the methods and their calls.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a node without a member does, from what the other nodes answer. It founds the group, joins it, or waits.
+// Decides from the answers of the other nodes whether a node without a member founds the group, joins it, or waits.
 //
 //   1. A node that finds the group joins it, and gets all data from its leader. If the group has had an election, the
 //      node may have voted there before it lost its disk. So it does not vote until it has caught up.
@@ -9,8 +9,8 @@
 //   3. Only a founder has a log, so only it can become the first leader, and it needs the votes of a majority. A node
 //      has one member. So if two nodes found a group at the same time, at most one of the groups gets a leader.
 //
-// The founder draws the id of the group. If a majority loses its disks while all other nodes are down, it founds a
-// second group, because this looks like a first start. The other nodes then never mix their data with it.
+// The founder draws a random group id. If a majority loses its disks while all other nodes are down, that majority
+// founds a second group, as at a first start. The different id keeps the other nodes from mixing the data.
 #pragma once
 
 #include <cstdint>
@@ -25,26 +25,26 @@
 
 namespace zraft::etcd {
 
-// What a node knows by itself.
+// What a node knows before it asks the other nodes.
 struct Candidacy {
-  std::string node = {};  // its name
+  std::string node = {};  // the name of the node
   std::uint64_t cluster_id = 0;
   Member self = {};
-  std::vector<Member> members = {};  // the first ones, or those of etcd's data
-  bool joins_only = false;           // it never founds the group, and does not know its id
+  std::vector<Member> members = {};  // the initial members, or the members in etcd's data
+  bool joins_only = false;           // the node never founds the group, and does not know the cluster id
 
-  // Of etcd's data.
+  // The following fields describe the data of etcd that the node imports.
   bool has_data = false;
-  std::uint64_t initial_id = 0;  // the id that the cluster would have without it
+  std::uint64_t initial_id = 0;  // the id that the cluster would have without etcd's data
   raft::Position last = {};
   raft::Index committed = {};
   std::uint64_t store_bytes = 0;
 };
 
-// That of a node without data. Errors: bad_request.
+// Returns the candidacy of a node without data. Errors: bad_request.
 [[nodiscard]] Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::string& node);
 
-// How the node answers the others. `is_founding`: it has decided to found the group.
+// Returns the status that this node reports to the others. `is_founding`: the node has decided to found the group.
 [[nodiscard]] net::PeerStatus status_of(const Candidacy& own, const std::string& group, bool is_founding);
 
 struct Found {
@@ -58,14 +58,14 @@ struct Join {
 struct Wait {
   std::string why = {};
 };
-// An error: the node must not start.
+// An Error means that the node must not start.
 using Step = std::variant<Found, Join, Wait, Error>;
 
 // `others`: what the other nodes have answered, members and candidates.
 [[nodiscard]] Step next_step(const Candidacy& own, const std::vector<net::PeerStatus>& others);
 
-// Whether a member should be destroyed, so that its node can join the group of `rival`: another one of the same
-// cluster, which has a leader. `others`: what the nodes of its own group have answered.
+// True if `member` should be destroyed, so that its node can join the group of `rival`: another group of the same
+// cluster, which has a leader. `others`: the answers from the nodes of the member's own group.
 [[nodiscard]] bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival,
                              const std::vector<net::PeerStatus>& others);
 

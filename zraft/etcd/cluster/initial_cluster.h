@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The first members of a cluster, with the ids that etcd gives them and the cluster.
+// Parses the initial members of a cluster, and computes the same member ids and cluster id as etcd.
 #pragma once
 
 #include <cstdint>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gives a node its member of the group (forming.h), and looks after it as long as the node runs. It tells the others
-// the name and the client URLs of the member, and while the member leads, it gives the store its settings. It knows the
-// world through its seams only.
+// Gives a node its member of the group (forming.h), and maintains the member as long as the node runs. The keeper
+// publishes the member's name and client URLs, and configures the store while the member leads. The keeper reaches the
+// outside only through seams.
 #pragma once
 
 #include <functional>
@@ -23,24 +23,24 @@ class ClusterKeeper {
  public:
   using Callers = host::Host::Callers;
   struct Options {
-    std::string own_address = {};  // of this node, "host:port"
+    std::string own_address = {};  // this node's "host:port"
     std::string group = "kv";
-    // With a member in the node's directory, only `node`, and the name and the client URLs of `self` are needed.
+    // If the node's directory has a member, only `node` and the name and client URLs of `self` are needed.
     Candidacy own = {};
     kv::Configure store = {};
 
-    // Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
+    // Calls Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
     std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
-    // The member has caught up with a leader, and the others know of it. Called once.
+    // Called once, when the member has caught up with a leader and the other members know of it.
     std::function<void(const net::PeerStatus& member)> on_ready = {};
-    // The node must stop: it cannot have a member, or the member was removed. This is the last call.
+    // Called when the node must stop, because it cannot have a member or its member was removed. No callback follows.
     std::function<void(const Error& why)> on_end = {};
     LogSink log = {};
   };
 
-  // Requires: the loop and the network outlive it, and the loop does not run after it.
+  // Requires: the loop and the network outlive this object, and the loop does not run after its destruction.
   ClusterKeeper(node::Loop& loop, node::Network& network, Options options, Random random);
 
  private:
@@ -48,10 +48,10 @@ class ClusterKeeper {
 
   void look();
   void look_later(Duration pause);
-  // `then` gets the answers, and the nodes that gave none.
+  // `then` gets the answers, and the addresses of the nodes that did not answer.
   void ask_all(std::vector<std::string> addresses, const std::function<void(Rows, std::vector<std::string>)>& then);
 
-  // Without a member.
+  // The steps while this node has no member.
   void form(const Callers& callers);
   void take(const Found& step);
   void take(const Join& step);
@@ -59,7 +59,7 @@ class ClusterKeeper {
   void take(const Error& why) const { options_.on_end(why); }
   void start(net::StartPeer peer);
 
-  // With one.
+  // The steps while this node has a member.
   void keep(const net::PeerStatus& member);
   void compare(const net::PeerStatus& member);
   void look_for_rivals(const net::PeerStatus& member);
@@ -72,15 +72,15 @@ class ClusterKeeper {
   Random random_;
   client::AsyncClient client_;
   std::vector<std::string> learnt_;     // addresses of members, from the answers of others
-  std::optional<Instant> could_found_;  // since when, without a break
+  std::optional<Instant> could_found_;  // since when this node could have founded the group, without a break
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
   Instant compared_at_;
-  Instant started_at_ = loop_.now();  // of the member
-  bool is_announced_ = true;          // perhaps by the owner of this object
+  Instant started_at_ = loop_.now();  // when the member started
+  bool is_announced_ = true;          // starts true, because the owner of this object may have announced
   bool is_introduced_ = false;
   bool is_ready_ = false;
-  raft::Term configured_;  // the term in which this member, as the leader, has done so
+  raft::Term configured_;  // the term in which this member, as the leader, configured the store
 };
 
 }  // namespace zraft::etcd

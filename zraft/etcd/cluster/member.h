@@ -15,7 +15,7 @@ namespace zraft::etcd {
 
 struct Member {
   std::uint64_t id = 0;
-  std::string name = {};  // empty: it has not started yet
+  std::string name = {};  // empty: the member has not started yet
   std::vector<std::string> peer_urls = {};
   std::vector<std::string> client_urls = {};
   bool is_learner = false;
@@ -24,11 +24,11 @@ struct Member {
 
 // The "HOST:PORT" of "SCHEME://HOST:PORT". Errors: bad_request.
 [[nodiscard]] Result<std::string> address_of_url(std::string_view url);
-// That of the first URL, where other nodes reach a member. Errors: bad_request (there is none, or any is invalid).
+// Returns the address of the first URL, where other nodes reach a member. Errors: bad_request (no URL, or a bad URL).
 [[nodiscard]] Result<std::string> address_of_urls(const std::vector<std::string>& urls);
 [[nodiscard]] std::string address_of(const raft::Member& member);
 
-// A member that was added as a voter counts as one, although it gets its vote only when it has caught up.
+// A member that was added as a voter is reported as a voter, although it gets its vote only when it has caught up.
 // `scheme`: "http://" or "https://", for a member whose URLs are not known.
 [[nodiscard]] Member member_of(const raft::Membership& membership, const raft::Member& member,
                                std::string_view scheme = "http://");
@@ -39,7 +39,7 @@ struct Member {
 [[nodiscard]] Result<> put_member(raft::Membership& membership, const Member& member, std::string_view node,
                                   bool awaits_vote = false);
 
-// As etcdctl prints it.
+// Formats an id as etcdctl prints it.
 [[nodiscard]] std::string text_of_id(std::uint64_t id);
 
 }  // namespace zraft::etcd

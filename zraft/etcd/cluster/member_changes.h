@@ -4,7 +4,7 @@
 // change, from the status of the leader.
 //
 // A member that is added as a voter begins as a learner, and gets its vote when it has started and caught up. So adding
-// one never costs the majority, as it can in etcd.
+// a member never costs the majority, as it can in etcd.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ struct ChangeRules {
 [[nodiscard]] Changed with_promoted(const net::PeerStatus& leader, std::uint64_t id, const ChangeRules& rules);
 [[nodiscard]] Changed with_peer_urls(const net::PeerStatus& leader, std::uint64_t id, std::vector<std::string> urls);
 
-// The member has started on the node `node`, and tells its name and its client URLs.
+// Records that the member has started on the node `node`, with the member's name and client URLs.
 [[nodiscard]] Changed with_started(const net::PeerStatus& leader, const Member& member, const std::string& node);
 
 }  // namespace zraft::etcd

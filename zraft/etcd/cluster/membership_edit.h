@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Makes one change of the members at the leader. The leader takes it only if the membership is still the one from which
-// it was computed. Otherwise it is computed again.
+// Makes one membership change at the leader. The leader accepts the change only if the membership from which it was
+// computed is still current. Otherwise the change is computed again.
 #pragma once
 
 #include <functional>
@@ -13,9 +13,9 @@
 namespace zraft::etcd {
 
 struct MembershipEdit {
-  std::string address = {};  // of a node that has a member of the group
+  std::string address = {};  // the address of a node that has a member of the group
   Instant deadline = {};
-  // `was_sent`: an earlier result may have been applied.
+  // Computes the new membership. `was_sent`: the result of an earlier attempt may have been applied.
   std::function<Changed(const net::PeerStatus& leader, bool was_sent)> change = {};
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How a call of the etcd API ends, and the way back to its client. Nothing in this folder needs protobuf or HTTP,
-// so the simulator runs all of it.
+// The final status of a call of the etcd API, and the channel for its responses. Nothing in this folder needs protobuf
+// or HTTP, so the simulator runs all of this code.
 #pragma once
 
 #include <cstddef>
@@ -45,53 +45,53 @@ struct Status {
   };
   Code code = Code::ok;
   std::string text = {};
-  std::optional<kv::Denial> denial = {};  // set if it is one
+  std::optional<kv::Denial> denial = {};  // set if the status reports a denial
 };
 
-// The way back to the client of one call. The call may keep it after the client has gone: then nothing happens.
+// Sends the responses of one call. The call may keep this object after the client has gone; sending then does nothing.
 class Answers {
  public:
   virtual ~Answers() = default;
   virtual void send(const google::protobuf::Message& answer) = 0;
-  // Sends one answer that is encoded already, without the prefix of gRPC. The pieces are copied only as the client
-  // takes them, and then released. They count in queued_bytes(), but the caller limits their memory.
+  // Sends one encoded answer, given without the gRPC prefix. The pieces are copied and released as the client reads.
+  // They count in queued_bytes(), but the caller limits their memory.
   // Requires, for JSON: the elements of a repeated field follow each other, and no other field comes twice.
   virtual void send_encoded(Pieces /*answer*/) {}  // NOLINT(performance-unnecessary-value-param): overrides keep it
-  // Sends one encoded answer of this size in parts, which are copied. If the call ends before the last part, the client
-  // gets an incomplete answer, which it takes as an error.
+  // Starts an encoded answer of `size` bytes; send_part() copies each part. If the call ends before the last part, the
+  // client gets an incomplete answer and treats that as an error.
   virtual void begin_parts(std::size_t /*size*/) {}
   virtual void send_part(BytesView /*part*/) {}
   // Ends the call. Nothing may follow.
   virtual void finish(Status status) = 0;
-  // Bytes that the client has not taken yet. A call that sends many answers pauses while there are too many.
+  // Bytes that the client has not read yet. A streaming call pauses while this number is too high.
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
-  // False while the clients of this node have left so much unread that answers which can wait should.
+  // Backpressure: false while this node's clients have too much unread data. Answers that can wait should then wait.
   [[nodiscard]] virtual bool has_room() const { return true; }
-  // The certificate of the client; null without TLS, or if it has none.
+  // The client's certificate; null without TLS, or if the client sent no certificate.
   [[nodiscard]] virtual const node::Principal* client() const = 0;
   [[nodiscard]] virtual std::string remote() const = 0;  // the address of the client
-  // When the client stops waiting (grpc-timeout); Instant::never() if it did not say.
+  // The client's deadline (grpc-timeout); Instant::never() if the client set none.
   [[nodiscard]] virtual Instant deadline() const = 0;
 
-  // From the header `token` or `authorization`; empty: there is none.
+  // The token from the header `token` or `authorization`; empty if the client sent none.
   [[nodiscard]] const std::string& token() const { return token_; }
   void set_token(std::string_view header) {
     constexpr std::string_view scheme = "Bearer ";
     token_ = header.substr(header.starts_with(scheme) ? scheme.size() : 0);
   }
-  // The user whom the token has proved, for a call that outlasts it.
+  // The user that the token authenticated, kept for a call that outlives the token.
   [[nodiscard]] const std::optional<Bytes>& proved_user() const { return proved_user_; }
   void set_proved_user(Bytes user) { proved_user_ = std::move(user); }
 
-  // The call is over: nobody waits for its answer any more.
+  // Marks the call as ended, and cancels its write in flight. Nobody waits for the answer any more.
   void end_call() {
     has_call_ended_ = true;
     if (auto cancel = std::exchange(cancel_, nullptr)) cancel();
   }
   [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
-  // end_call() calls this function, which cancels the write in flight. It replaces an earlier one.
+  // Sets the function with which end_call() cancels the write in flight. Replaces any earlier function.
   void set_cancel(std::move_only_function<void()> cancel) const { cancel_ = std::move(cancel); }
-  // For a call with one answer: it calls tell_drained() when queued_bytes() has become 0, which calls this function.
+  // Sets the function that tell_drained() runs. A unary call invokes tell_drained() when queued_bytes() reaches 0.
   void set_drained(std::move_only_function<void()> drained) { drained_ = std::move(drained); }
   void tell_drained() {
     if (drained_) drained_();

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A place in the queue for a lock or an election of etcd. Each candidate has a key `NAME/LEASE`, with the id of its
-// lease in hexadecimal, which is deleted with the lease. The candidate whose key was created first holds. The clients
-// that make their locks by themselves, as `etcdctl lock` does, use the same keys, so all of them exclude each other.
+// lease in hexadecimal, which is deleted with the lease. The candidate with the oldest key holds the lock. Clients that
+// implement locks themselves, such as `etcdctl lock`, use the same keys, so all of them exclude each other.
 // The candidates of client/lock_queue.h wait in the same queue.
 //
-// A client may call again with the same lease, also at another node, while the first call still waits or is being given
-// up. The later call takes the place over by writing its key again. A call that ends without the lock deletes the key
-// only if it has created it, and nobody has written it since.
+// A client may retry with the same lease, also at another node, while the first call still waits or is being cancelled.
+// The later call takes over the place by writing the key again. A call that ends without the lock deletes the key only
+// if this call created the key and nobody has written it since.
 #pragma once
 
 #include <cstdint>
@@ -22,10 +22,10 @@
 
 namespace zraft::etcd {
 
-// Calls `then` once, soon after one of the keys has changed after this revision. Never inside one of its functions.
+// Calls `then` once, soon after one of the keys changes after the revision `after`. The call is never synchronous.
 class NextChange final : private WatchHub::Watcher {
  public:
-  // Requires: the group and the hub outlive it.
+  // Requires: the group and the hub outlive this object.
   NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
              std::move_only_function<void()> then);
   ~NextChange() override { hub_.remove(watch_); }
@@ -48,8 +48,8 @@ class NextChange final : private WatchHub::Watcher {
 class Candidate {
  public:
   struct Campaign {
-    Bytes name = {};         // of the lock or election
-    std::int64_t lease = 0;  // 0: a new one, of a minute
+    Bytes name = {};         // the name of the lock or election
+    std::int64_t lease = 0;  // 0: the candidate gets a new lease of one minute
     Bytes value = {};
   };
   struct Place {
@@ -61,12 +61,12 @@ class Candidate {
     Place place = {};
     kv::Revision revision = 0;
   };
-  // Called once: when it holds, or with the reason why it never will.
+  // Called once: when the candidate holds the lock, or with the reason why it never will.
   using Done = std::move_only_function<void(std::expected<Won, Status>)>;
 
-  // `caller`: whose rights are checked. Requires: the group and the hub outlive it, and `done` does not destroy it.
+  // The rights of `caller` are checked. Requires: group and hub outlive this object, and `done` does not destroy it.
   Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> caller, Campaign wanted, Done done);
-  // Gives up a place in the queue that it has made, but not what it holds.
+  // Leaves the queue if this candidate created its key and still waits. A lock that is held stays held.
   ~Candidate();
   Candidate(const Candidate&) = delete;
   Candidate& operator=(const Candidate&) = delete;
@@ -84,15 +84,15 @@ class Candidate {
   WatchHub& hub_;
   const std::shared_ptr<Answers> caller_;
   const Campaign wanted_;
-  Done done_;  // null: it was called
+  Done done_;  // null after it was called
   Place place_;
-  bool has_made_ = false;  // the place
+  bool has_made_ = false;  // this candidate created the key of `place_`
   std::unique_ptr<NextChange> next_change_;
   node::Lifetime lifetime_;
 };
 
-// The end of a call for a lock or an election that the store refuses. etcd serves these calls through a client of its
-// own, and loses the code.
+// Returns the status for a lock or election call that the store refuses. etcd serves these calls through an internal
+// client, which loses the status code.
 [[nodiscard]] Status refusal_of(const kv::Refusal& refusal);
 
 using client::keys_of_candidates;

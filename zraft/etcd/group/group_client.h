@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The group whose keys the API serves, as its calls see it. Writes are applied exactly once, whichever member leads
-// meanwhile. With TLS, each request is first checked against the roles of the client that sent it. While
-// etcd's authentication is on, the store checks it too, and its denial is the status of the request.
+// The client through which the API's calls reach the group. Writes are applied exactly once, even if the leader
+// changes. With TLS, each request is first checked against the roles of its sender. While etcd's authentication is on,
+// the store checks the request too, and a denial becomes the status of the request.
 //
 // The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
 // keeps none.
@@ -11,7 +11,7 @@
 //   1. A member answers only after a leader has confirmed its state, once after each start.
 //   2. An answer of the leader waits until this node's member has applied it too, as in etcd. So this member can go on
 //      without a majority.
-//   3. If the member is behind all the same, the leader answers, or nobody.
+// 3. If this node's member still lags, the leader answers, or the request fails.
 #pragma once
 
 #include <algorithm>
@@ -39,67 +39,67 @@ namespace zraft::etcd {
 
 class GroupClient {
  public:
-  // Takes the outcome of a request, for the audit log. Null: the log does not include it.
+  // Records the outcome of a request in the audit log. Null: the request is not audited.
   using Audited = std::move_only_function<void(const Error& outcome)>;
   struct Options {
-    std::string own_address = {};  // of this node, "host:port"
-    std::string name = "kv";       // of the group
+    std::string own_address = {};  // this node's "host:port"
+    std::string name = "kv";       // the name of the group
     std::shared_ptr<net::TlsContext> tls = {};
-    bool raises_alarm = false;  // when the store refuses a write because of its quota
-    // Only the member on this node names the leader. The nodes of the other members may have begun another group.
+    bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
+    // If true, only this node's member is asked for the leader, because other nodes may have started another group.
     bool needs_own_member = false;
     // Checks the roles of a client, and calls `then` on the loop of this object. Null: there are no roles.
     std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
                        std::move_only_function<void(Result<Audited>)> then)>
         authorise = {};
-    // True while reads and writes need not be passed to `authorise`. Null: never.
+    // Returns true while reads and writes may skip `authorise`. Null: they never may.
     std::function<bool()> allows_all_keys = {};
     std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
   };
   template <class Value>
   using Then = std::move_only_function<void(std::expected<Value, Status>)>;
 
-  // The loop and the network must outlive it.
+  // Requires: the loop and the network outlive this object.
   GroupClient(node::Loop& loop, node::Network& network, Options options, Random random);
 
-  // A request that takes longer ends with `Unavailable`, so that its client asks another node. etcd takes 7 seconds.
+  // Request timeout. The request then ends with `Unavailable`, so its client tries another node. etcd uses 7 seconds.
   static constexpr Duration request_time = Duration::milliseconds(6'500);
 
-  // `caller`: the call for which this is done; null: this node itself. A refusal of the store is no status. The write
-  // is not sent again after the call has ended.
+  // `caller`: the call that requests the write; null: this node itself. A refusal of the store arrives as an outcome,
+  // not as a Status. The write is not retried after the call has ended.
   void write(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
   void write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then);
-  // The same after check() has allowed it. `audited` may be null.
+  // Like write(), for a command that check() has already allowed. `audited` may be null.
   void write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
                      Then<kv::RevisionOutcome> then);
-  // A write that outlasts its call and a time without a majority. `caller` only tells who writes.
+  // Like write(), but retries after the call has ended and through a loss of quorum. `caller` only names the writer.
   void write_patiently(const Answers* caller, const kv::RevisionCommand& command, Then<kv::RevisionOutcome> then);
-  // Sees every write that was answered before.
+  // Linearizable read: sees every write that was acknowledged before.
   void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // The same without check().
+  // Like read(), but skips check().
   void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Sees what this node has applied, and every revision that an answer of this object has named. Needs no leader. If
-  // the node has no member of the group, or one that is behind, the leader answers.
+  // Local read: sees what this node has applied, and every revision that this object has reported. Needs no leader. If
+  // this node has no member of the group, or its member lags, the leader answers.
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // For what etcd serves locally, where its members know of a write sooner than ours: read() if a leader answers at
-  // once, otherwise read_here().
+  // Uses read() if a leader answers at once, otherwise read_here(). Meant for requests that etcd serves locally,
+  // because etcd's members learn of a write sooner than zraft's.
   void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
   // read_here() for this node itself. A node of an older build answers with whole revisions, whatever their size.
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
-  // The same, but waits until the first revision is applied here, or for some seconds. If this node's member cannot
-  // follow, it waits at the leader.
+  // Like read_changes(), but waits some seconds for the first revision to be applied here. If this node's member lags,
+  // the request waits at the leader.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
   void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
 
   // --- etcd's users ---
 
-  // Asks the store, as read_here() does, whether the caller has what is needed.
+  // Asks the store, as read_here() does, whether the caller has the rights in `needs`.
   void admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then);
-  // Asks whether the caller is a user. A status matters most while something is wrong, so whatever state this node's
-  // member has is good enough, and without one everybody is admitted.
+  // Asks whether the caller is a user. Status requests matter most during failures, so stale state of this node's
+  // member is good enough. A node without a member admits everybody.
   void admit_to_status(const Answers& caller, Then<kv::Admitted> then);
-  // Whether a request about users has failed only because this group cannot have any.
+  // True if a request about users failed only because this group does not support accounts.
   [[nodiscard]] bool lacks_accounts(const Status& why) const;
   // Becomes true within a second after authentication is turned on.
   [[nodiscard]] bool may_have_authentication() const { return may_have_authentication_; }
@@ -107,14 +107,14 @@ class GroupClient {
   class AccountReader {
    public:
     virtual ~AccountReader() = default;
-    // Called before any answer of read_changes() or await_changes() that was read under the new accounts. It must not
-    // add or remove a reader.
+    // Called before any answer of read_changes() or await_changes() that was read under the new accounts. The callback
+    // must not add or remove a reader.
     virtual void on_accounts_changed() = 0;
   };
   void add_reader(AccountReader& reader) { account_readers_.insert(&reader); }
   void remove_reader(AccountReader& reader) { account_readers_.erase(&reader); }
   [[nodiscard]] const kv::AccountTable& accounts() const { return accounts_; }
-  // Calls `then` when accounts() has at least so many changes.
+  // Calls `then` when the change count of accounts() has reached `changes`.
   void await_accounts(std::uint64_t changes, Then<void> then);
 
   // Fills in all but the revision of an etcdserverpb::ResponseHeader.
@@ -124,33 +124,33 @@ class GroupClient {
     header.set_member_id(member_.self.value);
     header.set_raft_term(term().value);
   }
-  // At least the term of each answer so far.
+  // Returns a term that is at least the term of every answer so far.
   [[nodiscard]] raft::Term term() const { return std::max(member_.term, client_.term()); }
-  // The greatest revision in an answer so far, and in one of this node's own member.
+  // The highest revision in any answer so far, and the highest in an answer of this node's own member.
   [[nodiscard]] kv::Revision told() const { return told_; }
   [[nodiscard]] kv::Revision applied_here() const { return applied_here_; }
-  // For a new lease. It is random, so a client cannot renew a lease of another cluster with it.
+  // Returns an id for a new lease. The id is random, so a client cannot renew another cluster's lease with it.
   [[nodiscard]] std::int64_t draw_lease();
-  // The member on this node; without one, that of the leader, or of another node. Refreshed every second.
+  // Status of this node's member, or else of the leader or another node's member. Refreshed every second.
   [[nodiscard]] const net::PeerStatus& member() const { return member_; }
   // Refreshes member() now.
   void learn_member(std::move_only_function<void()> then);
   // Calls `then` as soon as this node runs a member, and problem() is empty.
   void await_ready(std::move_only_function<void()> then);
-  // The members in whose names the alarm NOSPACE is raised. Refreshed with member(), and by each read of them.
+  // The members for which the alarm NOSPACE is raised. Refreshed with member(), and by each read of the alarms.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
-  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;               // that the group understands
-  [[nodiscard]] bool has_member() const { return has_member_; }          // that runs on this node
-  [[nodiscard]] const std::string& absence() const { return absence_; }  // why none does, if the node has told it
+  [[nodiscard]] kv::RevisionQuery query_of_alarms() const;               // suits the group's version
+  [[nodiscard]] bool has_member() const { return has_member_; }          // this node runs a member
+  [[nodiscard]] const std::string& absence() const { return absence_; }  // why no member runs here, if known
   [[nodiscard]] bool leads() const { return has_member_ && member_.role == "leader"; }
-  // Why this node cannot serve clients now; empty: it can.
+  // Returns why this node cannot serve clients now, or an empty string if it can.
   [[nodiscard]] std::string problem() const;
-  // The part of it that concerns the leader.
+  // Like problem(), but only for problems that concern the leader.
   [[nodiscard]] std::string leader_problem() const;
-  // Writes of this object that have no outcome yet, and those that the group has not confirmed.
+  // Counts of this object's writes: those in flight, and those that the group has not confirmed.
   [[nodiscard]] std::uint64_t pending_writes() const { return pending_writes_; }
   [[nodiscard]] std::uint64_t failed_writes() const { return failed_writes_; }
-  // Rises when another group has got the name of this one.
+  // Increases when the group is replaced by another group with the same name.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
 
   [[nodiscard]] node::Loop& loop() { return loop_; }
@@ -162,8 +162,8 @@ class GroupClient {
   struct WriteInProgress {
     Instant deadline;
     Audited audited;
-    bool has_left = false;     // its caller
-    std::uint64_t number = 0;  // in `writes_`
+    bool has_left = false;     // the caller has gone
+    std::uint64_t number = 0;  // identifies the write in `writes_`
   };
   struct Unapplied {
     kv::Revision revision = 0;
@@ -189,7 +189,7 @@ class GroupClient {
                 Then<kv::RevisionOutcome>&& then);
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
   void raise_alarm(Instant deadline, std::move_only_function<void()> then);
-  // A way to the store for a read.
+  // One of the ask_*() functions, which route a read to a member.
   using Ask = void (GroupClient::*)(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask, Then<kv::RevisionAnswer> then);
   void ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Ask ask, Then<kv::RevisionAnswer> then);
@@ -197,7 +197,7 @@ class GroupClient {
   void ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  // `then` gets nothing if this node's member cannot answer in time, or only with an older revision than it should.
+  // `then` gets nothing if this node's member times out, or answers with a revision that is too old.
   void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
                   std::move_only_function<void(std::optional<Answer>)> then);
   void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
@@ -217,8 +217,8 @@ class GroupClient {
 
   [[nodiscard]] kv::Caller identify(const Answers* caller) const;
   [[nodiscard]] bool has_accounts() const;
-  // Calls `send` with the message and a callback. Older groups do not understand a signature, and it is needless while
-  // authentication is off. So if this node is in doubt, it signs only after the store has asked who is calling.
+  // Calls `send` with the message and a callback. Older groups reject signatures, which only authentication needs. So a
+  // node in doubt sends the message unsigned, and retries signed if the store denies it with `no_user`.
   template <class Value, class Send>
   void send_as(const kv::Caller& who, Bytes&& message, const Send& send, Then<Value>&& then) {
     if (who.kind == kv::Caller::Kind::nobody) return send(std::move(message), std::move(then));
@@ -238,17 +238,17 @@ class GroupClient {
   client::AsyncClient client_;
   client::ExactlyOnce writes_;
   bool has_begun_ = false;
-  bool is_used_ = false;      // by a client of this API
-  bool is_replaced_ = false;  // by a group whose history is yet to begin
+  bool is_used_ = false;      // a client has used this API
+  bool is_replaced_ = false;  // the group was replaced, and the new history has not begun
   Random random_;
   kv::Revision told_ = 0;
   kv::Revision applied_here_ = 0;
-  Moment answered_;                   // by the member that has answered last
+  Moment answered_;                   // the state of the member that answered last
   std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
-  bool is_catching_up_ = false;       // the member is asking the leader for them
-  bool is_current_ = false;           // the member answers in time, with all that was told
+  bool is_catching_up_ = false;       // the member is catching up with the leader for `unapplied_`
+  bool is_current_ = false;           // the member answers in time, and has every reported revision
   bool is_stalled_ = false;           // the member has not applied what was committed at the refresh before
-  raft::Index committed_;             // at the last refresh
+  raft::Index committed_;             // the commit index at the last refresh
   std::uint64_t generation_ = 0;
   std::uint64_t pending_writes_ = 0;
   std::uint64_t failed_writes_ = 0;
@@ -256,14 +256,14 @@ class GroupClient {
   std::string absence_;
   std::uint64_t cluster_id_ = 0;
   std::vector<std::uint64_t> alarms_;
-  bool has_member_ = false;       // on this node
-  bool does_leader_tell_ = true;  // false: the last answer about another member was none
-  std::size_t next_node_ = 0;     // to ask about its member
-  Instant learnt_;                // when a member has told its state last
+  bool has_member_ = false;       // this node runs a member
+  bool does_leader_tell_ = true;  // false: the last request for another member's status failed
+  std::size_t next_node_ = 0;     // the next node to ask for its member's status
+  Instant learnt_;                // when a member last reported its status
   bool may_have_authentication_ = false;
   kv::AccountTable accounts_;
   std::set<AccountReader*> account_readers_;
-  std::vector<AwaitingAccounts> awaiting_accounts_;  // not empty while they are read
+  std::vector<AwaitingAccounts> awaiting_accounts_;  // not empty while a read of the accounts is in flight
   node::Lifetime lifetime_;
 };
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Ends the leases of the group that nobody renews, and renews many with one write. Each node watches the leases with a
-// clock of its own, and the node of the leader ends them; another one only if it fails to do so for a while.
+// Expires the leases that nobody renews, and batches renewals into one write. Each node tracks the leases with its own
+// clock. The leader's node ends expired leases; another node does so only if the leader's node is late.
 //
 // A lease lives longer rather than shorter:
 //   - The clock runs only while the group answers, and at most one interval at a time. After a pause of the process,
-//     the renewals that wait come first.
-//   - A new leader gives each lease its whole time again.
+// pending renewals go first.
+// - A new leader restarts the full time to live of each lease.
 //   - The write that ends a lease has no effect if the lease was renewed meanwhile (kv::EndLeases).
 #pragma once
 
@@ -23,21 +23,21 @@ class LeaseClock {
   explicit LeaseClock(GroupClient& group) : group_(group) { look_later(); }
 
   struct Renewed {
-    kv::Revision revision = 0;  // of the store
+    kv::Revision revision = 0;  // the store's current revision
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
   void renew(std::int64_t lease, GroupClient::Then<Renewed> then);
   // Full seconds until the lease ends, if it is not renewed, by the clock of this node.
   [[nodiscard]] std::int64_t left(const kv::LeaseState& lease) const;
-  // The same by the clock of the leader, which ends the lease. A leader before version 6 does not tell it.
+  // Like left(), but by the clock of the leader, which ends the lease. A leader before version 6 does not report this.
   void ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then);
 
  private:
   struct Known {
     std::int64_t seconds = 0;
     kv::Renewal renewed = 0;
-    Duration seen;          // on the clock
-    bool is_listed = true;  // false: the list of all leases that is being read has not had it yet
+    Duration seen;          // the value of `clock_` when the time to live started
+    bool is_listed = true;  // false: the listing in progress has not reached this lease yet
   };
   struct QueuedRenewal {
     std::int64_t lease = 0;
@@ -55,8 +55,8 @@ class LeaseClock {
   GroupClient& group_;
   std::vector<QueuedRenewal> waiting_;
   bool is_renewing_ = false;
-  std::map<std::int64_t, Known> leases_;  // also some that have ended
-  bool is_listing_ = false;               // all leases are read again
+  std::map<std::int64_t, Known> leases_;  // may include leases that have ended
+  bool is_listing_ = false;               // a listing of all leases is in progress
   kv::Renewal newest_ = -1;               // the greatest index of a renewal that was read
   Duration clock_;
   Instant looked_;

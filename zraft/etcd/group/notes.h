@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What etcd knows of a cluster and its members, and Raft does not. It is kept in the notes of the membership
-// (raft/membership.h), so it changes together with the members, and is there without a majority. The layout of a note
-// is its list of fields (base/fields.h). A note that is empty or invalid says nothing.
+// The facts about a cluster and its members that etcd needs and Raft does not. They are stored in the notes of the
+// membership (raft/membership.h), so they change with the members and are readable without a majority. The layout of a
+// note is its list of fields (base/fields.h). An empty or invalid note counts as absent.
 #pragma once
 
 #include <cstdint>
@@ -15,9 +15,9 @@
 namespace zraft::etcd {
 
 struct ClusterNote {
-  std::uint64_t id = 0;          // for clients; it stays when the id of the group changes
-  std::uint64_t initial_id = 0;  // that follows from the settings of the founder; etcd's data may have had another
-  // The end of the log with which the group began. With the data of etcd, it is the end of etcd's log.
+  std::uint64_t id = 0;          // the cluster id that clients see; stays when the group's id changes
+  std::uint64_t initial_id = 0;  // the id derived from the founder's settings; etcd's data may have had another
+  // The last log position when the group began. After an import, this is the end of etcd's log.
   raft::Term first_term = {};
   raft::Index first_index = {};
   bool is_imported = false;
@@ -31,15 +31,15 @@ struct MemberNote {
   std::string name = {};  // empty: the member has not started yet
   std::vector<std::string> peer_urls = {};
   std::vector<std::string> client_urls = {};
-  bool awaits_vote = false;  // it was added as a voter, and is a learner until it starts
+  bool awaits_vote = false;  // the member was added as a voter, but is a learner until it starts
   static void list(auto& self, auto& fields) { fields(self.name, self.peer_urls, self.client_urls, self.awaits_vote); }
 };
 
 [[nodiscard]] Bytes encode(const ClusterNote& note);
 [[nodiscard]] Bytes encode(const MemberNote& note);
-// Without a note, the id is that of the group.
+// Returns the cluster's note. Without a note, the cluster id is the group's id.
 [[nodiscard]] ClusterNote cluster_note_of(const net::PeerStatus& member);
-// Without a note, the name is that of the node, and there are no URLs.
+// Returns the member's note. Without a note, the name is the node's name, and there are no URLs.
 [[nodiscard]] MemberNote member_note_of(const raft::Membership& membership, const raft::Member& member);
 
 }  // namespace zraft::etcd

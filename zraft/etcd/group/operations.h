@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Transactions with one operation. They construct it in place: gcc 12 warns of uninitialized memory otherwise.
+// Builds transactions with one operation. The operation is emplaced, or gcc 12 warns of uninitialized memory.
 #pragma once
 
 #include <utility>
@@ -16,7 +16,7 @@ template <class Operation>
   return operations;
 }
 
-// Does the operation if the key exists since this revision. 0: if it does not exist.
+// Runs the operation only if the key was created at `create_revision`. 0 means: only if the key does not exist.
 template <class Operation>
 [[nodiscard]] kv::Txn if_created(const Bytes& key, kv::Revision create_revision, Operation operation) {
   kv::Txn operations = only(std::move(operation));

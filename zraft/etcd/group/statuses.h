@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The codes and texts with which calls end. Clients compare them, so they are those of etcd.
+// The status codes and texts with which calls end. They match etcd's, because clients compare them.
 #pragma once
 
 #include "zraft/base/result.h"
@@ -46,7 +46,7 @@ inline const Status timed_out{Status::Code::unavailable, "etcdserver: request ti
 
 [[nodiscard]] Status status_of(const kv::Refusal& refusal);
 [[nodiscard]] Status status_of(kv::Denial denial);
-// Of a request that the group did not answer.
+// Returns the status for a request that the group did not answer.
 [[nodiscard]] Status status_of(const Error& error);
 
 }  // namespace zraft::etcd

@@ -2,10 +2,10 @@
 //
 // The watches of all clients of this node. One feed reads the changes of the watched keys at this node's own member, a
 // page at a time, and gives each watch its part. A watch that begins in the past, or whose client reads slowly, reads
-// the history until it has reached the feed. Watches that want the same there share their reads.
+// the history until it has caught up with the feed. Watches with the same subscription share these reads.
 //
-// A slow client delays nobody: what it did not take is read again from the history. While watchers keep too much, large
-// pages wait in the history for all of them, and small ones pass.
+// A slow client delays nobody: its unread events are read again from the history. While watchers hold too much memory,
+// large pages are delayed for all watchers, and small pages are still delivered.
 //
 // Everything runs on the loop of the group.
 #pragma once
@@ -29,7 +29,7 @@
 namespace zraft::etcd {
 
 struct WatchHubOptions {
-  // Of the pages that watchers keep. One revision counts at most half of it, so that its slow reader stops nobody.
+  // Memory limit for pages that watchers hold. One revision counts at most half, so one slow reader blocks nobody.
   std::size_t kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
@@ -40,9 +40,9 @@ class WatchHub {
   // The changes of one read, for all watches that they concern.
   struct Page {
     std::vector<kv::ChangeOfKey> changes = {};
-    // A watcher holds this as long as it keeps something that it has made of the page.
+    // A watcher holds `share` as long as it keeps any data derived from the page.
     std::shared_ptr<const void> share = {};
-    mutable std::any encoded = {};  // by the first watcher, for the others
+    mutable std::any encoded = {};  // cache: the first watcher encodes the page, the others reuse it
   };
   // Consecutive changes of a page.
   struct Run {
@@ -53,9 +53,9 @@ class WatchHub {
   struct Part {
     const Page& page;
     std::span<const Run> runs;
-    kv::Revision next = 0;  // all revisions before it are complete
-    // The changes belong to the revision `next`, which is larger than a page. A later part completes it, and may have
-    // no runs. If the watch ends before, its client must get none of them.
+    kv::Revision next = 0;  // all revisions before `next` are complete
+    // True if the changes belong to the revision `next`, which is larger than a page. A later part completes that
+    // revision, and may have no runs. If the watch ends first, its client must get none of these changes.
     bool is_unfinished = false;
   };
 
@@ -63,14 +63,14 @@ class WatchHub {
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // Returns false if the client has too many unread events: then the watch pauses until resume(). It never pauses
-    // after an unfinished part.
+    // Returns false if the client has too many unread events; the watch then pauses until resume(). A watch never
+    // pauses after an unfinished part.
     virtual bool on_changes(const Part& part) = 0;
     // Revisions before this one can no longer be read. The watch has ended.
     virtual void on_compacted(kv::Revision compacted) = 0;
     // The watch has ended, because its changes could not be read for `patience`.
     virtual void on_failed(const Status& why) = 0;
-    // This node stops, and all changes up to `reached` were reported. The history begins at `compacted`.
+    // Called when this node stops. All changes up to `reached` were reported, and the history begins at `compacted`.
     virtual void on_farewell(kv::Revision /*reached*/, kv::Revision /*compacted*/) {}
   };
   struct Subscription {
@@ -83,21 +83,21 @@ class WatchHub {
 
   explicit WatchHub(GroupClient& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
 
-  // Returns a number for the other functions. The watcher must exist until remove(), or until the watch has ended.
-  // No function of it is called before this one has returned.
+  // Returns the number that identifies the watch. The watcher must exist until remove(), or until the watch has ended.
+  // The watcher gets no callback before add() has returned.
   std::uint64_t add(Subscription wanted, Watcher& watcher);
   void remove(std::uint64_t watch);
   void resume(std::uint64_t watch);
-  // All changes up to this revision were reported to the watch. 0: it reads the history, or has ended.
+  // Returns the revision up to which the watch has got all changes; 0 if the watch reads the history or has ended.
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
   [[nodiscard]] bool is_short_of_memory() const { return *kept_ >= options_.kept_bytes; }
   [[nodiscard]] bool has_much_memory() const { return *kept_ < options_.kept_bytes / 2; }
-  // Calls on_farewell() of the watches of the feed soon.
+  // Schedules on_farewell() for all watches on the feed.
   void say_farewell();
 
  private:
   using Answer = std::expected<kv::RevisionAnswer, Status>;
-  using Numbers = std::set<std::uint64_t>;  // of watches
+  using Numbers = std::set<std::uint64_t>;  // a set of watch numbers
   struct Order {
     bool operator()(const kv::KeyRange& left, const kv::KeyRange& right) const;
     bool operator()(const Subscription& left, const Subscription& right) const;
@@ -105,9 +105,9 @@ class WatchHub {
   // The position of the feed, or of a reader of the history.
   struct Cursor {
     kv::Revision next = 0;
-    std::uint64_t passed = 0;  // changes of the revision `next`
-    Numbers unfinished = {};   // the watches that have got some of them
-    std::size_t counted = 0;   // bytes of them, in `kept_`
+    std::uint64_t passed = 0;  // how many changes of the revision `next` were read
+    Numbers unfinished = {};   // the watches that have received a part of that revision
+    std::size_t counted = 0;   // the bytes of that revision that `kept_` counts
     std::optional<Instant> failing_since = {};
   };
   struct Reader {
@@ -118,8 +118,8 @@ class WatchHub {
   struct Watch {
     Subscription wanted;
     Watcher* watcher = nullptr;
-    kv::Revision read = 0;                // from the history, all changes up to this revision
-    std::shared_ptr<Reader> reader = {};  // null: it is fed, or paused
+    kv::Revision read = 0;                // the watch has read the history up to this revision
+    std::shared_ptr<Reader> reader = {};  // null: the watch is on the feed, or paused
     bool is_fed = false;
   };
   // The watches of one range of keys, and their changes.
@@ -158,25 +158,25 @@ class WatchHub {
   const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
-  std::uint64_t generation_ = 0;                                                // of the group of all watches
-  const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages
+  std::uint64_t generation_ = 0;                                                // the group generation of all watches
+  const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages that watchers hold
   Instant next_warning_;
 
   std::map<Subscription, std::shared_ptr<Reader>, Order> open_;  // readers that further watches can join
-  std::deque<std::shared_ptr<Reader>> ready_;                    // for their next read
-  std::deque<std::shared_ptr<Reader>> starved_;                  // wait for memory
-  std::weak_ptr<Reader> inside_;                                 // the only one that may have unfinished watches
-  std::size_t reads_ = 0;                                        // of the history, under way
+  std::deque<std::shared_ptr<Reader>> ready_;                    // readers that wait for their next read
+  std::deque<std::shared_ptr<Reader>> starved_;                  // readers that wait for memory
+  std::weak_ptr<Reader> inside_;                                 // the only reader that may have unfinished watches
+  std::size_t reads_ = 0;                                        // history reads in flight
   bool is_watching_memory_ = false;
 
-  std::optional<Cursor> feed_;  // has a value while it reads or pauses
-  // The ranges of the feed, by the bytes with which all their keys begin, and first by the number of these bytes. So a
-  // change is compared only with ranges that it may concern.
+  std::optional<Cursor> feed_;  // has a value while the feed reads or pauses
+  // The ranges of the feed, indexed by the length of their keys' common prefix and then by the prefix. So a change is
+  // compared only with ranges that may contain its key.
   std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> fed_;
-  KeyCover cover_;                    // of these ranges, and of some that have left
-  bool has_cover_grown_ = false;      // since the feed has asked for it
-  bool may_cover_shrink_ = false;     // a range has left
-  Instant next_shrinking_;            // the earliest
+  KeyCover cover_;                    // covers the ranges of `fed_`, and some that have left
+  bool has_cover_grown_ = false;      // the cover has grown since the feed's last request
+  bool may_cover_shrink_ = false;     // a range has left the feed
+  Instant next_shrinking_;            // the earliest time to shrink the cover
   std::size_t wanting_previous_ = 0;  // watches of the feed that want the previous values
   node::Lifetime lifetime_;
 };

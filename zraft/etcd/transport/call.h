@@ -18,34 +18,34 @@
 
 namespace zraft::etcd {
 
-constexpr std::size_t answer_bytes_max = (std::size_t{1} << 31) - 1;  // of one message: the limit of gRPC and protobuf
+constexpr std::size_t answer_bytes_max = (std::size_t{1} << 31) - 1;  // gRPC's and protobuf's message size limit
 
-// In the words of gRPC.
+// Returns the status, with gRPC's own text, for an answer above answer_bytes_max.
 [[nodiscard]] inline Status answer_too_large(std::size_t size) {
   return {.code = Status::Code::resource_exhausted,
           .text = "grpc: trying to send message larger than max (" + std::to_string(size) + " vs. " +
                   std::to_string(answer_bytes_max) + ")"};
 }
 
-// A call in progress. It is destroyed when it was finished, or when the client has gone. It may finish in any of its
-// functions.
+// A call in progress. The call is destroyed after it has finished, or when the client has gone. A call may finish
+// inside any of its own functions.
 class Call {
  public:
   virtual ~Call() = default;
   virtual void on_message(const google::protobuf::Message& request) = 0;
-  virtual void on_last_message() {}  // the client sends nothing more
-  virtual void on_drained() {}       // queued_bytes() has become 0
+  virtual void on_last_message() {}  // called when the client has closed its side
+  virtual void on_drained() {}       // called when queued_bytes() has become 0
 };
 
 struct Method {
-  std::unique_ptr<google::protobuf::Message> request;  // an empty one, which knows the type
+  std::unique_ptr<google::protobuf::Message> request;  // a message of the request type
   std::unique_ptr<google::protobuf::Message> answer;
   bool is_stream = false;  // false: one request, one answer
   std::function<std::unique_ptr<Call>(std::shared_ptr<Answers>)> begin;
-  bool has_one_request = false;  // of a stream
+  bool has_one_request = false;  // for a stream: the client sends only one request
   std::shared_ptr<CallCounts> counts = std::make_shared<CallCounts>();
 };
-// By name. A method that is not here is answered by `unimplemented`, with a text that says what to use instead.
+// The methods by name. A call of an unknown method gets `unimplemented`, with a text that says what to use instead.
 using Methods = std::map<std::string, Method, std::less<>>;
 
 }  // namespace zraft::etcd

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the ports count for /metrics. It is written and read on their loop.
+// The counters of the ports for /metrics. Only the loop of the ports reads and writes them.
 #pragma once
 
 #include <array>
@@ -13,18 +13,18 @@
 
 namespace zraft::etcd {
 
-// Of one method, in gRPC and JSON.
+// The counters of one method, for gRPC and JSON calls together.
 struct CallCounts {
   static constexpr std::size_t codes = static_cast<std::size_t>(Status::Code::unauthenticated) + 1;
 
   std::uint64_t started = 0;
   std::array<std::uint64_t, codes> ended{};
   node::Histogram durations;
-  std::uint64_t received_bytes = 0;  // of the messages of gRPC
+  std::uint64_t received_bytes = 0;  // size of the received gRPC messages
   std::uint64_t sent_bytes = 0;
 };
 
-// Counts one call. Only its first end counts.
+// Records one call in CallCounts. Only the first end() has an effect.
 class CountedCall {
  public:
   // Requires: the counts live until end().
@@ -46,7 +46,7 @@ class CountedCall {
   Instant began_;
 };
 
-// Answers to /health.
+// Counts the answers to /health.
 struct HealthCounts {
   std::uint64_t good = 0;
   std::uint64_t bad = 0;

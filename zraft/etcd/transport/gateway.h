@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The JSON API: one GatewayCall answers one HTTP request, of HTTP/1.1 or HTTP/2. It turns the body into messages for a
-// method, and its answers into JSON. For a stream, each answer is one line {"result":{...}}.
+// The JSON API: one GatewayCall answers one HTTP/1.1 or HTTP/2 request. The call turns the body into messages for a
+// method, and the method's answers into JSON. For a stream, each answer is one line {"result":{...}}.
 //
 // Requests of a stream are read when the body is complete. Encoded answers wait as they are, and become JSON as the
 // client reads.
@@ -38,7 +38,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void send_encoded(Pieces answer) override;
   void begin_parts(std::size_t size) override;
   void send_part(BytesView part) override;
-  void finish(Status status) override;  // after the answers that wait
+  void finish(Status status) override;  // takes effect after the waiting answers are sent
   [[nodiscard]] std::size_t queued_bytes() const override {
     return answer_ == nullptr ? 0 : waiting_bytes_ + answer_->unsent_bytes();
   }
@@ -68,7 +68,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   Service::Presence presence_;
   Service::Presence stream_;
   Instant deadline_ = Instant::never();
-  node::TimerId timer_;  // for the deadline
+  node::TimerId timer_;  // fires at the deadline
   bool requires_leader_ = false;
   bool is_stream_ = false;
   bool has_parts_ = false;  // the HTTP answer has begun
@@ -76,9 +76,9 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   std::list<http::Backlog> waiting_;  // encoded answers
   std::size_t waiting_bytes_ = 0;
   bool is_waiting_for_room_ = false;
-  std::optional<JsonWriter> writer_;   // of the answer that is partly written
-  bool is_answer_open_ = false;        // some of its JSON is written
-  std::optional<Status> last_status_;  // follows the answers that wait
+  std::optional<JsonWriter> writer_;   // writes the answer that is in progress
+  bool is_answer_open_ = false;        // a part of that answer's JSON is written
+  std::optional<Status> last_status_;  // the final status, sent after the waiting answers
 };
 
 }  // namespace zraft::etcd

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One call of gRPC: the messages of its body, and its answers. A call with one request begins when the request is
-// complete, and a stream at once.
+// One gRPC call: reads the messages of the request body, and sends the answers. A unary call begins when its request is
+// complete. A streaming call begins at once.
 #pragma once
 
 #include <cstddef>
@@ -52,12 +52,12 @@ class GrpcCall final : public Http2Stream, public Answers {
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
   MessageReader reader_;
-  std::size_t counted_ = 0;  // memory of the reader, as the session knows it
+  std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
   Instant deadline_ = Instant::never();
-  Duration waited_;  // for the request
+  Duration waited_;  // time spent waiting for the request
   bool is_complete_ = false;
   bool requires_leader_ = false;
-  std::string text_;  // of the status, encoded
+  std::string text_;  // the status text, percent-encoded
 };
 
 }  // namespace zraft::etcd

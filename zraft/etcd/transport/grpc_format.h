@@ -24,7 +24,7 @@ class MessageReader {
  public:
   explicit MessageReader(std::size_t size_max) : size_max_(size_max) {}
 
-  // The header grpc-encoding of the request. Without a known one, messages must not be compressed.
+  // Takes the request's header grpc-encoding. Without a known encoding, messages must not be compressed.
   void set_encoding(std::string_view name);
 
   // Takes bytes from the front of `input`. Returns a message, or nothing if more input is needed. The view is valid
@@ -33,7 +33,7 @@ class MessageReader {
   // decompressed); the reader cannot be used afterwards.
   [[nodiscard]] std::expected<std::optional<BytesView>, Status> take(BytesView& input);
 
-  // Memory of an incomplete message.
+  // Returns the bytes buffered for an incomplete message.
   [[nodiscard]] std::size_t memory() const { return buffer_.size(); }
 
  private:
@@ -46,13 +46,13 @@ class MessageReader {
   Bytes decompressed_;  // the last message
   bool is_complete_ = false;
   bool can_decompress_ = false;
-  bool is_compressed_ = false;  // the present message
+  bool is_compressed_ = false;  // the current message is compressed
 };
 
 // The value of the header grpc-accept-encoding.
 constexpr std::string_view known_encodings = "identity,deflate,gzip";
 
-// Both append the prefix of a message of this length. Requires: length <= answer_bytes_max.
+// Both functions append the gRPC prefix for a message of `length` bytes. Requires: length <= answer_bytes_max.
 void append_prefix(Bytes& out, std::size_t length);
 void append_message(Bytes& out, const google::protobuf::Message& message, std::size_t length);  // its ByteSizeLong()
 

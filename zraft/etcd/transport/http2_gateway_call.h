@@ -40,7 +40,7 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
 
   http::HttpRequest request_;
   std::shared_ptr<GatewayCall> call_;  // null until the request is complete
-  Duration waited_;                    // for the request
+  Duration waited_;                    // time spent waiting for the request
 };
 
 }  // namespace zraft::etcd

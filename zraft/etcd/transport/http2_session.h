@@ -35,7 +35,7 @@ class Http2Session final : public http::Protocol {
   void send_away() override;
   void stop() override;
 
-  // For the streams.
+  // The streams of this session call the following functions.
   [[nodiscard]] Service& service() const { return service_; }
   [[nodiscard]] const node::Principal* client() const { return outlet_.client(); }
   [[nodiscard]] std::string client_address() const { return outlet_.client_address(); }
@@ -43,7 +43,7 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] const http::Outlet& outlet() const { return outlet_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
-  // Memory of an incomplete request.
+  // Records that the memory of an incomplete request has changed from `before` to `now`.
   void count_received(std::size_t before, std::size_t now) { received_bytes_ += now - before; }
 
  private:
@@ -58,17 +58,17 @@ class Http2Session final : public http::Protocol {
   Service& service_;
   http::Outlet& outlet_;
   nghttp2_session* session_ = nullptr;
-  Http2Head head_;  // of the request whose headers arrive
+  Http2Head head_;  // the headers of the request that is arriving
   std::vector<std::shared_ptr<Http2Stream>> streams_;
   std::vector<std::weak_ptr<Http2Stream>> drained_;
   Bytes* output_ = nullptr;  // during produce()
   std::size_t output_max_ = 0;
   std::size_t received_bytes_ = 0;
-  std::size_t unsent_bytes_ = 0;      // copied ones
-  std::size_t sent_since_probe_ = 0;  // bytes of bodies, since a ping that measures was acknowledged
-  bool has_probe_ = false;            // such a ping waits
-  bool has_settings_ = false;         // of the client
-  Duration waited_;                   // for them
+  std::size_t unsent_bytes_ = 0;      // counts only copied bytes
+  std::size_t sent_since_probe_ = 0;  // body bytes sent since the last measuring ping was acknowledged
+  bool has_probe_ = false;            // a measuring ping is pending
+  bool has_settings_ = false;         // the client's SETTINGS frame has arrived
+  Duration waited_;                   // time spent waiting for that frame
 };
 
 }  // namespace zraft::etcd

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One request of an HTTP/2 connection, and the body of its answer. GrpcCall and Http2GatewayCall say what it means.
+// One request of an HTTP/2 connection, and the body of its answer. GrpcCall and Http2GatewayCall interpret the request.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +26,7 @@ struct HttpField {
   bool is_constant = false;  // both texts exist for ever, and the name is in lower case; so nghttp2 copies nothing
 };
 
-// The headers of a request that mean something here.
+// The request headers that this server uses.
 struct Http2Head {
   std::string method = {};
   std::string path = {};
@@ -34,12 +34,12 @@ struct Http2Head {
   std::string content_type = {};
   std::string origin = {};
   std::string timeout = {};
-  std::string encoding = {};  // of gRPC messages
+  std::string encoding = {};  // the header grpc-encoding
   std::string token = {};
   bool requires_leader = false;
-  std::size_t size = 0;  // of all headers
+  std::size_t size = 0;  // total size of all headers
 
-  // Keeps the memory of the strings.
+  // Empties the fields, but keeps the capacity of the strings.
   void clear();
   void add(std::string_view name, std::string_view value);
   [[nodiscard]] bool is_grpc() const;
@@ -52,11 +52,11 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   Http2Stream(const Http2Stream&) = delete;
   Http2Stream& operator=(const Http2Stream&) = delete;
 
-  // The session calls these. First one of the next two.
+  // The session calls the following functions, starting with either begin() or refuse().
   virtual void begin(const Http2Head& head) = 0;
   virtual void refuse(Status status) = 0;
   virtual void on_data(BytesView data) = 0;
-  virtual void on_end() = 0;  // of the request
+  virtual void on_end() = 0;  // the request is complete
   // The client has cancelled the request, or the answer was sent, or the connection has ended. Nothing follows.
   virtual void on_gone() = 0;
   virtual void on_drained() = 0;  // no part of the answer is left to send
@@ -69,7 +69,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   [[nodiscard]] bool is_answered() const { return is_answered_; }
   [[nodiscard]] std::span<const HttpField> trailers() const { return {trailers_, trailers_size_}; }
 
-  std::size_t position = 0;  // among the streams of the session
+  std::size_t position = 0;  // index in the session's list of streams
   bool is_deferred = false;  // nghttp2 waits for more of the body
 
  protected:
@@ -81,7 +81,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   // After appending to body(), call on_appended() with the number of bytes that were copied.
   [[nodiscard]] http::Backlog& body() { return body_; }
   void on_appended(std::size_t size);
-  // No part of the body follows. The texts of the trailers must live as long as the stream.
+  // Ends the body of the answer. The texts of the trailers must live as long as the stream.
   void end_answer(std::span<const HttpField> trailers);
   // Sends an answer without a body.
   void answer_without_body(std::span<const HttpField> fields);

@@ -2,7 +2,7 @@
 //
 // The pages with which etcd answers probes and load balancers: /health, /livez and /readyz, with their parameters and
 // their single checks. A process that answers is alive, because a restart brings back neither a majority nor a lost
-// disk. So only readiness depends on these.
+// disk. So only readiness depends on the majority and the disk.
 #pragma once
 
 #include <optional>
@@ -15,19 +15,19 @@ namespace zraft::etcd {
 // Each text says what is wrong, or is empty.
 struct Health {
   enum class Alarm { none, no_space, corrupt };
-  std::string member = {};       // with the member on this node, or with the node
-  Alarm alarm = Alarm::none;     // what etcd calls that
+  std::string member = {};       // a problem of this node or its member
+  Alarm alarm = Alarm::none;     // etcd's alarm for that problem
   std::string local_reads = {};  // why serializable reads cannot be answered here
   std::string leader = {};       // why requests that need a leader cannot be answered
   bool is_learner = false;
 
-  // Why clients should use another node; empty: they need not.
+  // Returns why clients should use another node, or an empty string if this node is healthy.
   [[nodiscard]] const std::string& problem() const { return member.empty() ? leader : member; }
 };
 
 // Returns nothing if the path is not that of a probe.
 [[nodiscard]] std::optional<http::Response> answer_probe(const http::Request& request, const Health& health);
-// Whether the answer is good only as long as the leader can be reached.
+// True if the probe succeeds only while the leader is reachable.
 [[nodiscard]] bool relies_on_leader(const http::Request& request, Health health);
 
 }  // namespace zraft::etcd

@@ -26,27 +26,27 @@ struct Limits : http::Limits {
 
   std::size_t calls_per_connection = 10'000;
   std::size_t streams = 0;                              // see PortLimits
-  std::size_t request_bytes = std::size_t{1536} << 10;  // of a call with one request, as etcd's --max-request-bytes
-  std::size_t message_bytes = std::size_t{2048} << 10;  // of any message
-  // A change of the leader is shorter. Afterwards, calls that need a leader end (the header `hasleader`).
+  std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
+  std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
+  // After this time without a leader, calls with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(3);
 };
 
 struct ServiceOptions {
   Limits limits = {};                       // `body_bytes` follows from `message_bytes`
-  std::string version = "3.6.0";            // GET /version
-  std::vector<std::string> own_names = {};  // of this node, for http::is_same_site()
-  // Says what to use instead of a method that is not there. Null: the answer has only the name of the method.
+  std::string version = "3.6.0";            // the answer to GET /version
+  std::vector<std::string> own_names = {};  // this node's names, for http::is_same_site()
+  // Returns advice on what to use instead of an unknown method. Null: the answer only names the method.
   std::function<std::string(std::string_view method)> instead = {};
-  std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: it does
+  std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: no problem
   std::function<Health()> health = {};        // for probes. Null: only `problem` counts
-  // The health after a read that needs the leader. Null: `health` is trusted.
+  // Reports the health after a read that needs the leader. Null: `health` is trusted.
   std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
-  std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: there is no such page
+  std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: the port has no /metrics
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
-  bool has_json = true;     // false: of HTTP, only the pages are served
+  bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null
-  bool is_held = false;     // until Service::release()
+  bool is_held = false;     // true: HTTP/2 clients get no response until Service::release()
 };
 
 class Service final : public http::Application {
@@ -71,18 +71,18 @@ class Service final : public http::Application {
   [[nodiscard]] Health health() const;
   [[nodiscard]] bool has_lost_leader() const;
 
-  // While the service is held, it says nothing in HTTP/2, like an etcd that is not ready. So clients of gRPC use other
-  // nodes, or wait. Returns true if so; release() then flushes the outlet, unless forget() comes first.
+  // A held service sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes.
+  // Returns true while held; release() then flushes the outlet, unless forget() comes first.
   [[nodiscard]] bool holds(http::Outlet& outlet);
   void forget(http::Outlet& outlet) { held_.erase(&outlet); }
   void release();
 
-  // Calls with one answer hold this until their answer has left.
+  // A unary call holds a Presence until its answer is sent.
   using Presence = std::shared_ptr<const char>;
   [[nodiscard]] const Presence& presence() const { return presence_; }
   [[nodiscard]] bool is_busy() const override { return presence_.use_count() > 1; }
 
-  // A call in JSON holds this while it runs. Null: Limits::streams are running.
+  // Returns a slot that a JSON call holds while it runs, or null if all Limits::streams slots are taken.
   [[nodiscard]] Presence take_json_stream() const {
     const auto running = static_cast<std::size_t>(json_streams_.use_count() - 1);
     return limits().streams == 0 || running < limits().streams ? json_streams_ : nullptr;
@@ -109,11 +109,11 @@ class Service final : public http::Application {
   node::Lifetime lifetime_;
 };
 
-// Ends a call whose answer cannot be held: see http::Outlet::can_hold().
+// The status for a call whose answer does not fit into the memory for unread answers: see http::Outlet::can_hold().
 [[nodiscard]] Status too_much_unread();
 
-// Reads a request into the message of its method, which the next request replaces. So a request needs few allocations.
-// Returns null if the bytes are not valid.
+// Parses a request into the method's message object, which is reused for each request to save allocations. Returns null
+// if the bytes are not valid.
 [[nodiscard]] const google::protobuf::Message* parse_request(Method& method, std::string_view bytes);
 
 }  // namespace zraft::etcd
