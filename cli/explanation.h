@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Why a group does not serve a command, from what its members say. These functions do not ask them.
+// Explains why a group does not serve a command, from the statuses of its members. These functions send no requests.
 #pragma once
 
 #include <string>
@@ -10,14 +10,14 @@
 
 namespace zraft::cli {
 
-// No member of the group has answered: the group does not exist, or its nodes do not answer. `rows` is their status.
-// `group` empty: any group.
+// The error when no member has answered: the group does not exist, or its nodes do not answer. `rows`: the status of
+// the nodes. An empty `group` means any group.
 [[nodiscard]] Error no_member(const std::string& group, const std::vector<client::MemberStatus>& rows);
 
-// A line for each node that does not answer, because a list without its groups or members is not complete.
+// Returns a line for each node that does not answer, to warn that a list lacks that node's groups or members.
 [[nodiscard]] std::string silent_nodes(const std::vector<client::MemberStatus>& rows);
 
-// Empty: a member knows a leader, or none answers. Otherwise says which members answer, and which do not.
+// Says which members answer and which do not. Returns an empty text if a member knows a leader, or if none answers.
 [[nodiscard]] std::string no_leader(const std::vector<client::MemberStatus>& rows);
 
 }  // namespace zraft::cli

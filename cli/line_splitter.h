@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Splits text that arrives in parts into lines, also if an editor of Windows has written it: with a byte-order mark at
-// its beginning, and with CR LF at the end of its lines.
+// Splits text that arrives in parts into lines. Also accepts text from Windows editors, with a byte-order mark at the
+// start and CR LF at the end of each line.
 #pragma once
 
 #include <cstddef>

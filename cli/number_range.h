@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checks the numbers of flags, where CLI11 is too kind: CLI::Range accepts `nan`, because no comparison with it is
-// true, and a flag of 64 bits without a sign reads `-1` as the largest number.
+// Checks the numbers of flags where CLI11 is too lenient: CLI::Range accepts `nan`, because no comparison with it is
+// true, and an unsigned 64-bit flag reads `-1` as the largest number.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -25,7 +25,7 @@ namespace zraft::cli {
   return {problem_of, "FLOAT in [" + text_of(" - ") + "]"};
 }
 
-// For whole numbers without a sign.
+// Refuses a negative value for a flag with an unsigned type.
 [[nodiscard]] inline CLI::Validator not_negative() {
   return {
       [](const std::string& word) { return word.starts_with('-') ? "\"" + word + "\" is negative" : std::string(); },

@@ -22,8 +22,8 @@ void print_problem(std::string_view text);
 // Whether this process ignores the signal, as it does SIGHUP under nohup.
 [[nodiscard]] bool is_ignored(int signal);
 
-// Lets signals end this process with `status`, also if it is the first process of a container, for which the system
-// ignores them otherwise. `status` -1: 128 plus the signal.
+// Lets signals end this process with `status`, even as the first process of a container, where the system would ignore
+// them. A `status` of -1 means 128 plus the signal.
 void end_at_signals(int status);
 
 }  // namespace zraft::cli

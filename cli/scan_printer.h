@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The output of `zraft scan`, page by page: a line for each key, or one JSON object. The object begins with the field
-// `more`, which is known in advance only without a limit. With a limit, it is printed at the end.
+// `more`, which is known in advance only without a limit. With a limit, the object is printed at the end.
 #pragma once
 
 #include <cstdint>

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs a command, and can end it with everything that it has started. A second process, the supervisor, starts the
-// command and adopts the processes whose parents have ended, so it finds all of them. It also ends them if this process
+// Runs a command, and can end the command with all its descendants. A second process, the supervisor, starts the
+// command and adopts orphaned processes, so it finds all descendants. The supervisor also ends them if this process
 // dies, even by SIGKILL.
 //
 //   this process --- pipe ---> supervisor ---> command ---> ...
 //
-// When the command has ended, the supervisor ends what it has left behind. Only processes that have begun a session of
-// their own (setsid), as daemons do, may continue, unless the command was told to end.
+// When the command has ended, the supervisor ends the remaining descendants. Only processes that have begun their own
+// session (setsid), as daemons do, may continue, unless the command was told to end.
 #pragma once
 
 #include <sys/types.h>
@@ -34,11 +34,11 @@ class SupervisedCommand {
   void start(const std::vector<std::string>& variables);
   // Sends the signal to the command and to everything that it has started.
   void send(int signal);
-  // Ends them at once.
+  // Kills the command and its descendants at once.
   void kill();
-  // The supervisor ends them at this time, even if this process is suspended. A later call replaces the time.
+  // Has the supervisor kill the command at `time`, even if this process is suspended. A later call replaces the time.
   void kill_at(Instant time);
-  // Call it after each SIGCHLD. Returns true when all have ended.
+  // Call after each SIGCHLD. Returns true when the command and its descendants have ended.
   bool has_ended();
   // The exit status of the command, or 128 plus the signal that ended it. Requires: has_ended() was true.
   [[nodiscard]] int status() const { return status_; }
@@ -46,8 +46,8 @@ class SupervisedCommand {
  private:
   SupervisedCommand(pid_t supervisor, int orders) : supervisor_(supervisor), orders_(orders) {}
 
-  pid_t supervisor_ = 0;  // 0: it has ended
-  int orders_ = -1;       // to the supervisor
+  pid_t supervisor_ = 0;  // 0: the supervisor has ended
+  int orders_ = -1;       // the pipe to the supervisor
   int status_ = 0;
 };
 

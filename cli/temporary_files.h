@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Removes the temporary files of a command when a signal ends it. They can be as large as a backup, and have the same
-// data. SIGKILL leaves them.
+// Removes the temporary files of a command when a signal ends the command. The files can be as large as a backup, and
+// hold the same data. After SIGKILL the files remain.
 #pragma once
 
 #include <csignal>
@@ -11,7 +11,7 @@
 
 namespace zraft::cli {
 
-// The paths of the temporary directories of this process begin with this. No other process has the same.
+// The path prefix of this process's temporary directories. No other process has the same prefix.
 const std::string& temporary_prefix();
 
 class RemovedAtSignals {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The certificates that the settings name: makes those that are `auto`, and loads that of the etcd port.
+// Generates the certificates that the settings give as `auto`, and loads the certificate of the etcd port.
 #pragma once
 
 #include <memory>
@@ -9,8 +9,8 @@
 
 namespace zraft::server {
 
-// Replaces each certificate `auto` by files in the data directory, which it makes if there are no valid ones. Returns
-// the certificates of the etcd port, or null if it has none of its own. Errors: bad_request, io, no_space.
+// Replaces each `auto` certificate by files in the data directory, and generates the files unless valid ones exist.
+// Returns the etcd port's TLS context, or null if the port has no own certificate. Errors: bad_request, io, no_space.
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> prepare_certificates(Settings& settings, LogSink log);
 
 // For --check-config. Changes no file. Errors: bad_request.

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The start of a node with the setting initial_cluster: what must happen before it opens its directories, and the
-// thread on which it then finds its cluster (etcd/cluster/keeper.h).
+// The start of a node with the setting initial_cluster: the checks before the node opens its directories, and the
+// thread on which the node then finds its cluster (etcd/cluster/keeper.h).
 //
-// Beside the data of etcd, the file `etcd_origin` of the data directory has the fingerprint of etcd's files from the
-// time when this node read them.
+// If the node has data of etcd, the file `etcd_origin` in the data directory holds the fingerprint of etcd's files from
+// the time when this node read them.
 #pragma once
 
 #include <atomic>
@@ -24,7 +24,7 @@ namespace zraft::server {
 // into the memory.
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
-// From now on, requests of clients wait for the member. Call it before their ports open.
+// Makes client requests wait until the node has its member. Call this before the client ports open.
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
 
 class ClusterThread {
@@ -33,7 +33,7 @@ class ClusterThread {
     std::function<void(const net::PeerStatus& member)> on_ready = {};
     LogSink log = {};
   };
-  // If the node must stop, this makes host.wait() return. Requires: the host outlives the result. Errors: io.
+  // If the node must stop, the thread makes host.wait() return. Requires: the host outlives the result. Errors: io.
   static Result<std::unique_ptr<ClusterThread>> start(const Settings& settings, etcd::Candidacy own,
                                                       host::EmbeddedHost& host, Callbacks callbacks);
   ~ClusterThread() { static_cast<void>(stop()); }
@@ -46,7 +46,7 @@ class ClusterThread {
  private:
   explicit ClusterThread(std::shared_ptr<net::EventLoop> loop) : loop_(std::move(loop)) {}
 
-  std::shared_ptr<net::EventLoop> loop_;  // tasks of the host may still post to it
+  std::shared_ptr<net::EventLoop> loop_;  // shared, because tasks of the host may still post to the loop
   std::optional<host::EmbeddedNetwork> network_;
   std::optional<etcd::ClusterKeeper> keeper_;
   std::atomic<bool> is_stopped_ = false;

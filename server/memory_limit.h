@@ -23,7 +23,7 @@ using ReadFile = std::function<std::string(const std::string& path)>;
 // Sets the quota of the stores, and lowers those limits of the log that have their default value and are too large.
 void fit_into_memory(host::Options& options, std::uint64_t memory);
 
-// The memory with which fit_into_memory() allows a store of this size.
+// Returns the memory that fit_into_memory() needs to allow a store of `bytes`.
 [[nodiscard]] std::uint64_t memory_for_store(std::uint64_t bytes);
 
 }  // namespace zraft::server

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Opens the admin port and the etcd port. A node serves without them, so a port that cannot be opened does not stop it:
-// the port is reported, and tried again until it is open.
+// Opens the admin port and the etcd port. A node can serve without these ports, so a failure does not stop the node:
+// the failure is reported, and the port is retried until it is open.
 #pragma once
 
 #include <functional>
@@ -19,13 +19,13 @@ class PortKeeper {
  public:
   struct Port {
     std::string name = {};    // "etcd" for the setting etcd_listen
-    bool is_required = true;  // false: nobody has asked for it, so the node is healthy without it
+    bool is_required = true;  // false: no setting asks for the port, so the node is healthy without it
     std::function<Result<>()> open = {};
   };
   // Gets the reason why required ports are not open, or an empty text, after each attempt.
   using Report = std::function<void(const std::string& problem)>;
 
-  // Makes the first attempt before it returns. Later ones run on a thread of their own, until the destructor.
+  // Makes the first attempt before it returns. Retries run on a separate thread, until this object is destroyed.
   PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Report report);
 
  private:

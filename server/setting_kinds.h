@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The parts of which the tables of settings are made: for each kind of value, how it is parsed and shown.
+// Building blocks for the tables of settings: how each kind of value is parsed and shown.
 #pragma once
 
 #include <cctype>
@@ -54,7 +54,7 @@ Setting text(const Words& words, Place at) {
   return made;
 }
 
-// Texts with commas between them.
+// A setting that is a comma-separated list of texts.
 template <class Place>
 Setting list(const Words& words, Place at) {
   Setting made = setting(words, Setting::Kind::text);
@@ -117,7 +117,7 @@ Setting bytes(const Words& words, Place at) {
   return made;
 }
 
-// The value may be 0.
+// A setting in hours. The value may be 0.
 template <class Place>
 Setting hours(const Words& words, Place at) {
   constexpr std::int64_t seconds = 3'600;
@@ -132,7 +132,7 @@ Setting hours(const Words& words, Place at) {
   return made;
 }
 
-// The value may be 0, unlike that of count().
+// A setting that is a whole number. Unlike count(), it accepts 0.
 template <class Place>
 Setting whole(const Words& words, std::int64_t most, Place at) {
   Setting made = setting(words, Setting::Kind::number);

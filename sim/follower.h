@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Follows the changes of some keys at one member, with the production watches of the etcd API. If its front end ends,
-// it continues at the next one where it was. Sometimes it reads slowly. Every change is compared with the checker's:
+// the follower resumes at the next. It sometimes reads slowly, and compares each change with the checker's:
 //   I33, I35 changes are in the order of the log, and none is reported twice
 //   I34 no change is missing, unless it was compacted
 //   I37 only committed changes are reported
@@ -26,11 +26,11 @@ class Follower final : private etcd::WatchHub::Watcher {
   // Requires: the referenced objects outlive this one.
   Follower(World& world, const RevisionChecker& checker, std::string name, kv::KeyRange keys);
 
-  // Begins or continues. Requires: both exist until end().
+  // Starts or resumes the watch. Requires: the loop and the hub exist until end().
   void begin(node::Loop& loop, etcd::WatchHub& hub);
   void end();
   void check_progress();
-  // All changes up to this revision were reported.
+  // True if all changes up to this revision were reported.
   [[nodiscard]] bool has_seen(kv::Revision revision) const;
   [[nodiscard]] std::string state() const;
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
@@ -54,8 +54,8 @@ class Follower final : private etcd::WatchHub::Watcher {
   etcd::WatchHub* hub_ = nullptr;
   std::uint64_t watch_ = 0;  // 0: none
   bool wants_previous_ = false;
-  std::vector<kv::ChangeOfKey> unfinished_;  // of a revision that is larger than a page
-  kv::Revision next_ = 1;                    // all changes before it were reported
+  std::vector<kv::ChangeOfKey> unfinished_;  // the received changes of a revision that is larger than a page
+  kv::Revision next_ = 1;                    // all changes before this revision were reported
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
 };

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A node's front end of the etcd API in a simulated cluster, as a process of its own: the production etcd::GroupClient,
-// etcd::WatchHub and etcd::LeaseClock, without the protocols in front of them. Behind it are users: followers of
-// changes, holders of leases and locks, and one who reads, gives writes up, and sometimes compacts. The process is
-// paused and killed. If its health check fails for a while, its users go to the next node: one that starts without a
-// member of the group does not know where the members are.   I56 a read of a revision always has the same result, at
-// every member, until the revision is compacted   I60 a local read shows no older state than the front end or the
-// node's member has shown before   I63 a write ends when its caller leaves; if it says that it was not sent, it is
-// never applied
+// A node's front end of the etcd API in a simulated cluster: a process with the production etcd::GroupClient, WatchHub
+// and LeaseClock, but no protocols. Its users follow changes, hold leases and locks, read, abandon writes, and compact.
+// The process is paused and killed. If its health check fails for a while, the users move to the next node, because a
+// front end that starts without a member of the group does not know where the members are. The front end checks these
+// laws:
+//   I56 a read of a revision always has the same result, at every member, until the revision is compacted
+//   I60 a local read shows no older state than the front end or the node's member has shown before
+//   I63 a write ends when its caller leaves; a write that is reported as not sent is never applied
 #pragma once
 
 #include <cstdint>
@@ -30,12 +30,12 @@
 namespace zraft::sim {
 
 struct FrontEndOptions {
-  std::vector<std::string> addresses;  // of all nodes; it begins at the first one
+  std::vector<std::string> addresses;  // the addresses of all nodes; the front end starts at the first
   std::string group;
   std::int64_t drift_ppm_max = 0;
   Duration think_mean = Duration::milliseconds(100);
   std::vector<Bytes> keys;
-  std::size_t followers = 2;  // the first one follows all keys
+  std::size_t followers = 2;  // the first follower follows all keys
   std::size_t holders = 1;
   LeaseHolderOptions lease;
   // Shares of the actions, in parts per million. The rest are reads of old revisions.
@@ -46,8 +46,8 @@ struct FrontEndOptions {
   std::uint64_t give_up_ppm = 30'000;
   std::uint64_t read_here_ppm = 350'000;
   std::uint64_t configure_ppm = 0;
-  std::uint64_t quota_max = 0;     // that it chooses
-  bool has_default_quota = false;  // the hosts name one
+  std::uint64_t quota_max = 0;     // the largest quota that the front end chooses
+  bool has_default_quota = false;  // the hosts set a default quota
   Duration pause_mean = Duration::seconds(1);
 };
 
@@ -60,7 +60,7 @@ class FrontEnd {
   FrontEnd& operator=(const FrontEnd&) = delete;
 
   void start() { come_up(); }
-  // From now on, it gives the store room for all writes.
+  // Makes the front end give the store room for all writes from now on.
   void lift_quota() { lifts_quota_ = true; }
   // To be called after the faults are healed. The process is neither paused nor killed any more.
   void calm();
@@ -68,7 +68,7 @@ class FrontEnd {
   void leave();
   // After calm(): every follower has seen all changes up to this revision, and every holder has a lease.
   [[nodiscard]] bool is_served(kv::Revision revision) const;
-  // The leases that its users renew.
+  // Returns the leases that the users of this front end renew.
   [[nodiscard]] std::vector<std::int64_t> leases() const;
   [[nodiscard]] std::string state() const;
   void count(std::map<std::string, std::uint64_t>& counts) const;
@@ -85,9 +85,9 @@ class FrontEnd {
     etcd::LeaseClock clock;
     std::vector<std::unique_ptr<LeaseHolder>> holders;
     std::unique_ptr<Lockers> lockers;
-    Instant healthy;         // the last time
-    bool has_begun = false;  // the history, as far as the group knows
-    kv::Revision shown = 0;  // the greatest in an answer
+    Instant healthy;         // when the health check last passed
+    bool has_begun = false;  // the history has begun, as far as `group` knows
+    kv::Revision shown = 0;  // the highest revision in an answer
   };
 
   void come_up();
@@ -113,7 +113,7 @@ class FrontEnd {
   Random random_;
   std::vector<std::unique_ptr<Follower>> followers_;
   std::unique_ptr<Life> life_;
-  std::size_t node_ = 0;                                 // its address in the options
+  std::size_t node_ = 0;                                 // index of the current node in `options_.addresses`
   std::map<std::size_t, kv::Revision> shown_by_member_;  // by node; outlasts the process
   std::set<Bytes> never_sent_;                           // values of writes that were given up
   std::uint64_t last_value_ = 0;

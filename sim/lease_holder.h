@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A user of one lease at a front end. It grants a lease, writes keys with it, and renews it three times in its time to
-// live, with the production etcd::LeaseClock. Sometimes it stops renewing, and takes another lease. Its lease may only
-// end if no renewal was answered in the time to live (I54). After calm(), it must not lose a lease that it has renewed.
+// A user of one lease at a front end. The holder grants a lease, writes keys with it, and renews it three times per
+// time to live, with the production etcd::LeaseClock. Sometimes the holder stops renewing and takes a new lease. A
+// lease may end only if no renewal was answered in its time to live (I54). After calm(), no renewed lease may be lost.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ namespace zraft::sim {
 struct LeaseHolderOptions {
   std::int64_t seconds_min = 2;
   std::int64_t seconds_max = 6;
-  std::uint64_t stop_ppm = 50'000;  // chance at each renewal
+  std::uint64_t stop_ppm = 50'000;  // the chance to stop renewing, at each renewal
 };
 
 class LeaseHolder {
@@ -32,7 +32,7 @@ class LeaseHolder {
   // To be called after the faults are healed.
   void calm() { is_calm_ = true; }
   [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0: none
-  // Its lease, if it was renewed since calm(). 0: none.
+  // Returns the holder's lease if it was renewed since calm(), otherwise 0.
   [[nodiscard]] std::int64_t kept() const { return is_kept_ ? lease_ : 0; }
   [[nodiscard]] std::map<std::string, std::uint64_t> take_counts() { return std::exchange(counts_, {}); }
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
@@ -57,7 +57,7 @@ class LeaseHolder {
   Instant renewed_;  // when the newest answered renewal was called
   std::uint64_t last_key_ = 0;
   bool is_calm_ = false;
-  bool is_kept_ = false;  // it was renewed since calm()
+  bool is_kept_ = false;  // the lease was renewed since calm()
   std::map<std::string, std::uint64_t> counts_;
   std::vector<std::string> broken_;
 };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Users of one lock at a front end, of both kinds: with the production etcd::Candidate and a lease, and with the
-// production client::LockQueue and a session. A client of etcd gives calls up, and calls again while an earlier call
-// waits or while it holds the lock.
+// Two kinds of users of one lock at a front end: an etcd client with the production etcd::Candidate and a lease, and a
+// native client with the production client::LockQueue and a session. The etcd client abandons calls, and calls again
+// while an earlier call waits or while it holds the lock.
 //   I61 nobody gets a lock while an earlier candidate of either kind exists
 //   I62 the key of a holder, or of a call that waits, exists until it unlocks or its lease ends
 #pragma once
@@ -22,7 +22,7 @@
 
 namespace zraft::sim {
 
-// A client of a call that takes no answers.
+// A caller that discards all answers.
 class SilentCaller final : public etcd::Answers {
  public:
   void send(const google::protobuf::Message& /*answer*/) override {}
@@ -39,7 +39,7 @@ class Lockers {
     std::map<std::string, std::uint64_t>& counts;
     std::vector<std::string>& broken;
   };
-  // `holder`: of the lease; null: there is no client of etcd. Requires: the referenced objects outlive this one.
+  // `holder` supplies the lease; null: there is no etcd client. Requires: the referenced objects outlive this one.
   Lockers(const RevisionChecker& checker, etcd::GroupClient& group, etcd::WatchHub& hub, const LeaseHolder* holder,
           Findings findings, Random random);
 

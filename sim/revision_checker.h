@@ -32,17 +32,17 @@ class RevisionChecker {
   struct Lease {
     std::int64_t seconds = 0;
     kv::Renewal renewed = 0;
-    Instant seen;  // when the first member applied it
+    Instant seen;  // when the first member applied the grant or renewal
   };
 
   // The log of a restored group begins after this index. Requires: no other call came before.
   void begin_after(raft::Index index, bool is_counted = false);
-  // A restore has skipped so many counted revisions.
+  // Records that a restore has skipped this number of counted revisions.
   void skip(std::uint64_t revisions);
-  // A member applied this entry.
+  // Called when a member has applied this entry.
   void on_applied(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome, Instant now);
 
-  // Of the last change that some member has applied; at least 1.
+  // The revision of the last change that some member has applied; at least 1.
   [[nodiscard]] kv::Revision revision() const { return revision_; }
   // Every member can read the revisions from this one on, once it has applied them. -1: all
   [[nodiscard]] kv::Revision compacted() const { return std::max(compacted_, retained_); }
@@ -50,10 +50,10 @@ class RevisionChecker {
   [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   [[nodiscard]] bool has_history() const { return has_history_; }
-  // The keys of the range as they were at a revision. Requires, here and below: it is not before
+  // Returns the keys of the range as they were at a revision. Requires, here and below: the revision is not before
   // compacted_by_clients().
   [[nodiscard]] std::vector<kv::MvccKeyValue> keys_at(const kv::KeyRange& keys, kv::Revision revision) const;
-  // All changes of these keys from one revision on and before another one, with the previous values.
+  // Returns the changes of these keys in the revisions [from, before), with the previous values.
   [[nodiscard]] std::vector<kv::ChangeOfKey> changes(const kv::KeyRange& keys, kv::Revision from,
                                                      kv::Revision before) const;
   [[nodiscard]] bool has_changes(const kv::KeyRange& keys, kv::Revision from, kv::Revision before) const;
@@ -70,7 +70,7 @@ class RevisionChecker {
   void on(const kv::EndLeases& ends, kv::Renewal, Instant now);
   void on(const kv::Compact& compact, kv::Renewal, Instant);
   void on(const kv::Configure& wanted, kv::Renewal, Instant);
-  // No client of the simulator sends these.
+  // No client of the simulator sends these commands.
   void on(const Is<kv::SetAlarm, kv::ChangeAccounts, kv::LogIn, kv::RenewTokens> auto&, kv::Renewal, Instant) {}
   void on(const kv::Txn&, kv::Renewal, Instant) {}
   void on(const kv::KeepHistory&, kv::Renewal, Instant) {}
@@ -83,7 +83,7 @@ class RevisionChecker {
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
   std::map<Bytes, kv::MvccKeyValue> keys_;
-  // By key and revision: the state of the key from there on. None: it does not exist.
+  // By key and revision: the state of the key from that revision on. No value: the key does not exist.
   std::map<Bytes, std::map<kv::Revision, std::optional<kv::MvccKeyValue>>> past_;
   std::map<kv::Revision, std::vector<kv::ChangeOfKey>> changes_;
   std::map<std::int64_t, Lease> leases_;
@@ -92,7 +92,7 @@ class RevisionChecker {
   kv::Revision compacted_ = -1;
   kv::Revision retained_ = -1;  // the retention may have compacted up to here
   std::map<ClusterTime, kv::Revision> revision_at_;
-  std::uint64_t changed_bytes_ = 0;  // at least the size of all changes
+  std::uint64_t changed_bytes_ = 0;  // an upper bound for the size of all changes
   kv::StoreSettings settings_;
   bool is_counted_ = false;
   bool has_history_ = false;

@@ -12,7 +12,7 @@ namespace zraft::sim {
 
 // The encoded command or query of an operation. An expected version takes the place of the expected value.
 [[nodiscard]] Bytes encoded_with_revisions(const Operation& op);
-// The result in the answer to that message. Returns nothing if the answer is invalid.
+// Decodes the answer to a message from encoded_with_revisions(). Returns nothing if the answer is invalid.
 [[nodiscard]] std::optional<Told> told_with_revisions(const Operation& op, BytesView answer);
 
 }  // namespace zraft::sim

@@ -17,7 +17,7 @@ enum class Type : std::uint8_t { text, boolean, count, integer, duration };  // 
 enum class Fate : std::uint8_t {
   honoured,  // becomes a setting of zraftd
   needless,  // has no meaning here, and is named in the log
-  refused,   // unless it has its default value
+  refused,   // is an error unless the flag has its default value
 };
 
 struct Flag {
@@ -30,14 +30,14 @@ struct Flag {
 // Flags that share a fate.
 struct FlagGroup {
   Fate fate = Fate::honoured;
-  std::string_view text = {};  // if they are honoured, the settings that they become; otherwise the reason
+  std::string_view text = {};  // for honoured flags, the settings that they become; otherwise the reason
   std::vector<Flag> flags = {};
 };
 
 [[nodiscard]] std::span<const FlagGroup> flag_groups();
 // Null: etcd has no such flag.
 [[nodiscard]] const Flag* find_flag(std::string_view name);
-// Whether --feature-gates may name this. No gate has a meaning here.
+// True if --feature-gates accepts this name. No gate has an effect in zraftd.
 [[nodiscard]] bool is_feature_gate(std::string_view name);
 
 [[nodiscard]] std::string help_text();

@@ -21,7 +21,7 @@ class GivenFlags {
   [[nodiscard]] Result<> set(const Flag& flag, std::string value);
 
   [[nodiscard]] bool has(std::string_view name) const { return values_.contains(name); }
-  // The value, or the default. Requires: the table has this name, with this type.
+  // Each returns the flag's value, or its default. Requires: the table has this name, with this type.
   [[nodiscard]] std::string text(std::string_view name) const;
   [[nodiscard]] bool is_on(std::string_view name) const;
   [[nodiscard]] std::int64_t number(std::string_view name) const;

@@ -12,7 +12,7 @@
 namespace zraft::server::etcd_flags {
 
 [[nodiscard]] std::optional<bool> parse_boolean(std::string_view text);  // true, T, 1, false, ...
-// With a sign, and with 0x, 0o, 0 or 0b for another base.
+// Accepts a sign, and the prefixes 0x, 0o, 0 and 0b for other bases.
 [[nodiscard]] std::optional<std::int64_t> parse_integer(std::string_view text);
 [[nodiscard]] std::optional<Duration> parse_duration(std::string_view text);  // 0, 1.5s, 2h30m, ...
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates the settings of etcd into those of zraftd. It sets them by their names, as a settings file does, so plain
-// zraftd can do all that it can do under the name etcd. Documented in docs/etcd.md.
+// Translates the settings of etcd into those of zraftd. The translation sets them by name, as a settings file does, so
+// plain zraftd can do everything that zraftd can do under the name etcd. Documented in docs/etcd.md.
 #pragma once
 
 #include <string>

@@ -19,10 +19,10 @@ class Translator {
   Translator(const GivenFlags& given, CommandLine& asked) : given_(given), asked_(asked) {}
 
   [[nodiscard]] const GivenFlags& given() const { return given_; }
-  // Sorted, as in etcd. Empty if one is invalid, which check_url_flags() reports.
+  // Returns the flag's URLs, sorted as in etcd. The list is empty if a URL is invalid, which check_url_flags() reports.
   [[nodiscard]] std::vector<net::Url> urls(std::string_view flag) const;
 
-  // Requires: zraftd has this setting. A value that it refuses becomes a problem.
+  // Requires: zraftd has this setting. A value that the setting refuses is recorded as a problem.
   void set(std::string_view setting, const std::string& value);
   // Gives the setting the value of the flag.
   void copy(std::string_view flag, std::string_view setting);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads the settings file of etcd. Its keys are the names of the flags, except in the sections for TLS, for sockets and
-// for discovery. A key without a value is not given. A time without a unit is in nanoseconds.
+// for discovery. A key without a value counts as absent. A time without a unit is in nanoseconds.
 #pragma once
 
 #include <string>

@@ -15,25 +15,25 @@ namespace zraft::backup {
 // The state of a state machine, for a group of the newest version without sessions.
 struct ImportedState {
   std::string backend;
-  raft::Index index;  // of its last entry, which has the cluster time 0
+  raft::Index index;  // index of the state's last entry, which has the cluster time 0
   raft::Term term = {1};
-  // Both write the same files, in the order of their names: first for the checksums, then while they are sent. So the
-  // files need neither memory nor a disk.
+  // Both tasks write the same files, in the order of their names: `write` for the checksums, `write_again` while the
+  // files are sent. So the files need neither memory nor a disk.
   node::SnapshotTask write;
   node::SnapshotTask write_again;
 };
 
-// Its files can be read once, in order. Errors: those of the task; io.
+// The files of the result can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
-// The default quota that a new store would have at the host that gave this answer to CheckPeer. 0: none, or not told.
+// Returns the default quota for a new store, from a host's reply to CheckPeer. 0: no quota, or not reported.
 [[nodiscard]] std::uint64_t quota_in(const net::Reply& reply);
 
-// The least such quota of the peers. Errors: too_large, if it is less than `store_bytes`; bad_request.
+// Returns the smallest default quota among the peers. Errors: too_large (it is below `store_bytes`); bad_request.
 [[nodiscard]] Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
                                                      std::uint64_t store_bytes);
 
-// As restore_backup().
+// Like restore_backup(), but from an imported state.
 [[nodiscard]] Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state);
 
 }  // namespace zraft::backup

@@ -18,7 +18,7 @@ struct RestoreSource {
   std::vector<std::shared_ptr<node::SendableFile>> files;  // in the order of the manifest
 };
 
-// The state, as that of the new group.
+// Returns the source as a snapshot with the id and membership of the new group.
 [[nodiscard]] inline std::shared_ptr<snapshots::SharedSnapshot> snapshot_for(const net::RestorePeer& first,
                                                                              const RestoreSource& source) {
   storage::SnapshotManifest manifest = source.manifest;

@@ -8,8 +8,8 @@
 //   Bytes bytes = encode_fields<PointFields>(point);
 //   if (!decode_fields<PointFields>(bytes, point)) return fail(Code::corrupt, "...");
 //
-// A message can also have this function itself. Where the directions differ, there are two functions: for a constant
-// message and for one that is read.
+// A message can also define list() itself. Where the directions differ, there are two overloads: one encodes a const
+// message, and one decodes into a mutable message.
 //
 // Numbers are little-endian (codec.h), also those with a type of their own, such as raft::Term or Duration. An optional
 // value follows a boolean, the elements of a list follow their number (u32), and an alternative of a variant follows
@@ -34,7 +34,7 @@ namespace zraft {
 template <class T, class... Messages>
 concept Is = (std::same_as<std::remove_const_t<T>, Messages> || ...);
 
-// The number in a type that has nothing else.
+// Returns the number inside a wrapper type that has no other field, such as raft::Term or Duration.
 template <class T>
   requires(sizeof(T) == sizeof(std::uint64_t) && std::integral<decltype(T::value)>)
 constexpr auto& number_in(T& one) {
@@ -46,7 +46,7 @@ constexpr auto& number_in(T& one) {
   return one.ns;
 }
 
-// `to = from` with a third of its instructions. Requires: the two do not overlap.
+// Does `to = from` with a third of the instructions of std::string's assignment. Requires: the two do not overlap.
 inline void assign(Bytes& to, BytesView from) {
   to.clear();
   to.resize_and_overwrite(from.size(), [from](char* memory, std::size_t /*room*/) {
@@ -70,19 +70,19 @@ class FieldWriter {
   void operator()(const Field&... fields) {
     (put(fields), ...);
   }
-  // The last field of a message, which older messages lack. It is left out if is_there(field) is false.
+  // Writes an optional last field, which older messages lack. The field is left out if is_there(field) is false.
   template <class Field, class IsThere>
   void ending(const Field& field, IsThere is_there) {
     if (is_there(field)) put(field);
   }
-  // The same for two numbers. Those at the end that are 0 are left out.
+  // Like ending(), for two numbers. Trailing zeros are left out.
   void endings(std::uint64_t first, std::uint64_t second) {
     if (first != 0 || second != 0) put(first);
     if (second != 0) put(second);
   }
   // Bytes without a length, at the end of a message.
   void rest(BytesView bytes) { out_.raw(bytes); }
-  // A rule for the fields before it.
+  // States a condition on the preceding fields. Only FieldReader enforces the condition.
   void check(bool /*holds*/) {}
 
  private:
@@ -154,7 +154,7 @@ class FieldReader {
   void check(bool holds) {
     if (!holds) in_.fail();
   }
-  // Reads this alternative, from 1. Returns false if there is none.
+  // Reads the alternative with this number, counted from 1. Returns false if the variant has no such alternative.
   template <class... Alternatives>
   bool alternative(std::size_t number, std::variant<Alternatives...>& value) {
     return [&]<std::size_t... index>(std::index_sequence<index...>) {
@@ -192,7 +192,7 @@ class FieldReader {
   void take(std::optional<Value>& value) {
     if (in_.boolean()) take(value.emplace());
   }
-  // Does not reserve memory for the number of elements, because they can take much more memory than input.
+  // Does not reserve memory for the claimed number of elements, because a short input could then allocate much memory.
   template <class Value>
   void take(std::vector<Value>& values) {
     for (std::size_t left = in_.count(1); left > 0 && !in_.failed(); --left) take(values.emplace_back());
@@ -230,8 +230,8 @@ struct ByteCursor {
   void raw(BytesView bytes) { next = std::copy_n(bytes.data(), bytes.size(), next); }
 };
 
-// Encodes the fields that `list` passes to its argument. It is called twice, and must pass the same ones: they are
-// measured first, because a string that grows copies a large value again for the fields after it.
+// Encodes the fields that `list` passes to its argument. `list` is called twice, and must pass the same fields. The
+// first call measures them, because a growing string would copy a large value again for the fields after it.
 template <class Lists, class List>
 [[nodiscard]] Bytes encode_listed(List list) {
   ByteCounter counter;

@@ -12,13 +12,13 @@ namespace zraft {
 
 // Keys that a command or query reads or writes.
 struct KeyAccess {
-  Bytes start = {};       // the key, or the common start of several; empty: any key
-  bool is_write = false;  // false: they are only read
+  Bytes start = {};       // the key, or the common prefix of several keys; empty: any key
+  bool is_write = false;  // false: the keys are only read
 };
 
-// The functions get bytes from clients, also invalid ones, and run on the loop of the node, so they must be quick.
-// Without a function, or if it throws, the message needs the role for the whole group. An empty list says that it
-// touches no key: then the role for any prefix is enough.
+// The functions get bytes from clients, which may be invalid, and run on the loop of the node, so they must be quick.
+// If a function is missing or throws, the message needs the role for the whole group. An empty list means that the
+// message touches no key: then the role for any prefix is enough.
 struct KeyFinder {
   std::vector<KeyAccess> (*of_command)(BytesView command) = nullptr;  // for StateMachine::apply
   std::vector<KeyAccess> (*of_query)(BytesView query) = nullptr;      // for StateMachine::query

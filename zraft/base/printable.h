@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Text from outside for a terminal or a log.
+// Makes untrusted text safe to print to a terminal or a log.
 #pragma once
 
 #include <string>

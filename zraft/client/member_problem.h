@@ -10,10 +10,10 @@
 
 namespace zraft::client {
 
-// Empty: the member serves, and is in contact with a leader. Requires: it was not removed from its group.
+// Returns an empty text if the member serves and is in contact with a leader. Requires: the member was not removed.
 [[nodiscard]] std::string problem_of(const net::PeerStatus& member);
 
-// For a member of the group whose node runs, but does not have it.
+// Describes a member that the group lists, but that is missing from its running node.
 [[nodiscard]] std::string problem_of_lost(const std::string& group, const std::string& peer);
 
 }  // namespace zraft::client

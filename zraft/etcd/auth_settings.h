@@ -11,10 +11,10 @@ namespace zraft::etcd {
 struct AuthSettings {
   std::string tokens = "simple";  // or "none", or the algorithm of a JWT, such as "RS256"
   std::size_t token_seconds = 300;
-  std::string private_key = {};  // files for JWT. With only a public key, the node issues no tokens
+  std::string private_key = {};  // the key files for JWT. With only a public key, the node issues no tokens
   std::string public_key = {};
   std::size_t bcrypt_cost = 10;
-  bool has_certificate_users = true;  // a client without a token is the user that its common name names
+  bool has_certificate_users = true;  // without a token, the certificate's common name is the user
 };
 
 }  // namespace zraft::etcd

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The API of etcd on one node: unmodified etcd clients read and write the keys of a zraft group. It has a thread of its
-// own, and reaches the group like a client, through whichever member leads.
+// The API of etcd on one node: unmodified etcd clients read and write the keys of a zraft group. The front end has its
+// own thread, and reaches the group like a client, through the current leader.
 #pragma once
 
 #include <functional>
@@ -23,8 +23,8 @@ class FrontEnd {
  public:
   struct Options {
     std::string listen = {};     // "HOST:PORT", or URLs with commas; port 0: any free one
-    std::string group = "kv";    // whose keys the clients see
-    std::string directory = {};  // for the file with the addresses of the members; empty: there is none
+    std::string group = "kv";    // the group whose keys the clients see
+    std::string directory = {};  // holds the file with the members' addresses; empty: no such file
     PortLimits limits = {};
     LogSink log = {};
     std::string metrics_listen = {};  // URLs that serve only the probes and the metrics
@@ -45,11 +45,11 @@ class FrontEnd {
   // initial cluster, clients of gRPC wait until then.
   void await_ready(std::move_only_function<void()> then);
 
-  // Before the node stops: sends the clients to other nodes. Blocks until their requests are answered, or for two
-  // seconds. See http::Port.
+  // Call before the node stops, to send the clients to other nodes. Blocks until their requests are answered, at most
+  // two seconds. See http::Port.
   void send_away();
 
-  // With the real ports.
+  // The addresses on which the front end listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::string& address() const;  // the first "HOST:PORT"; empty: there are only Unix sockets
   [[nodiscard]] const std::vector<net::Url>& urls() const;
   [[nodiscard]] std::vector<net::Url> metrics_urls() const;

@@ -10,13 +10,13 @@
 namespace zraft::etcd {
 
 struct PortLimits {
-  std::size_t operations = 128;                         // of one branch of a transaction
-  std::size_t request_bytes = std::size_t{1536} << 10;  // the limits of the group must allow it too
+  std::size_t operations = 128;                         // limit for one branch of a transaction
+  std::size_t request_bytes = std::size_t{1536} << 10;  // the group's own limits must allow this size too
   std::size_t connections = 10'000;
   std::size_t calls_per_connection = 10'000;
-  // Calls of one connection, and calls in JSON of all connections together. Further ones wait. 0: none waits.
+  // Limit for concurrent calls of one connection, and for JSON calls of all connections. Further calls wait. 0: off.
   std::size_t streams = 0;
-  Duration progress_interval = Duration::seconds(600);  // between the notices to a quiet watch that wants them
+  Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };
 
 }  // namespace zraft::etcd

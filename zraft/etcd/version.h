@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What clients and scripts see as the version of etcd: the one whose tests zraft runs.
+// The etcd version that clients and scripts see. zraft runs the tests of this version of etcd.
 #pragma once
 
 namespace zraft::etcd {

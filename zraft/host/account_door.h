@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a host does for a store with etcd's users (kv/accounts.h) when a request does not come from a node. While
-// authentication is on, such a client is the user that the common name of its certificate names. The store decides:
+// How a host admits requests that do not come from a node, for a store with etcd's users (kv/accounts.h). While
+// authentication is on, the common name of the client's certificate is the user. The store decides:
 //
 //   reads and writes                  the host signs them, and the store checks them as it runs them
 //   sessions, resumed watches         the host first asks the store whether this user may
 //   snapshots, changes of members     the same, and they need the role `root`
 //   the status, an upgrade            are open to everybody
 //
-// With TLS, only the nodes of its members count as nodes, because many certificates of clients are valid for servers.
+// With TLS, only the nodes of the group's members count as nodes, because many client certificates also suit servers.
 #pragma once
 
 #include <functional>
@@ -21,17 +21,17 @@
 
 namespace zraft::host {
 
-// An upgrade only does what etcd does by itself when all members are new.
+// True if the request needs no user. An upgrade qualifies, because etcd upgrades by itself when all members are new.
 [[nodiscard]] bool is_open_to_all(const net::RequestBody& request);
 
-// Whether the store takes this client at its word. `own_name`: of this host.
+// True if the store accepts the caller that this client names in a message. `own_name`: the name of this host.
 [[nodiscard]] bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name);
 
-// For other clients. Returns what ask_store() must confirm before the request is served. Errors: denied.
+// For untrusted clients. Returns the rights that ask_store() must confirm before the request is served. Errors: denied.
 [[nodiscard]] Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store,
                                                               const node::Principal& client, net::RequestBody& request);
 
-// Asks the state that this member has now, so it needs no leader. Errors: denied, and those of Node::query().
+// Checks `needs` against this member's current state, so no leader is needed. Errors: denied, those of Node::query().
 void ask_store(node::Node& member, const node::Principal& client, const kv::Needs& needs, Instant deadline,
                std::move_only_function<void(Result<>)> then);
 

@@ -52,10 +52,10 @@ class Shard::Creations {
 
   Shard& shard_;
   directories::Catalogue starting_;
-  directories::Catalogue doubtful_;  // in the log; not known whether the catalogue on disk has them
-  std::map<directories::PeerKey, raft::Index> restored_;   // restored since this host started; the base of their logs
-  std::vector<directories::PeerKey> undone_;               // newest last; a late StartPeer for them is refused
-  std::vector<std::pair<net::UndoPeer, Answer>> undoing_;  // waiting until a start has ended
+  directories::Catalogue doubtful_;  // members in the log that the catalogue on disk may or may not list
+  std::map<directories::PeerKey, raft::Index> restored_;   // the log base of each member restored since startup
+  std::vector<directories::PeerKey> undone_;               // newest last; a late StartPeer for these is refused
+  std::vector<std::pair<net::UndoPeer, Answer>> undoing_;  // UndoPeer requests that wait for a start to end
   node::Lifetime lifetime_;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Checks what the clients of a front end may do. The loop of the host knows the roles, so the answer comes later, on
-// the loop of the front end. The same holds for the numbers of a member.
+// the loop of the front end. The same holds for the metrics of a member.
 #pragma once
 
 #include <atomic>
@@ -20,14 +20,14 @@ namespace zraft::host {
 class EmbeddedAccess {
  public:
   struct Allowed {
-    net::RequestBody request;  // names the client where it belongs to one
-    // Takes the outcome of the request, for the audit log. Null: the log does not include it.
+    net::RequestBody request;  // the request, with the client's name filled in where it needs one
+    // Records the outcome of the request in the audit log. Null: the request is not audited.
     std::move_only_function<void(const Error& outcome)> audited;
   };
 
-  // The host and the loop must outlive it.
+  // The host and the loop must outlive this object.
   EmbeddedAccess(EmbeddedHost& host, net::EventLoop& loop) : host_(host), loop_(loop) {}
-  // Waits until the host uses the loop no more. Requires: the loop does not run.
+  // Waits until the host no longer uses the loop. Requires: the loop does not run.
   ~EmbeddedAccess();
   EmbeddedAccess(const EmbeddedAccess&) = delete;
   EmbeddedAccess& operator=(const EmbeddedAccess&) = delete;
@@ -35,17 +35,17 @@ class EmbeddedAccess {
   // Errors: those of Host::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
              std::move_only_function<void(Result<Allowed>)> then);
-  // See Host::allows_all_keys(). A caller that skips check() then saves two changes of the thread. False until the
-  // first check() has ended.
+  // See Host::allows_all_keys(). While this is true, a caller may skip check() and save two thread switches. False
+  // until the first check() has ended.
   [[nodiscard]] bool allows_all_keys(const std::string& group) const;
-  // Nothing: no member of the group runs here.
+  // Reads the metrics of the group's member on this host. `then` gets nothing if no such member runs here.
   void read_load(std::string group, std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then);
 
  private:
   EmbeddedHost& host_;
   net::EventLoop& loop_;
   std::shared_ptr<const std::atomic<bool>> allows_all_keys_;
-  const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // for the loop of the host only
+  const std::shared_ptr<bool> is_in_use_ = std::make_shared<bool>(true);  // accessed only on the host's loop
 };
 
 }  // namespace zraft::host

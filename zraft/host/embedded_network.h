@@ -16,7 +16,7 @@ namespace zraft::host {
 
 class EmbeddedNetwork final : public node::Network {
  public:
-  // The host and the loop must outlive it.
+  // The host and the loop must outlive this object.
   EmbeddedNetwork(EmbeddedHost& host, net::EventLoop& loop)
       : host_(host), loop_(loop), tcp_(loop, {.tls = host.tls(), .is_unix = host.uses_unix_sockets()}) {}
 
@@ -25,7 +25,7 @@ class EmbeddedNetwork final : public node::Network {
     return tcp_.listen(address, std::move(accept));
   }
   std::unique_ptr<node::Link> connect(const std::string& address, node::LinkHandler* handler) override;
-  // Tells which other addresses are those of this host, such as the one in the membership.
+  // Sets the predicate that recognises further addresses of this host, such as its address in the membership.
   void set_own(std::function<bool(const std::string& address)> is_own) { is_own_ = std::move(is_own); }
 
  private:

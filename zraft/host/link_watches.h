@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The watches that were set over one connection. They are kept on the loop that has its socket, so the events of that
-// shard need no other thread. The host only admits the requests that set and cancel them.
+// The watches that were set over one connection. They live on the loop that has the connection's socket, so the events
+// of that shard need no other thread. The host only admits the requests that set and cancel watches.
 //
-// The answer to a Watch and all events of a group take the same way, so they arrive in order. An event of progress
-// relies on this: it speaks for all watches of the connection.
+// The answer to a Watch and all events of a group take the same path, so they arrive in order. A progress event relies
+// on this order, because it covers all watches of the connection.
 #pragma once
 
 #include <cstddef>
@@ -19,13 +19,13 @@ namespace zraft::host {
 
 class Host::LinkWatches {
  public:
-  // Its functions have no effect once it is closed.
+  // The functions of a Connection have no effect once the connection is closed.
   class Connection {
    public:
     virtual ~Connection() = default;
     [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
     virtual void send(node::FrameKind kind, Pieces body) = 0;
-    virtual void end_request(net::Reply&& reply) = 0;  // answers one that counts as in progress
+    virtual void end_request(net::Reply&& reply) = 0;  // answers a request that counts as in flight
     virtual void refuse(const std::string& why) = 0;   // closes the connection
   };
   using Task = std::move_only_function<void(LinkWatches*)>;  // null: the connection is closed
@@ -34,13 +34,13 @@ class Host::LinkWatches {
   // slowly loses all its watches, and gets an error for each. So it never slows down the group.
   static void deliver(Host& host, std::size_t from, const WatchTold& told);
 
-  // `home`: the shard on whose loop this object is used. `remote`: for the log.
+  // `home`: the shard on whose loop this object is used. `remote`: the client's address, for the log.
   LinkWatches(Host& host, std::size_t home, std::uint64_t link, std::string remote, Connection& connection);
 
-  // Serves and answers a Watch. `shard`: that of its group.
+  // Serves and answers a Watch. `shard`: the shard of the watched group.
   void set(net::Request request, std::size_t shard);
   void cancel(std::uint64_t watch);
-  // Closes the connection if it has watches, because the previous roles allowed them. The client sets them again.
+  // Closes the connection if it has watches, which were admitted under the old roles. The client sets them again.
   void on_rights_changed();
   void end_all();
 
@@ -50,7 +50,7 @@ class Host::LinkWatches {
     std::string group;
   };
 
-  // Null: they are not on the loop of this shard, on which the caller runs.
+  // Returns the watches of `link`, or null if they are not on the loop of `shard`. The caller runs on that loop.
   [[nodiscard]] static LinkWatches* find(Host& host, std::size_t shard, std::uint64_t link);
   // Runs the task on the loop that has the watches of this connection.
   static void reach(Host& host, std::size_t from, std::uint64_t link, Task task);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An incoming connection that has moved to the shard of its groups. Their messages, reads, writes and events then need
-// no other thread. All other frames go on to its Inbound at the host, which sends through a stand-in for the link.
+// An incoming connection that has moved to the shard of its groups, so their messages, reads, writes and events need no
+// other thread. All other frames go to the connection's Inbound at the host, which sends through a proxy link.
 //
 //   socket <--> MovedLink <--> Shard n     messages and requests for the members there, and their events
 //                   '--------> Inbound     new watches, snapshots, status, administration, other shards, refusals
 //
-// Only the host refuses a request. If anything is in doubt here, the frame goes to it.
+// Only the host refuses requests. In any doubtful case, the MovedLink passes the frame to the host.
 #pragma once
 
 #include <cstddef>
@@ -37,7 +37,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
     std::shared_ptr<LinkLoad> load;
   };
 
-  // These run on the loop of the host. The first replaces `link` by a stand-in, or returns false if it cannot move.
+  // These three run on the host's loop. move() replaces `link` by a proxy, or returns false if the link cannot move.
   [[nodiscard]] static bool move(Host& host, std::size_t shard, std::unique_ptr<node::Link>& link, Known known);
   static void set_rights(Host& host, std::size_t shard, std::uint64_t id, roles::Rights rights);
   static void with_watches(Host& host, std::size_t shard, std::uint64_t id, LinkWatches::Task task);
@@ -59,7 +59,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   void on_object(std::any& object) override;
   void on_closed(const Error& why) override;
 
-  // Both return false if the frame is for the host.
+  // receive() and serve() return false if the frame is for the host.
   [[nodiscard]] bool receive(const SharedBytes& body);
   [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
   [[nodiscard]] bool may_serve(const net::RequestBody& request);
@@ -71,11 +71,11 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   void refuse(const std::string& why) override;
 
   Host& host_;
-  const std::size_t number_;  // of the shard
+  const std::size_t number_;  // the number of the shard
   Shard& shard_;
   std::unique_ptr<node::Link> link_;  // null: closed. The Inbound then removes this object
   Known known_;
-  bool takes_objects_ = false;  // the client has sent one
+  bool takes_objects_ = false;  // the client has sent an object instead of a frame
   LinkWatches watches_{host_, number_, known_.id, known_.remote, *this};
   node::TimerId queue_timer_;
   node::Lifetime lifetime_;

@@ -2,13 +2,13 @@
 //
 // Keeps the store of one member within the memory of all members (node/large_state.h).
 //
-// All stores of a host share Options::quota_bytes, and a quarter more for their histories. Its beats tell the other
-// hosts how much is left. A group may use what it has, and the least that one of its members has left. The leader
-// writes the default quota that follows to the log, so that all members refuse the same writes. It writes nothing for a
-// small store, and again only when the quota has changed by a sixteenth.
+// All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
+// hosts how much room it has left. A group may use its current size plus the least room among its members. The leader
+// writes the resulting default quota to the log, so that all members refuse the same writes. The leader writes no quota
+// for a small store, and updates the quota only when it has changed by a sixteenth.
 //
-// A store forgets its history only when it applies a command. So the leader of an idle group proposes one when it is
-// due. Every member logs when its store is nearly full.
+// A store drops old history only when it applies a command. So the leader of an idle group proposes a command when a
+// compaction is due. Every member logs a warning when its store is nearly full.
 #pragma once
 
 #include <atomic>
@@ -24,7 +24,7 @@
 
 namespace zraft::host {
 
-// The room of a host, shared by its shards. Null: there is no limit.
+// The memory for the stores of a host, shared by its shards. A null StoreRoom means that there is no limit.
 struct SharedRoom {
   explicit SharedRoom(std::uint64_t quota_bytes);
   [[nodiscard]] node::Room now() const { return {.total = total, .left = left.load(std::memory_order_relaxed)}; }
@@ -46,7 +46,7 @@ class StoreKeeper {
 
   // Call when the member has applied entries or a snapshot.
   void on_applied();
-  // The quota of the store, or the default that the leader would name. 0: none.
+  // The quota of the store, or the default that the leader would set. 0: none.
   [[nodiscard]] std::uint64_t quota() const;
 
  private:
@@ -61,8 +61,8 @@ class StoreKeeper {
   const node::Transport& transport_;
   const StoreRoom room_;
   const Say say_;
-  std::uint64_t bytes_ = 0;       // taken from `room_`
-  std::uint64_t peak_bytes_ = 0;  // before the store shrank; counts until `peak_until_`
+  std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
+  std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
   bool has_warned_ = false;
   bool is_proposing_ = false;

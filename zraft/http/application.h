@@ -18,23 +18,23 @@
 
 namespace zraft::http {
 
-// They are above what clients bring. What exceeds one is refused at once, with a text that names the reason.
+// The limits exceed normal client use. A request above a limit is refused at once, with a text that names the reason.
 struct Limits {
-  // A further one replaces the one that is silent for the longest time. If none is, it is a spare connection, which
-  // answers only probes.
+  // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
+  // a spare connection, which answers only probes.
   std::size_t connections = 10'000;
-  std::size_t header_bytes = std::size_t{32} << 10;  // of one request, with its address
+  std::size_t header_bytes = std::size_t{32} << 10;  // limit for one request's line and headers
   std::size_t body_bytes = std::size_t{64} << 20;
-  // All connections together: requests that are not answered, and answers that the clients have not read. Above it, the
-  // connection that uses the most is closed.
+  // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
+  // that uses the most memory is closed.
   std::size_t memory_bytes = std::size_t{256} << 20;
-  // With a value, unread answers have `memory_bytes` for themselves, and the application makes them as the clients read
-  // (Outlet::has_room). While they use more than half, a client that reads nothing for this time is disconnected.
+  // If set, unread answers get their own `memory_bytes`, and the application applies backpressure (Outlet::has_room).
+  // While unread answers use more than half of that, a client that reads nothing for this time is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
-  // Times to wait, exact to about `check_interval`.
+  // Timeouts, accurate to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
-  Duration idle_time = Duration::seconds(300);    // of HTTP/1.1. An HTTP/2 connection may be idle for ever
-  Duration spare_time = Duration::seconds(5);     // after which a spare connection is closed
+  Duration idle_time = Duration::seconds(300);    // for HTTP/1.1 only: HTTP/2 may be idle for ever
+  Duration spare_time = Duration::seconds(5);     // a spare connection is closed after this time
   Duration check_interval = Duration::seconds(1);
   Duration farewell_time = Duration::seconds(2);  // for the last answers, when the server stops
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
@@ -54,7 +54,7 @@ struct HttpRequest {
   std::string token = {};        // Grpc-Metadata-token, or else Authorization
 };
 
-// Why a request is refused that cannot be read.
+// The reason for refusing a request that cannot be parsed.
 struct HttpProblem {
   int status = 400;
   std::string text = {};
@@ -67,13 +67,13 @@ struct HttpContent {
   std::vector<std::pair<std::string, std::string>> fields = {};  // further headers: name and value
 };
 
-// The way back for one request.
+// Sends the response to one request.
 class HttpAnswer {
  public:
   virtual ~HttpAnswer() = default;
   // Sends a complete answer. Nothing may follow.
   virtual void respond(int status, HttpContent content) = 0;
-  // Or sends an answer in parts, with the status 200.
+  // Instead of respond(), sends an answer in parts, with the status 200.
   virtual void write_part(Bytes part) = 0;
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
@@ -83,17 +83,17 @@ class HttpAnswer {
   [[nodiscard]] virtual std::string client_address() const = 0;
 };
 
-// What answers one request.
+// Handles one request.
 class Exchange {
  public:
   virtual ~Exchange() = default;
   virtual void start(HttpRequest request) = 0;
-  virtual void detach() = 0;  // the client has gone: the way back must not be used any more
-  // The client sends nothing more: it has gone, or it waits for the answer. Returns whether it gets one.
+  virtual void detach() = 0;  // called when the client has gone; the HttpAnswer is invalid from then on
+  // Called when the client has closed its side. Returns true if the response will still be sent.
   [[nodiscard]] virtual bool end_input() { return false; }
-  virtual void on_sent() {}               // all parts so far
-  virtual void check(Instant /*now*/) {}  // once in each check interval
-  virtual void stop() {}                  // the server stops
+  virtual void on_sent() {}               // called when all parts so far are sent
+  virtual void check(Instant /*now*/) {}  // called once in each check interval
+  virtual void stop() {}                  // called when the server stops
   [[nodiscard]] virtual std::string type_of_parts() const { return "application/json"; }
 };
 
@@ -101,13 +101,13 @@ class Application {
  public:
   virtual ~Application() = default;
   [[nodiscard]] virtual const Limits& limits() const = 0;
-  // For one request. `answer` lives until the exchange has answered, or until its detach().
+  // Creates the handler of one request. `answer` lives until the exchange has answered, or until Exchange::detach().
   [[nodiscard]] virtual std::shared_ptr<Exchange> begin(HttpAnswer& answer) = 0;
   [[nodiscard]] virtual HttpContent explain(const HttpProblem& problem) const = 0;
-  // For a connection with HTTP/2. Null: it must use HTTP/1.1.
+  // Creates the protocol for an HTTP/2 connection. Returns null if the application supports only HTTP/1.1.
   [[nodiscard]] virtual std::unique_ptr<Protocol> begin_http2(Outlet& /*outlet*/) { return nullptr; }
-  [[nodiscard]] virtual bool is_busy() const = 0;  // with requests for which a server that stops must wait
-  virtual void on_stopped() {}                     // all connections are closed
+  [[nodiscard]] virtual bool is_busy() const = 0;  // true while a stopping server must wait for requests
+  virtual void on_stopped() {}                     // called when all connections are closed
 };
 
 }  // namespace zraft::http

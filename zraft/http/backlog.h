@@ -31,9 +31,9 @@ class Backlog {
     bool is_shared = false;
   };
 
-  std::list<Part> parts_;  // before the tail. An empty deque would allocate
+  std::list<Part> parts_;  // the parts before the tail; a list, because an empty deque would allocate
   Bytes tail_;
-  std::size_t sent_ = 0;  // from the front of the tail
+  std::size_t sent_ = 0;  // bytes already sent from the front of the tail
   std::size_t shared_bytes_ = 0;
   std::size_t copied_before_tail_ = 0;
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One request to the admin port, and the way back to its client. Everything runs on the loop of the server. A handler
+// One request to the admin port, and the channel for its response. Everything runs on the loop of the server. A handler
 // keeps the pointer to the call until it has answered. So a request that waits, for a lock or for the next event, needs
 // no thread.
 #pragma once
@@ -21,13 +21,13 @@ class HttpServer;
 
 class Call final : public Exchange, public std::enable_shared_from_this<Call> {
  public:
-  // `presence`: exists until the call has its answer, or sends events.
+  // The call holds `presence` until it has answered, or has begun to send events.
   Call(HttpServer& server, HttpAnswer& back, std::shared_ptr<const char> presence);
 
   [[nodiscard]] Request& request() { return request_; }
   [[nodiscard]] const node::Principal* client() const { return client_ ? &*client_ : nullptr; }  // null: no TLS
   [[nodiscard]] const std::string& client_address() const { return address_; }
-  // The client has closed its connection, or at least sends nothing more.
+  // True if the client has closed the connection, or at least its sending side.
   [[nodiscard]] bool is_left() const { return back_ == nullptr || is_input_over_; }
 
   // --- one answer; a second one is ignored ---
@@ -35,15 +35,15 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   void answer(Response response);
   void answer(const client::Json& json, int status = 200);
   void refuse(const Error& error);
-  // `make` returns an answer of about this size. If it is large, it runs on another thread, so that the other requests
-  // need not wait.
+  // `make` returns an answer of about `size` bytes. For a large answer, `make` runs on another thread, so that other
+  // requests need not wait.
   void answer(std::size_t size, std::move_only_function<Response()> make);
-  // Takes the outcome of the request, for the audit log.
+  // Adds a callback that records the outcome of the request in the audit log.
   void audit(std::move_only_function<void(const Error& outcome)> audited) { audited_.push_back(std::move(audited)); }
 
-  // For requests that wait for long. Returns false, and refuses the call, if too many wait already.
+  // Call before a long wait. Returns false, and refuses the call, if too many requests are waiting already.
   [[nodiscard]] bool may_wait();
-  // Keeps something until the call ends.
+  // Keeps `thing` alive until the call ends.
   void keep(std::shared_ptr<void> thing) { kept_.push_back(std::move(thing)); }
 
   // --- or server-sent events, until the client goes or end_events() is called ---

@@ -12,15 +12,15 @@
 
 namespace zraft::http {
 
-// Whether decompress() knows this value of Content-Encoding, in small letters.
+// Whether decompress() knows this value of Content-Encoding, given in lower case.
 bool is_known_coding(std::string_view coding);
 
-// `hold` is called with the size of each part of the result, and returns false if that is too much memory. Returns no
-// value if it did so, or if `body` is not exactly one complete stream.
+// `hold` gets the size of each part of the result, and returns false if that is too much memory. decompress() returns
+// nothing if `hold` refuses, or if `body` is not exactly one complete stream.
 // Requires: is_known_coding(coding).
 std::optional<Bytes> decompress(BytesView body, std::string_view coding, const std::function<bool(std::size_t)>& hold);
 
-// Returns "" if there is no memory for it.
+// Returns the compressed body, or "" if memory runs out.
 Bytes gzip(BytesView body);
 
 }  // namespace zraft::http

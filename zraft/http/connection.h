@@ -23,7 +23,7 @@ class Connection final : public net::TcpConnection, public Outlet {
 
   void check(Instant now);
   void send_away();  // see Protocol
-  void stop();       // tells the client that the server stops, if that needs no waiting
+  void stop();       // tells the client that the server stops, if that is possible without waiting
 
   void want_flush() override;
   [[nodiscard]] const node::Principal* client() const override;
@@ -34,7 +34,7 @@ class Connection final : public net::TcpConnection, public Outlet {
   [[nodiscard]] bool can_hold(std::size_t size) const override;
   [[nodiscard]] std::optional<Duration> silence() const;  // see Protocol
 
-  std::size_t position = 0;  // among all connections
+  std::size_t position = 0;  // index in the port's list of connections
 
  private:
   [[nodiscard]] Result<> take(BytesView input) override;
@@ -42,20 +42,20 @@ class Connection final : public net::TcpConnection, public Outlet {
   void on_all_sent() override;
   [[nodiscard]] bool end_input() override;
   [[nodiscard]] std::size_t memory() const override;
-  void on_closed(const Error& why) override;  // also destroys the calls, so never inside a function of a call
+  void on_closed(const Error& why) override;  // also destroys the calls, so it must not run inside a call
   [[nodiscard]] bool choose_protocol(BytesView& input);
   void count_unread();
   [[nodiscard]] bool is_stalled();
 
   Connections& all_;
   const bool is_spare_;
-  Duration age_;                        // of a spare connection
+  Duration age_;                        // counted only for a spare connection
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
-  Bytes first_bytes_;                   // until they are enough to choose
+  Bytes first_bytes_;                   // buffered until they suffice to choose the protocol
   bool is_finished_ = false;            // the client has everything, and must close the connection now
-  Duration waited_;                     // for the first bytes, or for the client to close
+  Duration waited_;                     // time spent waiting for the first bytes, or for the client to close
   std::size_t unread_bytes_ = 0;        // as counted in Connections; 0 without Limits::stall_time
-  Duration stalled_;                    // since the client has taken some of them
+  Duration stalled_;                    // time since the client last read any of the unread bytes
 };
 
 }  // namespace zraft::http

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// All connections of a port, on one event loop. One timer checks them, and only while there are any.
+// All connections of a port, on one event loop. One timer checks their timeouts, and runs only while connections exist.
 #pragma once
 
 #include <cstddef>
@@ -25,16 +25,16 @@ class Connections : public std::enable_shared_from_this<Connections> {
 
   void accept(int socket, std::string remote, Connection::Encryption encryption);
   void send_away(std::move_only_function<void()> done);  // see Port
-  void stop();                                           // closes all
+  void stop();                                           // closes all connections
 
-  // For the connections.
+  // The connections call the following functions.
   [[nodiscard]] Application& application() { return *application_; }
   [[nodiscard]] const node::Principal* stranger() const { return has_roles_ ? &nameless_ : nullptr; }
   void remove(const Connection& connection);
   [[nodiscard]] std::size_t write_size() const;  // bytes that a connection may put into its queue at once
   [[nodiscard]] std::size_t unread_bytes() const { return unread_bytes_; }
   void count_unread(std::size_t before, std::size_t now) { unread_bytes_ += now - before; }
-  void log(const std::string& text);  // not more than once in each check interval
+  void log(const std::string& text);  // logs at most once in each check interval
 
  private:
   [[nodiscard]] bool make_room();

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The groups that the requests to the admin port are about. All requests for a group share one client, which reaches
-// this node without a socket and has its certificate, so it may do everything. Therefore each request is first checked
-// against the roles of the HTTP client. Everything runs on the loop of the server.
+// The groups that requests to the admin port address. All requests for a group share one client, which reaches this
+// node without a socket and has the node's certificate, so it may do everything. Therefore each request is first
+// checked against the roles of the HTTP client. Everything runs on the loop of the server.
 #pragma once
 
 #include <cstdint>
@@ -29,12 +29,12 @@ class GroupRequests {
 
   // `then` gets an answer of the kind that belongs to the query.
   void read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then);
-  // `caller`, here and below: the request is cancelled soon after its client has left. May be null.
+  // Here and below, `caller` may be null. Otherwise the request is cancelled soon after the caller's client has left.
   void commit(const kv::Transaction& transaction, Then<Result<client::Committed>> then,
               const CallPtr& caller = nullptr);
   // Calls `then` without an error if the group is a key-value store. Another state machine could misinterpret a write.
   void check_store(Then<Result<>> then);
-  // Sends a request that the group recognizes when it is repeated. `refresh` is called before each attempt.
+  // Sends a request that is safe to retry, because the group detects duplicates. `refresh` runs before each attempt.
   void repeat(net::RequestBody request, Then<client::Repeated> then, Then<net::RequestBody&> refresh = nullptr,
               const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
@@ -43,7 +43,7 @@ class GroupRequests {
   [[nodiscard]] client::AsyncClient& client() { return client_; }
   [[nodiscard]] client::Watches& watches() { return watches_; }
   [[nodiscard]] Random fork_random() { return random_.fork(); }
-  // While this exists, the group is not idle.
+  // The group is not idle while a copy of the result exists.
   [[nodiscard]] std::shared_ptr<void> presence() const { return presence_; }
   [[nodiscard]] bool is_idle() const { return presence_.use_count() == 1; }
 
@@ -69,15 +69,15 @@ class Groups {
                                        std::move_only_function<void(Result<net::RequestBody>)> then)>;
   using Then = std::move_only_function<void(GroupRequests& group, net::RequestBody& request)>;
 
-  // `node`: for all clients, which only lack the group.
+  // `node`: the settings for the clients of all groups, without the group's name.
   Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise);
 
   // Calls `then` if the client may send `wanted` to this group. Otherwise refuses the call. The group exists at least
   // as long as the call.
   void open(const CallPtr& call, const std::string& group, net::RequestBody wanted, Then then);
-  // The same for the group that the request names, and for a read or write of keys.
+  // Like open(), for a write to the keys of the group that the request names.
   void open_to_write(const CallPtr& call, const kv::Command& wanted, Then then);
-  // Reads, and calls `then` with the answer. Refuses the call if this fails.
+  // Runs the query, and calls `then` with the answer. Refuses the call if the query fails.
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
   void authorise(const CallPtr& call, net::RequestBody wanted,
@@ -88,7 +88,7 @@ class Groups {
  private:
   struct Open {
     std::unique_ptr<GroupRequests> group;
-    std::uint64_t used = 0;  // when it was used last, by a counter
+    std::uint64_t used = 0;  // the value of `uses_` at the last use
   };
   [[nodiscard]] GroupRequests& group(const std::string& name);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads requests of HTTP/1.1 and HTTP/1.0 from a stream of bytes (RFC 9112). It is strict: what two programs could
-// understand in two ways, such as two lengths, is an error. Independent of sockets.
+// Reads requests of HTTP/1.1 and HTTP/1.0 from a stream of bytes (RFC 9112). The reader is strict: ambiguous input,
+// such as two lengths, is an error. The reader does not depend on sockets.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,7 @@ class Http1Reader {
   [[nodiscard]] HttpRequest take_request() { return std::exchange(request_, {}); }
   [[nodiscard]] bool is_http_1_0() const { return is_http_1_0_; }
   [[nodiscard]] bool keeps_alive() const { return keeps_alive_; }
-  // The client waits for "100 Continue" before it sends the body. True only once.
+  // Returns true, only once, if the client waits for "100 Continue" before it sends the body.
   [[nodiscard]] bool take_expectation();
   [[nodiscard]] bool is_between_requests() const { return state_ == State::head && text_.empty(); }
   [[nodiscard]] std::size_t memory() const { return text_.size() + request_.body.size(); }
@@ -53,12 +53,12 @@ class Http1Reader {
   const std::size_t body_bytes_max_;
   const bool needs_host_;
   State state_ = State::head;
-  Bytes text_;  // of a head or a line that is not complete
+  Bytes text_;  // buffers an incomplete head or line
   HttpRequest request_;
-  std::size_t missing_ = 0;  // bytes of the body or of the chunk
+  std::size_t missing_ = 0;  // bytes of the body or chunk that have not arrived yet
   std::size_t trailer_bytes_ = 0;
   std::string length_;     // the header content-length
-  std::string authority_;  // of a target in the absolute form
+  std::string authority_;  // the host of a request target in the absolute form
   bool has_host_ = false;
   bool is_chunked_ = false;
   bool is_http_1_0_ = false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One connection of HTTP/1.1. It answers one request after the other. Requests that arrive before the answer to an
-// earlier one wait.
+// One connection of HTTP/1.1. The session answers one request at a time. Pipelined requests wait until the earlier
+// requests are answered.
 #pragma once
 
 #include <cstddef>
@@ -61,16 +61,16 @@ class Http1Session final : public Protocol, public HttpAnswer {
   Outlet& outlet_;
   Http1Reader reader_;
   std::shared_ptr<Exchange> exchange_;  // null: no request is being answered
-  bool is_answered_ = false;            // but the exchange still exists
-  bool is_head_ = false;                // only the headers are wanted
-  std::size_t body_size_ = 0;           // of the request that is being answered
+  bool is_answered_ = false;            // the answer is complete, but the exchange still exists
+  bool is_head_ = false;                // the request is HEAD, so the answer has no body
+  std::size_t body_size_ = 0;           // body size of the request that is being answered
   bool has_parts_ = false;
   bool is_last_ = false;     // the connection ends after this answer
   bool is_leaving_ = false;  // the next answer is the last one
   bool is_input_over_ = false;
   Backlog output_;
-  Bytes waiting_;          // received while a request is being answered
-  std::size_t taken_ = 0;  // from its front
+  Bytes waiting_;          // input that arrived while a request was being answered
+  std::size_t taken_ = 0;  // bytes consumed from the front of `waiting_`
   Duration waited_;
 };
 

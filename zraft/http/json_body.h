@@ -12,11 +12,11 @@
 
 namespace zraft::http {
 
-// Null for an empty text. Errors: bad_request (the text is invalid at a line and column; an object has a field twice,
-// and its reader would ignore one of them; or the text is nested more deeply or has larger objects than any request),
-// too_large (too many values).
+// Returns JSON null for an empty text. Errors: bad_request (a syntax error, with line and column; a duplicate field,
+// which a handler would ignore; deeper nesting or larger objects than any valid request has), too_large (too many
+// values).
 [[nodiscard]] Result<client::Json> parse(const std::string& text);
-// Refuses a JSON object with a field that its reader would ignore. Errors: bad_request.
+// Refuses a JSON object with a field that is not in `known`, because a handler would ignore it. Errors: bad_request.
 [[nodiscard]] Result<> check_fields(const client::Json& object, const std::vector<std::string_view>& known);
 
 }  // namespace zraft::http

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A request for a lock: it waits in the queue of client/lock_queue.h, in which `zraft lock` and the C++ client wait
-// too. Meanwhile it keeps its session alive. If it does not get the lock, it leaves the queue. Otherwise the session
-// could get the lock later, when nobody expects it. A place that another request of the session has made stays.
+// A request for a lock waits in the queue of client/lock_queue.h, like `zraft lock` and the C++ client, and keeps its
+// session alive meanwhile. A request that fails leaves the queue, or the session could get the lock later, when nobody
+// expects it. A place that another request of the session has made stays in the queue.
 #pragma once
 
 #include <memory>
@@ -15,12 +15,12 @@ namespace zraft::http {
 
 void read_candidates(GroupRequests& group, const std::string& name,
                      GroupRequests::Then<Result<client::Candidates>> then);
-// null: nobody holds the lock.
+// Describes the holder of the lock. Returns JSON null if nobody holds the lock.
 [[nodiscard]] client::Json holder_json(const client::Candidates& queue);
 
 class LockRequest : public std::enable_shared_from_this<LockRequest> {
  public:
-  // `wait`: maximum time.
+  // `wait`: the longest time to wait for the lock.
   LockRequest(CallPtr call, HttpSession session, Duration wait);
 
   void begin();
@@ -39,12 +39,12 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   node::Loop& loop_;
   const Instant deadline_;
   const std::string name_;
-  const Bytes key_;         // of this candidate
+  const Bytes key_;         // this candidate's key in the queue
   std::uint64_t made_ = 0;  // the version of the key, if this request has written it
   client::WatchNumber watch_;
   node::TimerId timer_;
   bool is_waiting_ = false;
-  bool has_changed_ = false;  // the queue, since look()
+  bool has_changed_ = false;  // the queue has changed since look()
 };
 
 }  // namespace zraft::http

@@ -74,7 +74,7 @@ class Metrics {
   }
 
   std::string name_;
-  std::set<Labels> written_;  // of the present metric
+  std::set<Labels> written_;  // the label sets already written for the current metric
   std::string out_;
 };
 

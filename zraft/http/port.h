@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A port for clients of HTTP/1.1, and of HTTP/2 if the application has it. Everything runs on one event loop, and
-// nothing blocks. All functions must be called on the thread of the loop, or while it does not run.
+// A port for clients of HTTP/1.1, and of HTTP/2 if the application supports it. Everything runs on one event loop, and
+// nothing blocks. All functions must be called on the thread of the loop, or while the loop does not run.
 #pragma once
 
 #include <functional>
@@ -27,13 +27,13 @@ class Connections;
 struct PortOptions {
   std::string name = {};                      // for messages, for example "admin port"
   std::string listen = {};                    // "HOST:PORT", or URLs with commas; port 0: any free one
-  std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS. Of URLs, only https and unixs use it
-  bool has_http2 = false;                     // offers it to clients with TLS
+  std::shared_ptr<net::TlsContext> tls = {};  // null: no TLS. Among URLs, only https and unixs use TLS
+  bool has_http2 = false;                     // offer HTTP/2 to clients with TLS
   LogSink log = {};                           // for problems of the port; may be null
-  bool has_roles = false;  // a client without a certificate counts as one without a name, which roles limit
+  bool has_roles = false;  // true: roles also limit a client without a certificate, as a nameless client
 };
 
-// The URLs that PortOptions::listen stands for. `has_tls`: for "HOST:PORT". Errors: bad_request.
+// Returns the URLs that PortOptions::listen stands for. `has_tls` applies to the form "HOST:PORT". Errors: bad_request.
 [[nodiscard]] Result<std::vector<net::Url>> urls_of(const std::string& listen, bool has_tls);
 
 class Port {
@@ -46,11 +46,11 @@ class Port {
   Port(const Port&) = delete;
   Port& operator=(const Port&) = delete;
 
-  // Before the end: accepts no connections any more, asks the clients to use other nodes, and calls `done` when the
-  // present requests are answered, or after Limits::farewell_time. Watches and other streams go on until the end.
+  // Starts a graceful shutdown: stops accepting, asks the clients to use other nodes, and calls `done` when the
+  // requests in flight are answered, or after Limits::farewell_time. Streams continue until the port is destroyed.
   void send_away(std::move_only_function<void()> done);
 
-  // With the real ports.
+  // The URLs on which the port listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::vector<net::Url>& urls() const { return urls_; }
   [[nodiscard]] const std::string& address() const { return address_; }  // the first "HOST:PORT"; empty: there is none
 

@@ -9,7 +9,7 @@ namespace zraft::http {
 
 class Metrics;
 
-// What the operating system says of this process.
+// The resource usage of this process, as the operating system reports it.
 struct ProcessUsage {
   double cpu_seconds = 0;
   std::uint64_t resident_bytes = 0;

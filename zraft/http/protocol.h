@@ -15,7 +15,7 @@
 
 namespace zraft::http {
 
-// Whether a request is a health check. `path`: with its query.
+// True if a request is a health check. `path` may include the query.
 [[nodiscard]] inline bool is_probe(std::string_view path) {
   return path.starts_with("/health") || path.starts_with("/livez") || path.starts_with("/readyz") ||
          path.starts_with("/grpc.health.v1.Health/");
@@ -28,42 +28,42 @@ constexpr const char* too_many_connections = "this node has too many connections
 class Outlet {
  public:
   virtual ~Outlet() = default;
-  // Calls Protocol::produce() soon, in a task of its own. Many calls in one turn of the loop cause one.
+  // Schedules Protocol::produce() in a task of its own. Several calls in one turn of the loop cause only one flush.
   virtual void want_flush() = 0;
   [[nodiscard]] virtual const node::Principal* client() const = 0;  // null: unknown
   [[nodiscard]] virtual std::string client_address() const = 0;
   // The value of the header Date. Empty: there is no clock.
   [[nodiscard]] virtual std::string date() const { return {}; }
-  // The connection is above the limit of the port, so only probes are answered on it.
+  // True if the connection is above the port's connection limit, so it answers only probes.
   [[nodiscard]] virtual bool is_spare() const { return false; }
-  // Backpressure: false while the clients of the port have left so much unread that answers which can wait should.
+  // Backpressure: false while the port's clients have too much unread data. Answers that can wait should then wait.
   [[nodiscard]] virtual bool has_room() const { return true; }
-  // False if even an answer of this size that cannot wait must be dropped.
+  // Returns false if memory is so short that an answer of this size must be dropped, even if the answer cannot wait.
   [[nodiscard]] virtual bool can_hold(std::size_t /*size*/) const { return true; }
 };
 
 class Protocol {
  public:
-  virtual ~Protocol() = default;  // the client has gone: destroys its calls
+  virtual ~Protocol() = default;  // runs when the client has gone, and destroys the client's calls
   // Returns false if the connection must be closed at once, because no answer is possible.
   [[nodiscard]] virtual bool receive(BytesView input) = 0;
   // Appends output until `out` has about `size_max` bytes. If nothing is left, it appends nothing.
   virtual void produce(Bytes& out, std::size_t size_max) = 0;
-  // The client sends nothing more. Returns true if it still gets an answer.
+  // Called when the client has closed its side. Returns true if a response will still be sent.
   [[nodiscard]] virtual bool end_input() { return false; }
-  // After the output that is left, the connection ends.
+  // True if the connection must end once the remaining output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
-  // Incomplete requests, and unread_bytes().
+  // Returns the bytes of incomplete requests, plus unread_bytes().
   [[nodiscard]] virtual std::size_t memory() const = 0;
-  // Answers that were not produced yet, without the pieces that they share with others.
+  // Returns the bytes of answers that produce() has not output yet, not counting shared pieces.
   [[nodiscard]] virtual std::size_t unread_bytes() const = 0;
-  // How long nobody has waited for anything. No value: somebody does, or the protocol allows it.
+  // Returns how long the connection has been idle; nothing if it is busy, or if the protocol allows idle connections.
   [[nodiscard]] virtual std::optional<Duration> silence() const { return std::nullopt; }
-  // Called once in each check interval. Ends what takes too long. Returns false if that is the whole connection.
+  // Called once in each check interval to end calls that time out. Returns false if the whole connection must close.
   [[nodiscard]] virtual bool check(Instant now) = 0;
-  // The server will stop soon: asks the client to use another connection for its next requests.
+  // Called when the server will stop soon. Asks the client to use another connection for its next requests.
   virtual void send_away() = 0;
-  // The server stops: ends all calls, and tells the client.
+  // Called when the server stops. Ends all calls, and tells the client.
   virtual void stop() = 0;
 };
 

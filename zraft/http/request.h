@@ -14,9 +14,9 @@
 
 namespace zraft::http {
 
-// `path` is decoded.
+// A request whose `path` is percent-decoded.
 struct Request : HttpRequest {
-  std::multimap<std::string, std::string> params = {};  // decoded
+  std::multimap<std::string, std::string> params = {};  // the query parameters, percent-decoded
   std::string name = {};                                // the part of the path that the route calls KEY, NAME or ID
 
   [[nodiscard]] bool has_param(const std::string& key) const { return params.contains(key); }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds the handler of a request. A route names all parameters that its handler reads, and a request with another one
-// is refused: it may be a condition with a typing error, and the write must not happen without it.
+// Finds the handler of a request. A route names all parameters that its handler reads. A request with any other
+// parameter is refused: the parameter may be a misspelt condition, and the write must not happen without it.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@
 
 namespace zraft::http {
 
-// For pages whose answer no parameter can change. Health checks and browsers may add some.
+// Accepts any parameter, for pages that ignore parameters. Health checks and browsers may add their own.
 constexpr std::string_view any_parameter = "*";
 
 struct Route {
@@ -27,15 +27,15 @@ struct Route {
 class Router {
  public:
   void add(Route route) { routes_.push_back(std::move(route)); }
-  // Sets the name of the request. Errors: not_found, bad_request; the text says what is possible.
+  // Returns the route, and sets `request.name`. Errors: not_found, bad_request; the text lists the valid choices.
   [[nodiscard]] Result<const Route*> find(Request& request) const;
 
  private:
   std::vector<Route> routes_;
 };
 
-// Says that `name` is none of `known`, and which of them was probably meant. `kind`: what it is, for example
-// "parameter". Errors: bad_request.
+// Returns a bad_request error that says that `name` is not in `known`, and suggests the closest name. `kind`: the kind
+// of name, for example "parameter".
 [[nodiscard]] Error unknown(std::string_view kind, const std::string& name, const std::vector<std::string_view>& known);
 
 }  // namespace zraft::http

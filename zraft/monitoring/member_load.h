@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What one member has counted since its start, for the metrics of the etcd API. It never leaves the process.
+// The counters of one member since its start, for the metrics of the etcd API. This struct is never sent or stored.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 namespace zraft::monitoring {
 
 struct MemberLoad {
-  // Raft messages. Those that were sent or dropped include the other groups that use the same connection.
+  // Counts Raft messages. `sent_bytes` and `dropped` include the other groups that use the same connection.
   struct Traffic {
     std::uint64_t sent_bytes = 0;
     std::uint64_t dropped = 0;
@@ -22,7 +22,7 @@ struct MemberLoad {
 
   std::uint64_t leaders_seen = 0;
   node::StateUsage store = {};
-  node::Histogram::Reading log_syncs = {};  // of its shard
+  node::Histogram::Reading log_syncs = {};  // sync durations of the shard's log
   std::map<raft::NodeId, Traffic> others = {};
 };
 

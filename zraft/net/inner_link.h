@@ -26,10 +26,10 @@ class InnerLink final : public node::Link {
   InnerLink(const InnerLink&) = delete;
   InnerLink& operator=(const InnerLink&) = delete;
 
-  // From now on, this end belongs to this loop, and receives there. What was sent earlier arrives too. The loop must
+  // Binds this end to `loop`, where it receives from now on. Frames that were sent earlier arrive too. The loop must
   // outlive this end. Requires: a handler is set before the current task ends.
   void read_on(node::Loop& loop);
-  // What the other side has proved, for principal().
+  // Sets the authenticated identity of the other side, which principal() returns.
   void set_principal(node::Principal principal) { principal_ = std::move(principal); }
 
   void set_handler(node::LinkHandler* handler) override { handler_ = handler; }

@@ -7,8 +7,8 @@
 
 namespace zraft::net {
 
-// Occupies those of the descriptors 0 to 2 that are closed, so that each use of stdin and stdout fails as if they were
-// closed. Call it first in main().
+// Occupies each closed descriptor from 0 to 2, so that each use of stdin and stdout still fails as if they were closed.
+// Call this function first in main().
 void reserve_standard_descriptors();
 
 }  // namespace zraft::net

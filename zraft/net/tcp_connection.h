@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One connection over TCP, with or without TLS, for the bytes of any protocol. A subclass says what they mean: frames
-// (tcp_network.cc), or HTTP (etcd/connection.h).
+// One connection over TCP, with or without TLS, for the bytes of any protocol. A subclass interprets the bytes as
+// frames (tcp_network.cc), or as HTTP (http/connection.h).
 //
 // Sockets are non-blocking, and the loop reports when they are ready. What is sent during one turn of the loop leaves
 // together, and connections that are ready in the same turn share system calls (TcpCalls). Data that the kernel does
@@ -28,12 +28,12 @@ namespace zraft::net {
 
 class TcpConnection;
 
-// What the connections of one network, or of one server, share. The loop must outlive it.
+// The state that the connections of one network, or of one server, share. The loop must outlive this object.
 struct TcpConnections {
   struct Settings {
     Duration dead_after = {};           // see NetworkSettings
-    std::size_t inbound_bytes_max = 0;  // the same
-    std::string advice = {};            // what somebody can do who has reached this limit
+    std::size_t inbound_bytes_max = 0;  // see NetworkSettings
+    std::string advice = {};            // tells the user what to do when `inbound_bytes_max` is reached
     std::shared_ptr<TlsContext> tls = {};
     bool is_http = false;  // see TlsContext::begin()
     bool is_unix = false;  // see NetworkSettings
@@ -47,7 +47,7 @@ struct TcpConnections {
   TcpResolver resolver{loop};
   std::vector<char> read_buffer = std::vector<char>(std::size_t{256} << 10);
   TcpCalls calls;
-  // Each connection has a part of this memory when several are read together.
+  // Read buffers for connections that are read together: each connection gets one part.
   const std::unique_ptr<char[]> parts = std::make_unique_for_overwrite<char[]>(TcpCalls::calls_max * part_size);
   std::vector<std::weak_ptr<TcpConnection>> to_flush;  // weak, to avoid a cycle of ownership
   std::vector<std::weak_ptr<TcpConnection>> to_read;
@@ -63,18 +63,18 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   TcpConnection(const TcpConnection&) = delete;
   TcpConnection& operator=(const TcpConnection&) = delete;
 
-  // Whether a connection uses the TLS of the settings. by_client: if its first byte is that of a handshake.
+  // Whether a connection uses the TLS of the settings. by_client: only if the first byte starts a TLS handshake.
   enum class Encryption : std::uint8_t { always, never, by_client };
 
   void dial(Duration timeout);                                        // connects to remote()
   void open(int socket, Encryption encryption = Encryption::always);  // takes a connected socket
   void close(const Error& why);
-  void close_soon(const Error& why);  // in a task of its own
+  void close_soon(const Error& why);  // closes in a later task
 
   [[nodiscard]] bool is_open() const { return state_ == State::open; }
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
   [[nodiscard]] std::size_t queued_bytes() const { return queue_.bytes() + (tls_ ? tls_->output().size() : 0); }
-  // What the other side has proved. Null: nothing.
+  // The authenticated identity of the other side. Null: the other side is not authenticated.
   [[nodiscard]] const node::Principal* principal() const { return tls_ ? tls_->principal() : nullptr; }
   [[nodiscard]] const std::string& remote() const { return remote_; }
 
@@ -90,37 +90,37 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
     std::unique_ptr<TlsStream> tls;
     SendQueue queue;
   };
-  // Closes this object without a callback, but not its socket. Requires: is_open(), and no callback of it runs.
+  // Moves the open socket to `to`, and closes this object without a callback. Requires: is_open(), outside callbacks.
   void detach(Detached& to);
-  void attach(Detached& from);  // instead of open()
+  void attach(Detached& from);  // adopts a detached connection; call this instead of open()
 
   // --- the protocol ---
 
   virtual void on_open() {}  // only after dial()
-  // Bytes have arrived. An error closes the connection. May call close(), and then has to return at once.
+  // Called when bytes arrive. An error closes the connection. take() may call close(), but must then return at once.
   [[nodiscard]] virtual Result<> take(BytesView input) = 0;
-  // The other side sends nothing more. Returns true if it still gets something.
+  // Called when the peer has closed its side. Returns true if output will still be sent.
   [[nodiscard]] virtual bool end_input() { return false; }
-  // The queue is empty: adds the next bytes to it. Returns false if there are none.
+  // Called when the queue is empty, to add the next bytes. Returns false if there is nothing to send.
   [[nodiscard]] virtual bool fill() { return false; }
-  virtual void on_all_sent() {}                          // and fill() has nothing more
-  [[nodiscard]] virtual std::size_t memory() const = 0;  // of incomplete input, and of output that is not in the queue
-  // What the other side did when it closed the connection, after its name.
+  virtual void on_all_sent() {}                          // called when all is sent and fill() has nothing more
+  [[nodiscard]] virtual std::size_t memory() const = 0;  // bytes of incomplete input, and of output not yet queued
+  // Returns the text that follows the peer's name in the error when the peer closes the connection.
   [[nodiscard]] virtual std::string end_text() const;
-  // No callback follows. The caller may destroy its pointer to this object here.
+  // The last callback. The owner may destroy its pointer to this object here.
   virtual void on_closed(const Error& why) = 0;
 
   // --- for the protocol ---
 
   [[nodiscard]] SendQueue& queue() { return queue_; }
   [[nodiscard]] bool has_tls() const { return shared_->settings.tls != nullptr; }
-  void flush_soon();    // after a change of the queue
-  void flush();         // now
-  void count_memory();  // after a change of memory() or of the queue
+  void flush_soon();    // call after a change of the queue
+  void flush();         // sends at once
+  void count_memory();  // call after a change of memory() or of the queue
   // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
   // is_open().
   void use_short_timeout();
-  // Nothing follows what was sent, but the other side may still send. Requires: is_open().
+  // Closes the sending side; the peer may still send. Requires: is_open().
   void end_output() const;
   // Sends what the kernel accepts at once, and closes without a callback.
   void leave();
@@ -129,7 +129,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   enum class State { connecting, open, closed };
   enum class Next { wait, read_more, nothing };
 
-  // For the connections that are waiting, with few system calls.
+  // Serve all waiting connections in batches, with few system calls.
   static void flush_together(TcpConnections& shared);
   static void read_together(TcpConnections& shared);
   static std::vector<std::shared_ptr<TcpConnection>> take_some(std::span<const std::weak_ptr<TcpConnection>>& waiting);
@@ -161,8 +161,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   std::unique_ptr<TlsStream> tls_;     // null: no TLS
   std::optional<Bytes> held_;          // input that waits while the names in the certificate are resolved
   SendQueue queue_;
-  std::size_t counted_bytes_ = 0;  // in TcpConnections::inbound_bytes
-  bool may_begin_tls_ = false;     // until the first byte has arrived
+  std::size_t counted_bytes_ = 0;  // this connection's part of TcpConnections::inbound_bytes
+  bool may_begin_tls_ = false;     // can be true only until the first byte has arrived
   bool is_flush_wanted_ = false;
   bool is_read_wanted_ = false;
   bool is_waiting_to_write_ = false;  // the kernel's buffer is full

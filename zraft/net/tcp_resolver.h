@@ -17,11 +17,11 @@ namespace zraft::net {
 
 class TcpResolver {
  public:
-  using Found = Result<std::vector<Endpoint>>;  // at least one
+  using Found = Result<std::vector<Endpoint>>;  // a success has at least one endpoint
   using Done = std::move_only_function<void(const Found&)>;
   using LookUp = std::function<Found(const Address&)>;  // may block
 
-  static constexpr std::size_t lookups_max = 16;  // at the same time; further ones wait
+  static constexpr std::size_t lookups_max = 16;  // limit for concurrent lookups; further lookups wait
 
   // Requires: the loop outlives this object.
   explicit TcpResolver(EventLoop& loop, LookUp look_up = resolve);
@@ -32,7 +32,7 @@ class TcpResolver {
 
   // `done` is called on the loop, after this returns. Errors: io.
   void find(const Address& address, Done done);
-  // The same for is_address_of(). Fails if that is false.
+  // Like find(), but runs is_address_of(ip, names). `done` gets an error if that check fails.
   void confirm(const std::string& ip, const std::vector<std::string>& names, Done done);
 
  private:

@@ -20,20 +20,20 @@ namespace zraft::net {
 // Whether the certificate has this DNS name or IP address. Its common name does not count.
 [[nodiscard]] bool is_certificate_for(X509* certificate, const std::string& host);
 [[nodiscard]] bool has_ip_addresses(const X509* certificate);
-// The last one, as in etcd.
+// Returns the last common name of the certificate, as etcd does.
 [[nodiscard]] std::string common_name_of(const X509* certificate);
 
 // Makes the handshake fail unless the certificate of the server is for this host.
 void expect_server(SSL* ssl, std::string host);
 
-// The certificates that are refused although their authority is trusted.
+// Refuses certain certificates although their authority is trusted.
 class CertificateFilter {
  public:
   // Reads the list of revoked certificates. It is trusted like the file of the CA, so neither its signature nor its
   // dates are checked. Errors: bad_request.
   static Result<CertificateFilter> load(const TlsRules& rules);
 
-  // Returns X509_V_OK, or the reason. `is_leaf`: it is that of the other side, and not of an authority.
+  // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.
   [[nodiscard]] int judge(X509* certificate, bool is_leaf) const;
 
  private:

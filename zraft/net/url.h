@@ -21,7 +21,7 @@ struct Url {
 
 // Errors: bad_request; the text says what is wrong.
 [[nodiscard]] Result<Url> parse_url(std::string_view text);
-// A list with commas. A URL that is repeated counts once.
+// Parses a comma-separated list. A URL that is repeated counts once.
 [[nodiscard]] Result<std::vector<Url>> parse_urls(std::string_view text);
 
 [[nodiscard]] std::string to_text(const Url& url);

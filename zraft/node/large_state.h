@@ -18,15 +18,15 @@ namespace zraft::node {
 struct StateUsage {
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
-  std::uint64_t counted_bytes = 0;             // for the quota
+  std::uint64_t counted_bytes = 0;             // the bytes that the quota limits
   std::uint64_t quota_bytes = 0;               // 0: none
   std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
   bool is_slow_to_copy = false;                // snapshot() takes long
-  std::optional<std::uint64_t> snapshot_work;  // a snapshot costs as much as one of so many bytes; empty: its size
-  std::optional<std::uint64_t> revision;       // set if the versions of the keys are counted, and no indexes
-  std::optional<ClusterTime> upkeep_at;        // from then on, a command would free memory
+  std::optional<std::uint64_t> snapshot_work;  // a snapshot costs as much as writing this many bytes; empty: its size
+  std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
+  std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
   std::uint64_t keys = 0;
-  std::uint64_t puts = 0;  // of single keys, since this process has started the state or restored it
+  std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
   bool has_accounts = false;          // the state understands signed messages (kv/accounts.h)
   std::uint64_t account_changes = 0;  // 0: authentication is off
@@ -39,11 +39,11 @@ class LargeState {
  public:
   virtual ~LargeState() = default;
 
-  // Whether the task may take more than a few milliseconds. No result depends on the answer.
+  // True if the task may take more than a few milliseconds. The answer affects scheduling, never a result.
   [[nodiscard]] virtual bool is_long_command(BytesView command) const = 0;
   [[nodiscard]] virtual bool is_long_expiry(SessionId session) const = 0;
   [[nodiscard]] virtual bool is_long_query(BytesView query) const = 0;
-  // Returns null if the query needs the state itself.
+  // Returns null if the query cannot run on a copy of the state.
   [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
 
   [[nodiscard]] virtual StateUsage usage() const = 0;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The most recent changes of one group, from which watches resume. Every member keeps them for every entry, and few are
-// ever read. So small ones are packed into blocks, and forgotten a block at a time. Objects of their own would have
-// left the processor's cache when they are freed, and slow down the allocations that reuse them.
+// The most recent changes of one group, from which watches resume. Every member records the changes of every entry, but
+// few are ever read. So small changes are packed into blocks, and dropped a block at a time. Separate objects would be
+// cold in the processor's cache when freed, and slow down the allocations that reuse them.
 //
 // Not thread-safe.
 #pragma once
@@ -17,7 +17,7 @@
 
 namespace zraft::session {
 
-// The changes of one entry, or those of them that concern a watch. Watches with the same keys share them.
+// The changes of one entry, or the subset that concerns a watch. Watches with the same keys share the list.
 struct Changed {
   raft::Index index;
   std::shared_ptr<const std::vector<node::Change>> changes;
@@ -35,21 +35,21 @@ class ChangeHistory {
   // All changes after this index are stored.
   [[nodiscard]] raft::Index known_from() const { return known_from_; }
 
-  // Both return counted_size(). Requires: the indexes rise.
+  // Both overloads return counted_size(). Requires: the indexes increase from call to call.
   std::size_t add(const Changed& entry);
-  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // that nobody shares
+  std::size_t add(raft::Index index, std::vector<node::Change> changes);  // for changes that nobody shares
   // Forgets everything. The next changes are those after `index`.
   void begin_after(raft::Index index);
 
-  // Calls `show` for the entries after `after`, until it returns false. Changes of keys that are not wanted may be left
-  // out, and so may entries without others.
+  // Calls `show` for the entries after `after`, until it returns false. Changes of unwanted keys may be left out, and
+  // so may entries that have only such changes.
   void read(raft::Index after, const std::function<bool(BytesView key)>& is_wanted,
             const std::function<bool(const Changed&)>& show) const;
 
  private:
   struct Block {
     Bytes packed;  // for each entry: u64 index, u32 number of changes, and the key and the event of each
-    std::shared_ptr<const std::vector<node::Change>> large;  // instead: one entry that is not worth a copy
+    std::shared_ptr<const std::vector<node::Change>> large;  // instead of `packed`: one entry too large to copy
     raft::Index last;
     std::size_t counted = 0;
   };
@@ -59,7 +59,7 @@ class ChangeHistory {
 
   const std::size_t bytes_max_;
   Queue<Block> blocks_;
-  std::size_t counted_ = 0;  // of all blocks
+  std::size_t counted_ = 0;  // the counted size of all blocks
   raft::Index known_from_;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs the slow work of logins on a worker, a few tasks at a time. Senders take turns, so one that floods the node
-// delays each login of another by one task.
+// Runs the slow work of logins on a worker, a few tasks at a time. Senders take turns, so a sender that floods the node
+// delays each login of another sender by only one task.
 #pragma once
 
 #include <cstddef>
@@ -24,8 +24,8 @@ class HashQueue {
   // The worker must outlive this object.
   HashQueue(node::Worker& worker, std::size_t threads) : worker_(worker), idle_threads_(threads) {}
 
-  // Runs `work` on the worker, and then `then` on the loop. Neither runs if the call has ended before. If too many
-  // wait, the newest call of the sender with the most is ended. A sender is a machine together with a user.
+  // Runs `work` on the worker, and then `then` on the loop. Neither runs if the call has already ended. A full queue
+  // ends the newest call of the sender with the most jobs. A sender is a client machine together with a user.
   void run(std::shared_ptr<Answers> call, const std::string& user, node::Task work, node::Task then);
 
  private:
@@ -41,7 +41,7 @@ class HashQueue {
   node::Worker& worker_;
   std::size_t idle_threads_;
   std::map<std::string, std::deque<Job>> jobs_;  // by sender; no list is empty
-  std::list<std::string> turns_;                 // these senders
+  std::list<std::string> turns_;                 // the senders in `jobs_`, in the order of their turns
   std::size_t waiting_ = 0;
   node::Lifetime lifetime_;
 };

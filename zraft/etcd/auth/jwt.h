@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // JSON Web Tokens (RFC 7519) with etcd's claims, and all its algorithms: HS, RS, PS and ES with 256, 384 and 512, and
-// EdDSA. Any thread may use an object.
+// EdDSA. A Jwt is thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -19,17 +19,17 @@ class Jwt {
  public:
   struct Claims {
     std::string user = {};
-    std::uint64_t revision = 0;   // of the rights
+    std::uint64_t revision = 0;   // the revision of the rights when the token was issued
     std::int64_t not_before = 0;  // in seconds since 1970
     std::int64_t expires = INT64_MAX;
   };
 
-  // The keys are in PEM, or for HS the secret itself. One of them may be empty. Errors: bad_request.
+  // The keys are in PEM; for HS, the key is the secret itself. One of the two keys may be empty. Errors: bad_request.
   [[nodiscard]] static Result<Jwt> with_keys(std::string_view algorithm, BytesView private_key, BytesView public_key);
 
-  // Nothing: there is no private key.
+  // Returns the signed token, or nothing if there is no private key.
   [[nodiscard]] std::optional<std::string> sign(const Claims& claims) const;
-  // Takes any bytes. The caller compares the times.
+  // Returns the claims of a valid token. Any input is safe. The caller checks `not_before` and `expires`.
   [[nodiscard]] std::optional<Claims> verify(std::string_view token) const;
 
  private:

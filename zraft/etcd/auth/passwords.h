@@ -11,7 +11,7 @@
 
 namespace zraft::etcd {
 
-constexpr std::size_t password_bytes_max = 72;  // bcrypt reads no more
+constexpr std::size_t password_bytes_max = 72;  // bcrypt ignores further bytes
 constexpr std::size_t bcrypt_cost_min = 4;
 constexpr std::size_t bcrypt_cost_max = 31;
 

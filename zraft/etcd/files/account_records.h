@@ -24,8 +24,8 @@ namespace zraft::etcd {
 
 [[nodiscard]] bolt::Buckets records_of(const kv::Accounts& accounts);
 
-// Nothing: this entry of the WAL is about something else, or etcd has refused it for its form. etcd 3.4 has passwords
-// there in clear, which this function hashes.
+// Returns the change of accounts in a WAL request, or nothing if the request is of another kind or etcd refused it as
+// malformed. etcd 3.4 logs passwords in clear text; this function hashes them.
 [[nodiscard]] std::optional<kv::ChangeAccounts> account_change_in(const etcdfiles::Request& request);
 
 }  // namespace zraft::etcd

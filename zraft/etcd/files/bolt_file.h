@@ -8,7 +8,7 @@
 //   page 3         the list of the buckets
 //   page 4, ..     the buckets: of each, first its leaves in the order of the keys, then the branches
 //
-// This code writes a file from front to back without having its contents: to place them, it needs only their sizes.
+// This code writes a file from front to back. To plan the layout it needs the sizes of the items, but not their values.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@
 namespace zraft::etcd::bolt {
 
 constexpr std::size_t page_size = 4096;
-constexpr std::uint64_t first_page = 4;  // of the first bucket
+constexpr std::uint64_t first_page = 4;  // the page where the first bucket starts
 
 struct Item {
   Bytes key;
@@ -32,7 +32,7 @@ struct Item {
 };
 using Buckets = std::map<std::string, std::vector<Item>>;  // by name
 
-// etcd's numbers have the highest byte first.
+// etcd's numbers are big-endian.
 inline void append_number(Bytes& to, std::uint64_t number) {
   for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
 }
@@ -42,13 +42,13 @@ inline void append_number(Bytes& to, std::uint64_t number) {
   return number;
 }
 
-// Where the items of one bucket are.
+// The layout of one bucket: which items go on which pages.
 class Tree {
  public:
   struct Leaf {
     std::uint64_t page = 0;
-    std::size_t begin = 0;  // its first item
-    std::size_t end = 0;    // the next one after its last
+    std::size_t begin = 0;  // index of the leaf's first item
+    std::size_t end = 0;    // index after the leaf's last item
   };
   // The key of an item, and the size of its key and value together. The keys must be short, and in ascending order.
   using KeyOf = std::function<Bytes(std::size_t item)>;
@@ -68,17 +68,17 @@ class Tree {
   std::uint64_t end_ = 0;
 };
 
-// The pages of a leaf. The items are those that its tree has planned there.
+// Encodes the pages of a leaf. `items` are the items that the Tree has planned for this leaf.
 [[nodiscard]] Bytes leaf_pages(std::uint64_t page, std::span<const Item> items);
 
-// All pages of a small bucket, whose items are at hand.
+// All pages of a small bucket whose items are in memory.
 struct Bucket {
   Bytes pages;
   std::uint64_t root = 0;
 };
 [[nodiscard]] Bucket bucket_of(std::uint64_t first, std::span<const Item> items);
 
-// The pages before the first bucket. `roots`: of the buckets, by name; 0: the bucket is empty. `pages`: of the file.
+// Encodes the pages before the first bucket. `roots`: each bucket's root page, 0 if empty. `pages`: the file's total.
 [[nodiscard]] Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_t pages);
 
 }  // namespace zraft::etcd::bolt

@@ -19,8 +19,8 @@ namespace zraft::etcd::bolt {
 
 constexpr std::uint32_t magic = 0xed0cdaed;
 constexpr std::uint32_t version = 2;
-constexpr std::size_t head_size = 16;   // of a page, of each item, and of a bucket
-constexpr std::uint32_t is_bucket = 1;  // the flag of an item
+constexpr std::size_t head_size = 16;   // header size of a page, of an item, and of a bucket
+constexpr std::uint32_t is_bucket = 1;  // flag of a leaf item that is itself a bucket
 
 enum class Kind : std::uint16_t { branch = 1, leaf = 2, head = 4, free_pages = 16 };
 

@@ -13,7 +13,7 @@
 
 namespace zraft::etcd::bolt {
 
-// Whether the file begins like one of bbolt.
+// True if the file starts with bbolt's magic number.
 [[nodiscard]] bool has_magic(const Input& file);
 
 class Reader {

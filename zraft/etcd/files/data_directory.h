@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The data directory of a stopped member of etcd 3.4 to 3.7, or one that `etcdutl snapshot restore` has made. It is
-// only read. All functions block.
+// Reads the data directory of a stopped member of etcd 3.4 to 3.7, or a directory made by `etcdutl snapshot restore`.
+// Nothing is written there. All functions block.
 #pragma once
 
 #include <cstdint>
@@ -27,18 +27,18 @@ struct DataDirectory {
 // What the directory holds after all entries of its WAL, committed or not.
 struct DirectorySurvey {
   std::uint64_t cluster_id = 0;
-  std::uint64_t member_id = 0;  // whose directory it is
+  std::uint64_t member_id = 0;  // the member that owns the directory
   std::vector<Member> members = {};
-  raft::Position last = {};       // of etcd's log
-  raft::Index committed = {};     // as far as this member knows
-  std::uint64_t store_bytes = 0;  // that keys, leases and history need in memory, as the quota counts them
+  raft::Position last = {};       // the last position of etcd's log
+  raft::Index committed = {};     // the commit index that this member knows
+  std::uint64_t store_bytes = 0;  // memory for keys, leases and history, as the quota counts it
 };
 
-// A text that changes whenever etcd has run on the directory, but not when its files are copied. Quick. Nothing: there
-// is no file of etcd. Errors: busy (etcd runs), corrupt, io.
+// Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns
+// nothing if the directory has no file of etcd. The call is quick. Errors: busy (etcd runs), corrupt, io.
 [[nodiscard]] Result<std::optional<std::string>> fingerprint_of(const DataDirectory& directory);
 
-// Needs little memory. Errors: busy (etcd runs), corrupt, unsupported, io; the text names the commands that lead on.
+// Needs little memory. Errors: busy (etcd runs), corrupt, unsupported, io; the text names the commands to run next.
 [[nodiscard]] Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log);
 
 // Starts the first member of a new group on `host`, with the state that survey() describes: keys, revisions, history

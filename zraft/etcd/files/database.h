@@ -27,12 +27,12 @@
 
 namespace zraft::etcd {
 
-// The alarms decide whether etcd allows a request. An import takes none of them.
+// The alarms decide whether etcd allows a request. An import does not carry the alarms over.
 struct Guards {
   std::set<std::pair<etcdserverpb::AlarmType, std::uint64_t>> alarms = {};  // each with its member
 
   [[nodiscard]] bool has(etcdserverpb::AlarmType alarm) const;
-  void warn(const LogSink& log) const;  // of what is left behind
+  void warn(const LogSink& log) const;  // logs what the import leaves behind
 };
 
 class Database {
@@ -47,7 +47,7 @@ class Database {
   [[nodiscard]] const MemberList& members() const { return members_; }
   [[nodiscard]] bool has_true_members() const { return has_storage_version_; }  // see member_list.h
 
-  // At least what load() needs, as the quota counts data and history. Needs little memory.
+  // Returns an upper bound for the memory that load() needs, as the quota counts it. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> store_bytes() const;
   [[nodiscard]] Result<machines::StoreImport> load() const;
 

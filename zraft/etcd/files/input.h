@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A file of etcd, as its readers see it. They accept any bytes: their time and memory are bounded by the file's size.
+// A file of etcd, as its readers see it. The readers accept any bytes; the file's size bounds their time and memory.
 #pragma once
 
 #include <cstddef>
@@ -30,7 +30,7 @@ struct Input {
           }};
 }
 
-// Passes on the error of a file that could not be opened.
+// Calls `read` with the opened files, or passes on the error if they could not be opened.
 template <class Read, class Files>
 [[nodiscard]] auto read_with(Read read, Result<Files> files) -> decltype(read(std::move(*files))) {
   if (!files) return fail(files);

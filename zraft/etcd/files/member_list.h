@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members of a cluster of etcd, from its files. Up to 3.5 etcd trusts only its v2 store, which is in the files
-// *.snap: the database may still list the members of a cluster from which it was restored. Since 3.6 it trusts the
-// database. The entries of the WAL change either.
+// The members of an etcd cluster, read from its files. Up to 3.5 etcd trusts only its v2 store in the files *.snap,
+// because the database may still list the members of a cluster from which it was restored. Since 3.6 etcd trusts the
+// database. WAL entries apply to both lists.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +22,12 @@ class MemberList {
   // The members in a file *.snap. Errors: corrupt, and those of the file.
   [[nodiscard]] static Result<MemberList> of_snap_file(const Input& file);
 
-  // Both take an item of the database, and return false if it is invalid.
+  // Both functions take an item of the database, and return false if the item is invalid.
   [[nodiscard]] bool add_stored(BytesView json);
   [[nodiscard]] bool add_removed(BytesView hexadecimal_id);
 
-  // A change that etcd refuses has no effect. How many learners etcd allowed is in no file, so a second one counts
-  // only if the database has it. Returns false if the change is invalid.
+  // A change that etcd refuses has no effect. No file records etcd's limit on learners, so a second learner counts only
+  // if the database lists it. Returns false if the change is invalid.
   [[nodiscard]] bool apply(const etcdfiles::MemberChange& change, const MemberList& in_database);
   void apply(const etcdfiles::Publication& publication);
   void apply(const etcdfiles::V2Request& request);
@@ -35,8 +35,8 @@ class MemberList {
   // etcdutl 3.6 and later write the names only to the database.
   void add_names_from(const MemberList& in_database);
 
-  [[nodiscard]] std::vector<Member> all() const;  // by id
-  // Whether clients have used the v2 API, whose keys zraft does not take.
+  [[nodiscard]] std::vector<Member> all() const;  // sorted by id
+  // Whether clients have used the v2 API, whose keys zraft does not import.
   [[nodiscard]] bool has_v2_keys() const { return has_v2_keys_; }
 
  private:

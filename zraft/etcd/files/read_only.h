@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Opens the files of etcd. Nothing changes them, and for their owner not even their times of access.
+// Opens the files of etcd read-only. If this process owns the files, even their access times stay unchanged.
 #pragma once
 
 #include <string>
@@ -10,7 +10,7 @@
 
 namespace zraft::etcd {
 
-// etcd cannot open its database while a copy of the result exists. Errors: busy (etcd has it open), not_found, io.
+// A lock keeps etcd from opening the file while the result or a copy exists. Errors: busy (etcd runs), not_found, io.
 [[nodiscard]] Result<Input> open_read_only(const std::string& path);
 
 // The names that end with `suffix`, sorted. None if the folder does not exist. Errors: io.

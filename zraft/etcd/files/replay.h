@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Turns the entries of etcd's WAL into commands of the store, and into changes of the members. Whether a request has an
-// effect is decided when it is applied: by the store, as for a client, and before that by the alarms.
+// Turns the entries of etcd's WAL into commands of the store, and into changes of the members. The alarms may reject a
+// request first. Then the store decides whether the request has an effect, as for a client.
 #pragma once
 
 #include <functional>
@@ -12,7 +12,7 @@
 
 namespace zraft::etcd {
 
-// Members, and the last entry that they contain.
+// A list of members, and the index of the last entry that the list reflects.
 struct MembersAt {
   MemberList list = {};
   raft::Index index = {};
@@ -30,7 +30,7 @@ using ApplyReplayed = std::function<Result<>(kv::RevisionCommand, const kv::Call
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
                                       MembersAt members, const ApplyReplayed& apply);
 
-// At least what the command adds to a store, besides values that it keeps.
+// Returns an upper bound for the bytes that the command adds to a store, not counting values that a put keeps.
 [[nodiscard]] std::uint64_t growth_of(const kv::RevisionCommand& command);
 
 }  // namespace zraft::etcd

@@ -17,7 +17,7 @@ class Sha256 {
   Sha256& operator=(const Sha256&) = delete;
 
   void add(BytesView bytes);
-  [[nodiscard]] Bytes end();  // of all bytes that were added. Nothing may follow
+  [[nodiscard]] Bytes end();  // returns the hash of all added bytes; must be the last call
 
  private:
   struct State;

@@ -11,11 +11,11 @@
 
 namespace zraft::etcd {
 
-// Judges by the first bytes. Errors: busy (it is the database of a running etcd).
+// Recognises a snapshot file by its first bytes. Errors: busy (the file is the database of a running etcd).
 [[nodiscard]] Result<bool> is_snapshot_file(const std::string& path);
 
-// Creates a counted group with the keys, revisions, history and leases in `options.file`. `log` hears what is left
-// behind. Errors: corrupt, unsupported, too_large (a node has too little memory), and those of
+// Creates a group of the backend `memory-counted` with the keys, revisions, history and leases in `options.file`. Logs
+// what is not imported. Errors: corrupt, unsupported, too_large (a node has too little memory), and those of
 // backup::restore_backup().
 [[nodiscard]] Result<backup::Restoration> restore_snapshot_file(const backup::RestoreOptions& options,
                                                                 const LogSink& log);

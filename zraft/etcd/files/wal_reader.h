@@ -5,8 +5,8 @@
 //   frame   u64, little-endian: 56 bits size of the record; if the highest bit is set, 3 bits size of the padding
 //           a WalRecord (files.proto), then padding to a multiple of 8 bytes
 //
-// The checksum of a record continues that of the record before it, also across segments. The WAL is only appended to:
-// an entry replaces all earlier ones from its index on. A crash may tear the last write, which nobody was promised.
+// The checksum of a record continues that of the previous record, also across segments. The WAL is append-only: an
+// entry replaces all earlier entries from its index on. A crash may tear the last write, which was never acknowledged.
 #pragma once
 
 #include <cstdint>
@@ -31,15 +31,15 @@ class WalReader {
   // The committed snapshots, oldest first.
   [[nodiscard]] const std::vector<raft::Position>& snapshots() const { return snapshots_; }
 
-  // Visits the entries from after this index to last(). Also fails if one is missing.
+  // Visits the entries after `index`, up to last(). A missing entry is an error too.
   [[nodiscard]] Result<> visit_after(raft::Index index,
                                      const std::function<Result<>(const etcdfiles::Entry&)>& visit) const;
 
  private:
   // Entries that were written one after the other, and not replaced.
   struct Run {
-    std::uint64_t written_before = 0;  // entries in all segments
-    std::uint64_t first = 0;           // index
+    std::uint64_t written_before = 0;  // number of earlier entries in all segments
+    std::uint64_t first = 0;           // the log index of the first entry
     std::uint64_t count = 0;
   };
 
@@ -50,7 +50,7 @@ class WalReader {
   std::vector<Input> segments_;
   etcdfiles::WalOwner owner_;
   std::vector<Run> runs_;
-  std::uint64_t written_ = 0;  // entries
+  std::uint64_t written_ = 0;  // number of entries in all segments so far
   raft::Position last_;
   raft::Index committed_;
   std::vector<raft::Position> snapshots_;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates etcd's messages about users and roles to those of the store, and back. Calls and files share them.
+// Translates etcd's messages about users and roles to those of the store, and back. Both calls and imports use this.
 #pragma once
 
 #include <optional>
@@ -10,7 +10,7 @@
 
 namespace zraft::etcd {
 
-// Nothing: the type is unknown.
+// Returns nothing if the type of the permission is unknown.
 [[nodiscard]] std::optional<kv::Permission> permission_of(const authpb::Permission& permission);
 void fill(authpb::Permission& to, const kv::Permission& permission);
 
@@ -24,7 +24,7 @@ void fill(authpb::Permission& to, const kv::Permission& permission);
 // The store refuses the result if the request has no valid permission.
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleGrantPermissionRequest& request);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
-// `hash`: of the password in the request.
+// `hash`: the hash of the password in the request.
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthUserAddRequest& request, Bytes hash);
 [[nodiscard]] kv::ChangeAccounts change_of(const etcdserverpb::AuthUserChangePasswordRequest& request, Bytes hash);
 

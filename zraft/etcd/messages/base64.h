@@ -10,9 +10,9 @@
 
 namespace zraft::etcd {
 
-// With the alphabet for URLs, and without padding.
+// Encodes with the URL-safe alphabet, and without padding.
 [[nodiscard]] std::string url_base64(BytesView bytes);
-// Takes both alphabets, with or without padding and line breaks.
+// Accepts the standard and the URL-safe alphabet, with or without padding and line breaks.
 [[nodiscard]] std::optional<Bytes> decode_base64(std::string text);
 
 }  // namespace zraft::etcd

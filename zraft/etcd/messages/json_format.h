@@ -17,7 +17,7 @@ namespace zraft::etcd {
 
 // {"error":"...","code":5,"message":"..."}. etcd 3.5 writes these fields, and etcd 3.6 leaves out `error`.
 [[nodiscard]] std::string error_json(const Status& status);
-// The error of a stream, in which other answers may have preceded it.
+// Formats the error that ends a stream. Other answers may precede the error.
 [[nodiscard]] std::string stream_error_json(const Status& status);
 
 // A JSON string with its quotes. Bytes that are not valid UTF-8 become question marks.

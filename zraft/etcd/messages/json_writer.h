@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Converts one encoded message to the JSON of json_format.h while its bytes arrive, so that neither form has to be in
-// memory as a whole. It enters large inner messages, and lets protobuf convert all other fields.
+// memory as a whole. The writer descends into large nested messages, and lets protobuf convert all other fields.
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -26,11 +26,11 @@ class JsonWriter {
 
  private:
   using Field = google::protobuf::FieldDescriptor;
-  // A message that was entered.
+  // A message, outer or nested, whose conversion is in progress.
   struct Level {
     std::unique_ptr<google::protobuf::Message> message;
-    std::size_t left = 0;         // of its bytes
-    const Field* last = nullptr;  // that was written
+    std::size_t left = 0;         // bytes of the message that are still to be read
+    const Field* last = nullptr;  // the field that was written last
   };
   enum class Step { done, needs_input, invalid };
 
@@ -39,7 +39,7 @@ class JsonWriter {
   void begin_field(const Field& field, Bytes& out);
 
   std::vector<Level> levels_;
-  Bytes buffer_;  // the beginning of a field
+  Bytes buffer_;  // the received part of an incomplete field
   bool has_begun_ = false;
 };
 

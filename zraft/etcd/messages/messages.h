@@ -20,7 +20,7 @@ namespace pb = ::etcdserverpb;
 [[nodiscard]] Status check(const pb::RangeRequest& request);
 [[nodiscard]] Status check(const pb::PutRequest& request);
 [[nodiscard]] Status check(const pb::DeleteRangeRequest& request);
-[[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);  // of one branch
+[[nodiscard]] Status check(const pb::TxnRequest& request, int operations_max);  // the limit is per branch
 
 [[nodiscard]] kv::KeyRange range_of(const std::string& key, const std::string& range_end);
 [[nodiscard]] kv::RangeOperation operation_of(const pb::RangeRequest& request);
