@@ -35,7 +35,7 @@ class FrontEnd {
     LogSink header_log = {};  // gets each header field of HTTP/2; may be null
   };
 
-  // Serves until it is destroyed. Requires: the host outlives it. Errors: bad_request, io (it cannot listen there).
+  // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).
   static Result<std::unique_ptr<FrontEnd>> start(const Options& options, host::EmbeddedHost& host);
   ~FrontEnd();
   FrontEnd(const FrontEnd&) = delete;

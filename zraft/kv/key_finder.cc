@@ -8,7 +8,7 @@
 namespace zraft::kv {
 namespace {
 
-// A lease can own any key, so revoking one is a write of the whole store.
+// A lease can own any key, so revoking a lease counts as a write to the whole store.
 bool is_of_all_keys(const RevisionCommand& command, const Needs& needs) {
   return needs.rank == Needs::Rank::root || std::holds_alternative<RevokeLease>(command);
 }

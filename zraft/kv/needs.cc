@@ -18,7 +18,7 @@ void add_read(Needs& to, const KeyRange& keys) { add_use(to, {.keys = keys}); }
 void add_write(Needs& to, const KeyRange& keys) { add_use(to, {.keys = keys, .is_write = true}); }
 void add_lease(Needs& to, std::int64_t lease, bool is_write) { to.leases.push_back({lease, is_write}); }
 
-// Both branches count, whichever runs.
+// The caller needs the rights for both branches, whichever branch runs.
 void add_operations(Needs& to, const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
   for (const Comparison& comparison : operations.comparisons) add_read(to, comparison.keys);
   for (const auto* branch : {&operations.then, &operations.otherwise}) {
@@ -46,7 +46,7 @@ Needs needs_of(const Command& command) {
       [&needs](const auto& any) {
         if constexpr (requires { any.key; }) {
           add_write(needs, {.key = any.key});
-          // A conflict tells the value.
+          // A conflict reveals the current value, so a conditional write also needs read access.
           if constexpr (requires { any.expected; } || requires { any.version; }) add_read(needs, {.key = any.key});
         } else {
           for (const Condition& condition : any.conditions) add_read(needs, {.key = condition.key});
@@ -57,7 +57,7 @@ Needs needs_of(const Command& command) {
   return needs;
 }
 
-// No key is empty. Clients read the empty key to check that a group is a key-value store.
+// The empty key never exists and needs no rights. Clients read it to check that a group is a key-value store.
 Needs needs_of(const Query& query) {
   Needs needs;
   std::visit(

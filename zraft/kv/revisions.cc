@@ -76,7 +76,7 @@ BytesView KeyRange::common_start() const {
   if (end == no_end) return {};
   const auto [in_key, in_end] = std::ranges::mismatch(key, end);
   const auto length = static_cast<std::size_t>(in_key - key.begin());
-  // The range of a prefix ends with the next byte in its last place: "app" to "apq".
+  // The range of a prefix ends at the prefix with its last byte incremented: "app" to "apq".
   const bool ends_after_prefix = in_key != key.end() && in_end != end.end() && in_end + 1 == end.end() &&
                                  static_cast<unsigned char>(*in_key) + 1 == static_cast<unsigned char>(*in_end);
   return BytesView(key).substr(0, length + (ends_after_prefix ? 1 : 0));

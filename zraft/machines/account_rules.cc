@@ -21,7 +21,7 @@ using AccountsPart = kv::ReadAccounts::Part;
 
 constexpr Duration token_lifetime_max = Duration::seconds(std::int64_t{50} * 365 * 24 * 3600);
 
-// Decides about one caller, while authentication is on.
+// Checks the rights of one caller, while authentication is on.
 class Judge {
  public:
   Judge(const MemoryStore& store, const kv::Caller& caller) : store_(store), table_(store.accounts()) {
@@ -32,7 +32,7 @@ class Judge {
     is_root_ = caller.kind == CallerKind::node || (user_ && table_.has_role(*user_, kv::root_name));
   }
 
-  // A message that cannot be decoded does nothing, so it needs nothing.
+  // A message that cannot be decoded has no effect, so it needs no rights.
   template <class Decode>
   [[nodiscard]] Admission decide(BytesView bytes, Decode decode) const {
     if (has_bad_token_) return std::unexpected(Denial::invalid_token);
@@ -79,7 +79,7 @@ class Judge {
     return std::nullopt;
   }
 
-  // Takes one step for each range of the user, however many keys the owner has in it.
+  // Takes one step for each permitted range of the user, however many of the owner's keys are in that range.
   [[nodiscard]] std::optional<Denial> check_keys_of(std::uint64_t owner, bool is_write) const {
     const kv::User* user = table_.find_user(name());
     for (auto key = store_.first_owned(owner, {}); key;) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See evaluator.h. The file follows the three steps.
+// See evaluator.h. The sections of this file follow the three steps of a Txn.
 #include "zraft/machines/evaluator.h"
 
 #include <algorithm>
@@ -68,7 +68,7 @@ void Evaluator::visit(Keys keys, Visit visit) {
   if (state_) state_ = visited;
 }
 
-// Only for a store with revisions, whose views stay valid.
+// Requires a store with revisions, because only there the views stay valid after visit().
 std::optional<KvItem> Evaluator::find(BytesView key) {
   std::optional<KvItem> found;
   visit(Keys(key), [&found](const KvItem& item) { return (found = item).has_value(); });
@@ -174,7 +174,7 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
   plan_.bytes_read += take(result_size(store_, range, result_bytes_max - plan_.bytes_read));
 }
 
-// Looks for the items that are replaced or deleted only if the store is nearly full.
+// Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
   std::int64_t growth = 0;
   for (const KvItem& item : puts) growth += quota_bytes_of(item);
@@ -192,7 +192,7 @@ bool Evaluator::has_room(std::span<const KvItem> puts) {
   return store_.has_room(growth);
 }
 
-// --- 3. nothing is refused ---
+// --- 3. the operations run, and can no longer be refused ---
 
 kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
   kv::TxnResult result{.revision = 0, .has_held = plan_.path[plan_.step++]};
@@ -247,7 +247,7 @@ KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvIte
   return item;
 }
 
-// The event comes first, because the value may be that of the item which is replaced.
+// The event is encoded before the put, because `item.value` may point into the item that the put replaces.
 void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
   item.version = version_;
   changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(version_, item.owner, item.value)});

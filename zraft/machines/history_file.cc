@@ -67,7 +67,7 @@ class RecordReader {
     while (in.left() > 0) {
       const auto kind = static_cast<Kind>(in.u8());
       if (kind < last_ || (last_ == Kind{} && kind != Kind::numbers)) {
-        // Only the changes have no order of their kinds.
+        // Records are sorted by kind, except that puts and deletions may alternate.
         if (last_ < Kind::put || kind < Kind::put) return false;
       }
       last_ = std::max(last_, kind);
@@ -134,7 +134,7 @@ class RecordReader {
     return false;
   }
 
-  // The changes are in order, and the items are older. Otherwise the versions of a key would not be in order.
+  // The first items must be older than all changes, and the changes must be in order, to keep a key's versions sorted.
   [[nodiscard]] bool may_precede_changes(const CowMap::NewItem& item) const {
     const bool is_possible = item.create_revision != 0 && item.create_revision <= item.version && item.writes != 0;
     return is_possible && std::cmp_less(item.version, numbers_.compacted.value);

@@ -16,7 +16,7 @@
 namespace zraft::machines {
 namespace {
 
-constexpr std::uint64_t steps_of_change = 8;  // or of a search in the tree
+constexpr std::uint64_t steps_of_change = 8;  // the cost of a change, or of a search in the tree
 
 }  // namespace
 
@@ -40,7 +40,7 @@ std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_
   return detours + keys;
 }
 
-// A range after a write is checked against all its keys (result_size).
+// A range after a write costs all its keys, because result_size() visits them all.
 void LongWork::add_steps(const kv::Txn& operations, std::uint64_t& steps) const {
   for (const kv::Comparison& one : operations.comparisons) {
     if (steps <= steps_max_) steps += steps_of_change + keys_in(one.keys);
@@ -100,7 +100,7 @@ bool LongWork::is_long_query(BytesView query) const {
   return steps > steps_max_;
 }
 
-// The copy has no accounts, so the caller is checked here.
+// The frozen copy has no accounts, so the caller's rights are checked here.
 node::FrozenQuery LongWork::freeze(BytesView query) {
   const kv::Signed parts = kv::split_signed(query);
   if (!check_query(store_, parts)) return nullptr;
@@ -108,7 +108,7 @@ node::FrozenQuery LongWork::freeze(BytesView query) {
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded || !std::holds_alternative<kv::Txn>(*decoded)) return nullptr;
   return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
-    // Frees the memory that only this copy holds here, and not on the loop.
+    // Destroys the copy on the worker, so that the loop need not free the memory that only this copy holds.
     const MemoryStore here = std::move(frozen);
     return answer_revision_query(here, query);
   };

@@ -32,7 +32,7 @@ class HeldItems {
   }
 
   void add(const CowMap::Item* item) { items_.push_back(item); }  // takes over a reference
-  // Passes the oldest reference to the caller. Null: there is none.
+  // Passes the oldest reference to the caller. Returns null if no reference is left.
   [[nodiscard]] const CowMap::Item* take_next() { return next_ < items_.size() ? items_[next_++] : nullptr; }
 
  private:
@@ -115,7 +115,7 @@ Result<> write_table(const VersionedMap& values, const std::vector<PlannedPart>&
   return out.end();
 }
 
-// Takes the items of the part from `items`.
+// Writes one part, and takes its items from `items`.
 Result<> write_part(const PartName& name, HeldItems& items, node::SnapshotWriter& writer) {
   BlockWriter out(writer, name.text());
   std::uint64_t version = name.first;
@@ -313,7 +313,7 @@ Result<> read_part(node::SnapshotReader& reader, const ListedPart& part, std::op
   return in.end();
 }
 
-// Reads parts without changes. Most of the time goes into new memory for the items, so several threads make them.
+// Reads parts without changes. Allocating the items takes most of the time, so several threads do it.
 Result<> read_first_state(std::span<const ListedPart> parts, VersionedMap& values, node::SnapshotReader& reader) {
   const std::optional<std::uint64_t> first_change = first_change_of(values);
   std::vector<HeldItems> items(parts.size());

@@ -14,14 +14,14 @@ using PartRecords = std::span<const PartRecord>;
 
 constexpr std::size_t name_digits = 16;
 constexpr std::uint64_t record_overhead = 10;  // the usual size of the numbers of a record
-constexpr std::uint64_t listing_overhead = 2;  // the same in the table
+constexpr std::uint64_t listing_overhead = 2;  // the usual size of a record's numbers in the table
 constexpr std::uint64_t small_parts_in_one = 4;
 
 struct Run {
   PartRecords records;
-  std::uint64_t bytes = 0;              // of the records in a new part
-  std::optional<PartName> shared = {};  // empty: the records are written
-  std::uint64_t waste = 0;              // of the shared part: the size of the records that no longer count
+  std::uint64_t bytes = 0;              // the size of the records in a new part
+  std::optional<PartName> shared = {};  // the earlier part to share; empty: the records are written
+  std::uint64_t waste = 0;              // bytes in the shared part of records that no longer count
 };
 
 std::string digits_of(std::uint64_t number) {
@@ -92,8 +92,8 @@ void limit_waste(std::vector<Run>& runs) {
   }
 }
 
-// Joins neighbours that are both written, and those of rule 3. A run joins a later one only if it is at most twice as
-// large. Otherwise each snapshot of a store with few writes would write the newest part again.
+// Joins neighbours that are both written, and those of rule 3. Rule 3 applies only if the earlier run is at most twice
+// as large as the later. Otherwise each snapshot of a store with few writes would rewrite the newest part.
 std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes) {
   std::vector<Run> result;
   for (Run run : runs) {

@@ -13,10 +13,10 @@ using By = kv::Retention::By;
 using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
-constexpr std::size_t alarms_max = 64;  // they fit into the file `settings`
+constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
-// Larger settings count as these, so that no sum overflows.
+// Larger settings are clamped to these values, so that no sum overflows.
 constexpr std::uint64_t amount_max = std::uint64_t{1} << 60;
 constexpr std::uint64_t seconds_max = std::uint64_t{100} * 365 * 24 * 3600;
 
@@ -63,7 +63,7 @@ bool Quota::set_alarm(const kv::SetAlarm& wanted) {
   return true;
 }
 
-// Without a retention, a write that only replaces a value adds to the history for good.
+// With the retention off, even a write that only replaces a value grows the history permanently.
 bool Quota::has_room(const VersionedMap& values, std::int64_t growth) const {
   if (!alarms_.empty()) return false;
   if (settings_.quota() == 0) return true;
@@ -107,7 +107,7 @@ std::optional<Duration> Quota::age_limit() const {
   return Duration::seconds(static_cast<std::int64_t>(std::min(settings_.retention.amount, seconds_max)));
 }
 
-// The data changes only with commands, so it had the present size during all the time since the last one.
+// The data changes only with commands, so its size has been `bytes` ever since the last command.
 void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   data_peak_ = std::max(data_peak_, bytes);
   const Duration age = age_of(minute_began_, time);
@@ -144,13 +144,13 @@ void Quota::forget(VersionedMap& values, ClusterTime time) {
   }
   const std::uint64_t limit = history_limit(values.data_bytes(), std::max(data_peak_, data_peak_before_));
   while (history_bytes(values) > limit && !moments.empty() && moments.front().revision < values.revision()) {
-    // Without a retention, only the rest of a client's compaction may go.
+    // With the retention off, only the history that a client's compaction has left behind may be dropped.
     if (retention.by == By::off && compacted_bytes(values) <= share()) return;
     compact(values, moments.front().revision + 1);
   }
 }
 
-// A busy store never reaches these times, and an idle one gets a command each minute until it is done.
+// A busy store gets a command before these times. An idle store gets one each minute until nothing is left to drop.
 std::optional<ClusterTime> Quota::next_forget(const VersionedMap& values, ClusterTime last) const {
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;
   const ClusterTime soon{last.ns + minute.ns};

@@ -14,12 +14,12 @@ namespace {
 
 using SortedBy = kv::RangeOperation::SortedBy;
 
-constexpr std::ptrdiff_t sorted_at_least = 100;  // items at a time
+constexpr std::ptrdiff_t sorted_at_least = 100;  // minimum number of items for each intermediate sort
 
 // Why the chosen items are not all items of the range.
 struct Rest {
-  bool has_more = false;  // than the limit
-  bool is_cut = false;    // at the end of a page
+  bool has_more = false;  // the limit left out some items
+  bool is_cut = false;    // the page is full
 };
 
 kv::Revision revision_of(const KvStore& store, const kv::RangeOperation& range) {
@@ -70,7 +70,7 @@ Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& r
   return rest;
 }
 
-// The same in the order of `is_before`. `has_limit_first`: see RangeOperation.
+// Like take_in_key_order(), but in the order of `is_before`. `has_limit_first`: see RangeOperation.
 template <class IsBefore, class Take>
 Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, bool has_limit_first,
                          IsBefore is_before, Take take) {
@@ -82,7 +82,7 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
   const std::size_t limit = limit_of(range);
   Result<Rest> rest = take_in_key_order(store, range, SIZE_MAX, item_overhead, [&](const KvItem& item) {
     items.push_back(item);
-    // Of many keys, few may be wanted. One more than the limit shows that there are more.
+    // Prunes the list to save memory when the limit is small. One item more than the limit shows that more exist.
     if (range.limit > 0 && (std::ssize(items) - sorted_at_least) / 2 > range.limit) keep_first(limit + 1);
     return !has_limit_first || items.size() <= limit;
   });

@@ -23,8 +23,8 @@ using namespace kv;  // NOLINT: this file implements these messages
 
 namespace {
 
-constexpr std::size_t freed_at_once = 100'000;  // old versions; takes some 5 ms
-constexpr std::size_t changes_read = 20'000;    // by one query
+constexpr std::size_t freed_at_once = 100'000;  // old versions freed by one command; takes some 5 ms
+constexpr std::size_t changes_read = 20'000;    // limit for the changes that one query reads
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 
 Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
@@ -147,7 +147,7 @@ Bytes carry_out(Entry& entry) {
     return encode_outcome(store, refusal_of(done.error(), store.values()));
   }
   const auto decoded = decode_revision_command(entry.command.data);
-  // admit() keeps invalid commands out of the log. If it contains one anyway, it changes nothing at any member.
+  // admit() keeps invalid commands out of the log. If the log contains one anyway, no member changes anything.
   if (!decoded) return encode_outcome(store, refusal_of(Refusal::Why::no_revisions, store.values()));
   return encode_outcome(store, std::visit([&entry](const auto& any) { return carry_out(entry, any); }, *decoded));
 }
@@ -177,7 +177,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
   std::size_t bytes = 0;
   std::size_t read = 0;
   Revision last = query.from;
-  std::uint64_t passed = query.passed.value_or(0);  // of the revision `last`
+  std::uint64_t passed = query.passed.value_or(0);  // changes of the revision `last` read so far
   const auto take = [&](const ChangeLog::Change& change) {
     const auto revision = kv::revision_of_version(change.version);
     if (std::exchange(last, revision) != revision) passed = 0;

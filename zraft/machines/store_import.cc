@@ -27,7 +27,7 @@ bool is_possible(const kv::ChangeOfKey& change) {
                                 item.writes > 0 && item.writes <= StoreImport::revision_max);
 }
 
-// Nobody reads the results, and the store would refuse large ones. A range at a revision can still fail the request.
+// Drops the results: nobody reads them, and the store refuses large ones. A range at a revision stays, as it may fail.
 void drop_results(kv::Txn& operations) {  // NOLINT(misc-no-recursion): as deep as the evaluator goes
   for (std::vector<kv::Operation>* branch : {&operations.then, &operations.otherwise}) {
     std::erase_if(*branch, [](const kv::Operation& one) {
@@ -81,7 +81,7 @@ void StoreImport::set_first(const kv::ChangeOfKey& change) {
                    .writes = static_cast<std::uint64_t>(item.writes)});
 }
 
-// `change` is the first one of its key in the compacted revision.
+// Adds the placeholder version before `change`, which is the first change of its key in the compacted revision.
 void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
   kv::MvccKeyValue before{.key = change.now.key,
                           .create_revision = compacted_ - 1,
@@ -112,7 +112,7 @@ bool StoreImport::end_history() {
 
 bool StoreImport::record(const kv::ChangeOfKey& change) {
   const kv::MvccKeyValue& item = change.now;
-  // The history is measured, and later compacted, from one such moment to the next.
+  // Notes a moment before each new revision, because the history is measured and compacted from moment to moment.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::version_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();
@@ -161,7 +161,7 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
     summary += ", " + std::to_string(accounts.users.size()) + " users and " + std::to_string(accounts.roles.size()) +
                " roles, with authentication " + (accounts.is_on ? "on" : "off");
   }
-  // The leader names its quota with a command, before which the store would keep only history_bytes_max.
+  // Sets the quota now: until the leader's command sets it, the store would keep only history_bytes_max of history.
   kv::Configure settings{.chosen_quota = 0, .default_quota = quota};
   const std::uint64_t wanted = history + history / 4;
   if (wanted > (quota == 0 ? history_bytes_max : quota / kv::history_share)) {

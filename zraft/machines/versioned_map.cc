@@ -129,7 +129,7 @@ std::uint64_t VersionedMap::data_bytes() const {
   return now_.quota_bytes() + (history_ == nullptr ? 0 : history_->leases.size() * std::uint64_t{lease_bytes});
 }
 
-// The present keys, without those that came later, and with those that went later.
+// Counts the current keys, minus those created after the revision, plus those deleted after it.
 std::int64_t VersionedMap::count(Keys keys, kv::Revision revision) const {
   if (keys.is_one_key()) return find(keys.key, revision) == nullptr ? 0 : 1;
   auto count = static_cast<std::int64_t>(count_in(now_, keys));

@@ -50,7 +50,7 @@ Answer answer_at(const GroupClient& group, kv::Revision revision) {
   return answer;
 }
 
-// Ends the call and returns null unless the store has given this result.
+// Returns the store's result if it has the type Result. Otherwise ends the call and returns null.
 template <class Result, class Outcome>
 const Result* result_of_store(Answers& answers, const std::expected<Outcome, Status>& outcome) {
   if (outcome && std::holds_alternative<Result>(*outcome)) return &std::get<Result>(*outcome);
@@ -73,7 +73,7 @@ const char* in_words(const kv::DeleteRole& /*what*/) { return "deleted a role"; 
 const char* in_words(const kv::GrantPermission& /*what*/) { return "granted a permission"; }
 const char* in_words(const kv::RevokePermission& /*what*/) { return "revoked a permission"; }
 
-// Names can contain any bytes, and a log line cannot.
+// Quotes the names, because they can contain any bytes and a log line cannot.
 std::string log_line_of(const kv::ChangeAccounts& change) {
   return std::visit(
       [](const auto& what) {
@@ -85,15 +85,15 @@ std::string log_line_of(const kv::ChangeAccounts& change) {
       change.what);
 }
 
-// Such a group has nothing to delete. `why` says that it needs an upgrade.
+// A group too old for accounts has no user or role to delete. Other changes get `why`, which asks for an upgrade.
 Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
   if (std::holds_alternative<kv::DeleteUser>(change.what)) return status_of(kv::Denial::user_not_found);
   return std::holds_alternative<kv::DeleteRole>(change.what) ? status_of(kv::Denial::role_not_found) : why;
 }
 
-// A follower learns with the next heartbeat that a write is committed. The read makes the leader send one now, so the
-// change holds for serializable reads and watches at this node when the client hears of it, and at others a moment
-// later.
+// A follower learns of a commit with the next heartbeat. The read makes the leader send a heartbeat now. So when the
+// client gets its answer, the change already applies to serializable reads and watches at this node, and to other nodes
+// a moment later.
 template <class Answer>
 void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
   GroupClient& group = desk.group;
@@ -108,7 +108,7 @@ void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answ
   });
 }
 
-// As in etcd, a new user without a password and without the option for that has the empty password.
+// As in etcd, a new user with neither a password nor the option no_password gets the empty password.
 bool needs_hashing(const pb::AuthUserAddRequest& request) {
   return !request.options().no_password() && (!request.password().empty() || request.hashedpassword().empty());
 }
@@ -143,7 +143,7 @@ void grant_permission(Desk& desk, const pb::AuthRoleGrantPermissionRequest& requ
 
 // --- reads ---
 
-// A group that cannot have users has none. Some programs ask for a list only to see whether the group answers.
+// A group without support for accounts reports empty lists. Some programs list users only as a health check.
 void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAccounts& query,
                    GroupClient::Then<kv::AccountsRead> then) {
   group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
@@ -217,7 +217,7 @@ void auth_status(Desk& desk, const pb::AuthStatusRequest& /*request*/, const Rep
 
 using LoginReply = Reply<pb::AuthenticateResponse>;
 
-// The line does not name the user, because people type their password there.
+// The log line omits the user name, because people sometimes type their password as the name.
 void refuse_login(Desk& desk, const LoginReply& reply, const Status& why) {
   ++desk.unreported_failures;
   if (desk.log && desk.next_warning <= desk.group.loop().now()) {
@@ -266,7 +266,7 @@ void check_password(Desk& desk, const kv::User& user, const Bytes& password, con
       });
 }
 
-// Programs that have a password while authentication is off learn that here, and go on without it.
+// If authentication is off, the error tells a client that has a password to continue without logging in.
 void authenticate(Desk& desk, const pb::AuthenticateRequest& request, const LoginReply& reply) {
   const kv::ReadAccounts query{AccountsPart::password, request.name().substr(0, kv::AccountTable::name_bytes_max + 1)};
   read_accounts(desk.group, nullptr, query,

@@ -15,10 +15,10 @@
 namespace zraft::etcd {
 namespace {
 
-enum class Source : std::uint8_t { own_revision, before, after };  // the transaction
+enum class Source : std::uint8_t { own_revision, before, after };  // the revision at which the bulk is read
 using Sources = std::map<const kv::Operation*, Source>;
 
-// The range that reads the bulk of an operation. Requires: it is no inner transaction.
+// Returns the range that reads the bulk of an operation. Requires: the operation is not a nested transaction.
 std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
   if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) {
     if (put->wants_previous) return kv::RangeOperation{.keys = {.key = put->key}};
@@ -48,7 +48,7 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// Has only the operations whose bulk the history has.
+// The result lists only the operations whose bulk can be read from the history.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
@@ -132,7 +132,7 @@ std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result) {
       range->revision = source->second == Source::before ? before : result.revision;
     }
     range->without_count = true;
-    // Revision 0 would mean now. The store had no keys then.
+    // Skips revision 0: the store had no keys then, and a read would take 0 as the current revision.
     if (range->revision > 0) missing.push_back({.result = step.result, .range = std::move(*range)});
   }
   return missing;

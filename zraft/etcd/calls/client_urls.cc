@@ -15,7 +15,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration address_time = Duration::milliseconds(500);  // for an answer
+constexpr Duration address_time = Duration::milliseconds(500);  // timeout for a member's answer
 constexpr Duration membership_look_interval = Duration::milliseconds(250);
 constexpr Duration unknown_address_interval = Duration::seconds(1);
 constexpr Duration known_address_interval = Duration::seconds(5);
@@ -26,7 +26,7 @@ bool is_loopback(const std::string& host) { return host.starts_with("127.") || h
 
 ClientUrls::ClientUrls(GroupClient& group, std::string_view saved, Save save)
     : group_(group), save_(std::move(save)), saved_(saved) {
-  // A line without its end may be cut off.
+  // Ignores a last line without a line feed, because it may be truncated.
   for (std::size_t end = saved.find('\n'); end != std::string_view::npos; end = saved.find('\n')) {
     const std::string_view line = saved.substr(0, end);
     saved.remove_prefix(end + 1);
@@ -77,7 +77,7 @@ void ClientUrls::refresh(std::move_only_function<void()> then) {
   }
 }
 
-// Another member may answer at the address of this one. A node that still loads has not tried to open its port.
+// Ignores the reply of another member at the same address, and of a loading node that has not opened its port yet.
 void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   const auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr) return;
@@ -86,7 +86,7 @@ void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   addresses_[id] = found->etcd_address;
 }
 
-// A member that has just started may still have an earlier membership, so nothing is dropped then.
+// Drops former members only while this node is healthy: a member that has just started may have an old membership.
 void ClientUrls::save() {
   if (group_.problem().empty()) {
     std::erase_if(addresses_,
@@ -99,8 +99,8 @@ void ClientUrls::save() {
   if (text != saved_ && save_(text)) saved_ = std::move(text);
 }
 
-// A node that listens on all addresses is reached by the one in its name. One that listens only on its own machine
-// cannot be reached from another one.
+// A node that listens on all addresses is reached at the host in its peer name. A node that listens only on loopback
+// gets no URL, unless its peer address is loopback too.
 std::string ClientUrls::url_of(const raft::Member& member) const {
   const auto found = addresses_.find(member.id);
   const auto named = net::parse_peer(member.peer);

@@ -31,7 +31,7 @@ const Status no_target_version{Status::Code::invalid_argument, "etcdserver: inva
 constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON would leave out 0
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
-// Those of the store, and that of this member. The other members go on without it, so only its own node lists it.
+// Returns the store's alarms and this member's own alarm. Only this node lists the latter; other members carry on.
 std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
   std::vector<pb::AlarmMember> alarms;
   const auto add_alarm = [&alarms](std::uint64_t member, pb::AlarmType type) {
@@ -65,7 +65,7 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   answer.set_raftterm(group.term().value);
   const raft::Member* self = member.membership.find(member.self);
   answer.set_islearner(self == nullptr || member_of(member.membership, *self).is_learner);
-  // etcdctl divides by the size.
+  // The size is at least 1, because etcdctl divides by it.
   answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
   answer.set_dbsizeinuse(answer.dbsize());
   answer.set_dbsizequota(static_cast<std::int64_t>(member.quota_bytes));
@@ -83,7 +83,7 @@ void status(GroupClient& group, const pb::StatusRequest& /*request*/, const Repl
   });
 }
 
-// `etcdctl endpoint health` looks here.
+// `etcdctl endpoint health` reads this list.
 void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmResponse>& reply) {
   auto then = [&group, reply, type](auto&& read) {
     if (!read) return reply.refuse(read.error());
@@ -101,7 +101,7 @@ void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmRe
   has_own ? group.read_here(nullptr, query, then) : group.read(nullptr, query, then);
 }
 
-// The answer names the alarm if it was raised, or has ended.
+// The answer names the alarm if this call raised or cleared it.
 void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::AlarmResponse>& reply) {
   group.read(nullptr, group.query_of_alarms(), [&group, wanted, reply](auto&& read) {
     if (!read) return reply.refuse(read.error());
@@ -119,7 +119,7 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
   });
 }
 
-// The alarm of a member ends with its cause, so clients can neither raise nor disarm it.
+// A member's own alarm ends with its cause, so clients can raise and disarm only the store's NOSPACE.
 void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb::AlarmResponse>& reply) {
   if (request.action() == pb::AlarmRequest::GET) return list_alarms(group, request.alarm(), reply);
   const bool is_raised = request.action() == pb::AlarmRequest::ACTIVATE;
@@ -182,7 +182,7 @@ void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Re
   });
 }
 
-// For calls that show members: an operator looks whether a change has worked.
+// Adds a call that first refreshes the member's status, so that an operator sees the effect of a recent change.
 template <class Request, class Answer, class Serve>
 void add_with_new_member(Methods& methods, const std::string& name, GroupClient& group, Serve serve) {
   add<Request, Answer>(methods, name, [&group, serve](const Request& request, const Reply<Answer>& reply) {
@@ -197,12 +197,12 @@ void add_cluster_calls(Methods& methods, GroupClient& group, PagedReads& reads) 
       methods, "/etcdserverpb.Maintenance/Status",
       [&group](const auto& request, const auto& reply) { status(group, request, reply); });
   add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
-  // No version of etcd reads the files of zraft. The way there is a snapshot.
+  // Downgrade is refused, because no version of etcd reads zraft's files. A snapshot is the way back to etcd.
   add<pb::DowngradeRequest, pb::DowngradeResponse>(
       methods, "/etcdserverpb.Maintenance/Downgrade", [](const auto& request, const auto& reply) {
         reply.refuse(request.action() == pb::DowngradeRequest::CANCEL ? no_downgrade : no_target_version);
       });
-  // Memory of old revisions returns by itself.
+  // Defragment does nothing, because the store frees the memory of old revisions by itself.
   add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
                                                      [](const auto&, const auto& reply) { reply({}); });
   add_with_new_member<pb::MoveLeaderRequest, pb::MoveLeaderResponse>(methods, "/etcdserverpb.Maintenance/MoveLeader",

@@ -13,7 +13,7 @@
 namespace zraft::etcd {
 namespace {
 
-// All methods of the services Cluster and Maintenance have a gate, and these.
+// These methods have a gate, as do all methods of the services Cluster and Maintenance.
 constexpr std::array<std::string_view, 2> hashing_methods{"/etcdserverpb.Auth/UserAdd",
                                                           "/etcdserverpb.Auth/UserChangePassword"};
 
@@ -22,7 +22,7 @@ bool has_gate(std::string_view method) {
          std::ranges::find(hashing_methods, method) != hashing_methods.end();
 }
 
-// Any user may ask for these. All other requests need the role `root`.
+// True for the status requests, which any user may send. All other gated requests need the role `root`.
 bool is_about_status(const google::protobuf::Message& request) {
   const google::protobuf::Descriptor* type = request.GetDescriptor();
   if (type == etcdserverpb::AlarmRequest::descriptor()) {
@@ -31,7 +31,7 @@ bool is_about_status(const google::protobuf::Message& request) {
   return type == etcdserverpb::StatusRequest::descriptor() || type == etcdserverpb::MemberListRequest::descriptor();
 }
 
-// Gets at most one request, and has nothing to do at its end.
+// Passes a request on once the store admits its caller. Takes at most one request, and ignores the end of the input.
 class GatedCall final : public Call {
  public:
   GatedCall(GroupClient& group, std::shared_ptr<Answers> answers, std::unique_ptr<Call> behind)

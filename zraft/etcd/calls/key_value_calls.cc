@@ -50,7 +50,7 @@ bool is_too_large(const std::expected<Outcome, Status>& outcome) {
   return refusal != nullptr && refusal->why == kv::Refusal::Why::result_too_large;
 }
 
-// For a request whose result was too large, so it has changed nothing. It has passed the check of the roles.
+// Retries a request that the store refused for its large result, and so did not apply. The roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
   kv::Txn light = without_bulk(request);
@@ -112,7 +112,7 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
           const bool can_wait =
               !reply.caller()->has_room() && !is_small(page) && range.sorted_by != kv::RangeOperation::SortedBy::value;
           if (!can_wait) return answer_with(large.group, reply, std::move(page));
-          page.items = {};  // they are read again when there is room
+          page.items = {};  // the items are read again when there is room
         }
         large.send(reply.answers(), only(range), std::move(*result), Shape::only_operation);
       });
@@ -140,7 +140,7 @@ bool is_serializable(const pb::TxnRequest& request) {
   return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
 }
 
-// `Message`: kv::RevisionCommand or kv::RevisionQuery, which `send` takes. The callback keeps it, so it is not copied.
+// `Message`: the kv::RevisionCommand or kv::RevisionQuery for `send`. The callback owns the message, to avoid a copy.
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {

@@ -28,7 +28,7 @@ using google::protobuf::io::CodedOutputStream;
 using Pace = PagedReads::Pace;
 using SortedBy = kv::RangeOperation::SortedBy;
 
-constexpr std::size_t keys_per_page_max = 2'000;  // that are read one by one
+constexpr std::size_t keys_per_page_max = 2'000;  // for sorted lists, whose keys are read one by one
 
 // The tag and the length with which a message begins inside another one. Requires: field < 16.
 Bytes field_head(int field, std::size_t length) {
@@ -56,7 +56,7 @@ void append_items(std::vector<kv::MvccKeyValue>&& items, int field, Bytes& out) 
 struct SortedKey {
   Bytes key;
   std::int64_t rank = 0;
-  std::size_t size = 0;  // encoded, with the value
+  std::size_t size = 0;  // encoded size of the item, with its value
 };
 
 std::int64_t rank_of(const kv::MvccKeyValue& item, SortedBy order) {
@@ -80,10 +80,10 @@ struct List {
   void sort();
 
   Bulk bulk;
-  Bytes before = {};     // the part of the answer between the list before and this one
-  std::size_t size = 0;  // encoded; during the second pass, of what is left
+  Bytes before = {};     // the bytes of the answer between the previous list and this list
+  std::size_t size = 0;  // encoded size; in the second pass, the bytes still to send
   bool has_more = false;
-  bool is_kept = true;  // all pages so far
+  bool is_kept = true;  // all pages so far are cached in `pages`
   std::deque<KeptPage> pages = {};
   std::deque<SortedKey> keys = {};
   std::vector<Allowance::Share> shares_of_keys = {};
@@ -116,7 +116,7 @@ std::size_t size_of(const Layout& layout) {
   return size;
 }
 
-// The callbacks of its reads own it.
+// One answer in progress. The callbacks of its reads own this object.
 class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
  public:
   LargeAnswer(LargeAnswers shared, std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result,
@@ -150,9 +150,9 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   const LargeAnswers::Shape shape_;
   const bool has_written_;
   std::vector<List> lists_;
-  std::size_t at_ = 0;        // the list of the present pass
-  std::size_t measured_ = 0;  // the size of the lists before it
-  Bytes rest_;                // of the answer, after the last list
+  std::size_t at_ = 0;        // index of the current list in this pass
+  std::size_t measured_ = 0;  // total size of the lists before `at_`
+  Bytes rest_;                // the bytes of the answer after the last list
   bool has_failed_ = false;
 };
 
@@ -164,7 +164,7 @@ void LargeAnswer::measure_next() {
   const Bulk& bulk = lists_[at_].bulk;
   kv::RangeOperation range = bulk.range;
   if (!is_in_key_order(range)) {
-    // One more than the limit, as in the store.
+    // Reads one item more than the limit, as the store does, to learn whether more exist.
     range.limit = range.has_limit_first && range.limit > 0 && range.limit < INT64_MAX ? range.limit + 1 : 0;
     range.sorted_by = SortedBy::key;
     range.is_descending = false;
@@ -338,7 +338,7 @@ void LargeAnswer::send_sorted() {
   });
 }
 
-// The passes differ only if another group has got the name of this one.
+// The two passes can differ in size only if the group was replaced by another with the same name.
 void LargeAnswer::send_page(BytesView encoded) {
   std::size_t& left = lists_[at_].size;
   if (encoded.size() > left) return fail({.code = Status::Code::aborted, .text = "the group was replaced"});
@@ -353,7 +353,7 @@ void LargeAnswer::end_list() {
   send_next();
 }
 
-// After a write, a status such as `unavailable` would invite the client to send it again.
+// After a write, the status becomes `internal`, because `unavailable` would invite the client to retry the write.
 void LargeAnswer::fail(Status why) {
   if (std::exchange(has_failed_, true)) return;
   if (has_written_ && why.code != Status::Code::resource_exhausted) {

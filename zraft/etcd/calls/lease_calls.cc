@@ -24,7 +24,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
-constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals
+constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals in one permission check
 const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
@@ -46,7 +46,7 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
   });
 }
 
-// A Txn that needs the same rights as these keys of a lease.
+// Builds a Txn with one Operation for each key of a lease, to check the client's rights to these keys.
 template <class Operation>
 kv::Txn all_of(const auto& keys) {
   kv::Txn operations;
@@ -66,8 +66,8 @@ void revoke_allowed(GroupClient& group, std::int64_t lease, GroupClient::Audited
   });
 }
 
-// The client must be allowed to delete the keys that end with the lease. Whoever adds another one meanwhile has left it
-// to the owner of the lease when it ends.
+// The client must be allowed to delete the keys of the lease. A key that is attached after the check is deleted too:
+// its writer has accepted that the owner of the lease may end it.
 void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
   const std::int64_t id = request.id();
   if (reply.caller()->client() == nullptr) return revoke_allowed(group, id, nullptr, reply);
@@ -170,7 +170,7 @@ class KeepAliveCall final : public Call {
     for (const Renewal& one : renewals) command.leases.push_back(one.lease);
     return command;
   }
-  // The node renews the leases of all clients in one write of its own, so their rights are checked before.
+  // The node renews the leases of all clients in one write under its own name, so it checks each client's rights first.
   void check_waiting() {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());
@@ -211,8 +211,8 @@ class KeepAliveCall final : public Call {
   const Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
   std::size_t under_way_ = 0;
-  std::deque<Renewal> unchecked_;  // the first ones are being checked
-  bool is_open_ = false;           // the last check has found neither users nor a certificate
+  std::deque<Renewal> unchecked_;  // the renewals at the front are being checked
+  bool is_open_ = false;           // the last check found neither authentication nor a certificate
   bool is_last_ = false;
   node::Lifetime lifetime_;
 };

@@ -45,7 +45,7 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
   leader.set_lease(place.lease);
 }
 
-// A call that waits may outlast its token. Its user needs the right all the time.
+// Records the token's user, because a waiting call may outlive its token. The user must keep the right meanwhile.
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();
@@ -58,7 +58,7 @@ void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, con
               });
 }
 
-// Answered when the client holds the lock, or leads. If the client gives up before, it leaves the queue.
+// A call that is answered when the client holds the lock, or leads. A client that gives up earlier leaves the queue.
 template <class Request, class Answer>
 class QueueCall final : public Call {
  public:
@@ -91,7 +91,7 @@ class QueueCall final : public Call {
   node::Lifetime lifetime_;
 };
 
-// Writes the operations. `refusal`: the answer if their condition does not hold; ok: it does not matter.
+// Writes the operations. `refusal`: the status if their condition fails; with ok, the call succeeds anyway.
 template <class Answer>
 void write(GroupClient& group, const kv::Txn& operations, const Status& refusal, const Reply<Answer>& reply) {
   group.write(reply.caller(), operations, [&group, refusal, reply](const auto& outcome) {
@@ -126,7 +126,7 @@ void resign(GroupClient& group, const elections::ResignRequest& request,
   write(group, if_created(leader.key(), leader.rev(), deletion), {}, reply);
 }
 
-// Passes the key of the leader to `then`. Null: the answer is `why` instead. Without a leader there is no item.
+// Receives the key of the election's leader. `found` is null after the error `why`, and has no item if nobody leads.
 using LeaderRead = std::move_only_function<void(kv::RangeResult* found, const Status& why)>;
 void read_leader(GroupClient& group, const Answers* caller, const Bytes& name, LeaderRead then) {
   const kv::RangeOperation range{
@@ -153,8 +153,8 @@ void leader(GroupClient& group, const elections::LeaderRequest& request,
   });
 }
 
-// Tells each leader and its value. If several follow each other quickly, or the client reads slowly, it tells the last
-// one.
+// Reports each leader and its value. If leaders change quickly, or the client reads slowly, the call reports only the
+// latest leader.
 class ObserveCall final : public Call {
  public:
   ObserveCall(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> answers)

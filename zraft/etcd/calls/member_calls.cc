@@ -43,7 +43,7 @@ Answer with_members(const Roster& roster, const raft::Membership& membership, An
   return answer;
 }
 
-// Members that have not told their client URLs are asked for them.
+// Lists the members, after asking those that have not published their client URLs.
 void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& reply) {
   const std::vector<Member> members = members_of(roster.group.member().membership);
   if (members.empty()) {
@@ -58,7 +58,7 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
   std::ranges::any_of(members, is_unknown) ? roster.urls.refresh(list) : list();
 }
 
-// A group whose store does not serve this API has members all the same.
+// Only `unavailable` fails the call: a group whose store cannot serve this API still has members to list.
 void member_list(const Roster& roster, const pb::MemberListRequest& request,
                  const Reply<pb::MemberListResponse>& reply) {
   const auto list = [roster, reply] { roster.group.learn_member([roster, reply] { list_members(roster, reply); }); };

@@ -101,7 +101,7 @@ Labels labels_of(const CountedMethod& method, Labels first = {}) {
   return first;
 }
 
-// A counter that begins at 0 lets Prometheus see the first failure.
+// Writes the counters that are still 0 too, so that Prometheus sees the first failure as an increase.
 void add_call_metrics(Metrics& metrics, const std::vector<CountedMethod>& methods) {
   std::uint64_t received = 0;
   std::uint64_t sent = 0;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration health_look_interval = Duration::milliseconds(500);
 
-// Why the group refuses every request of this API; empty: it does not.
+// Returns why the group refuses every request of this API, or an empty string if the group is suitable.
 std::string unsuitability_of(const net::PeerStatus& member) {
   const std::string group = "the group " + member.group;
   if (member.backend == "rocksdb") return group + " has the backend rocksdb, and clients of etcd need memory";
@@ -21,8 +21,8 @@ std::string unsuitability_of(const net::PeerStatus& member) {
 
 }  // namespace
 
-// A status has only the text of a problem (host::Group::problem). A damaged log is no alarm: a liveness probe would
-// stop the node, which could not start again.
+// Matches the problem's text, because a status has no code for it (host::Group::problem). A damaged log raises no
+// alarm: a liveness probe would stop the node, which could not start again.
 Health::Alarm alarm_of(const GroupClient& group) {
   if (!group.has_member()) return Health::Alarm::none;
   const std::string& problem = group.member().problem;
@@ -36,7 +36,7 @@ NodeHealth::NodeHealth(GroupClient& group) : group_(group) {
   });
 }
 
-// The first probe may come after the leader is lost.
+// Polls to notice when the member has caught up, because the first probe may come only after the leader is lost.
 void NodeHealth::look() {
   static_cast<void>(now());
   group_.loop().wake_at(group_.loop().now() + health_look_interval, [this, life = lifetime_.watch()] {
@@ -64,7 +64,7 @@ Health NodeHealth::now() {
   return health;
 }
 
-// GroupClient::read() would begin the history, and ask the leader if the member fails.
+// Avoids GroupClient::read(), which would begin the history, and would ask the leader if the member fails.
 void NodeHealth::confirm(std::move_only_function<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,

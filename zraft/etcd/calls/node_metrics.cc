@@ -53,7 +53,7 @@ void NodeMetrics::finish(const monitoring::MemberLoad* load) {
   for (Then& then : std::exchange(waiting_, {})) then(page);
 }
 
-// The request has no effect. The first one may have to open the connection, so the second is measured.
+// Pings each member twice and measures the second ping, because the first may have to open the connection.
 void NodeMetrics::measure_round_trips() {
   const Instant now = group_.loop().now();
   if (now < next_measurement_) return;

@@ -10,10 +10,10 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t outbox_window = std::size_t{256} << 10;     // bytes in the transport; then answers wait
-constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;  // of a copy
-constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // both, while the transport has no room
-constexpr std::size_t outbox_overhead = 200;                      // bytes of an answer
+constexpr std::size_t outbox_window = std::size_t{256} << 10;     // answers wait once the transport holds this much
+constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;  // size of a copied part
+constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // window and part size under backpressure
+constexpr std::size_t outbox_overhead = 200;                      // extra bytes counted for each answer
 
 }  // namespace
 

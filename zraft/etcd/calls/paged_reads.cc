@@ -14,7 +14,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t pages_in_flight_max = 4;
-constexpr Duration room_pause = Duration::milliseconds(10);  // the port does not tell when it has room again
+constexpr Duration room_pause = Duration::milliseconds(10);  // polling interval: the port does not signal room
 
 std::expected<kv::TxnResult, Status> page_of(std::expected<kv::RevisionAnswer, Status> answer) {
   if (!answer) return std::unexpected(std::move(answer.error()));
@@ -41,7 +41,7 @@ void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation 
                                           .take = std::move(take),
                                           .then = std::move(then)});
   if (is_stale) return read_rest(std::move(read));
-  // The first page may wait for a leader, so it must not take the turn of others.
+  // The first page bypasses the queue, because it may wait for a leader and would block other reads.
   const Read& first = *read;
   group_.read(first.caller.get(), only(first.range),
               [this, life = lifetime_.watch(), read = std::move(read)](auto answer) mutable {
@@ -77,7 +77,7 @@ void PagedReads::await_client(std::shared_ptr<const Answers> caller, node::Task 
   });
 }
 
-// A callback may add to `waiting_`, so the pages leave it before the first one starts.
+// A callback may add to `waiting_`, so all ready pages are removed from that list before any of them starts.
 void PagedReads::resume() {
   std::list<QueuedRead> ready;
   for (auto next = waiting_.begin(); next != waiting_.end() && in_flight_ < pages_in_flight_max;) {

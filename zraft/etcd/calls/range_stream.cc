@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See range_stream.h. Put together, the parts are the answer of the method Range. The last one has everything but the
-// keys before it.
+// See range_stream.h. Put together, the parts are the answer of the method Range. Earlier parts have only keys; the
+// last part also has all other fields.
 #include "zraft/etcd/calls/range_stream.h"
 
 #include <memory>
@@ -15,7 +15,7 @@
 namespace zraft::etcd {
 namespace {
 
-// In the words of etcd, which supports these neither.
+// Refuses sort orders and revision filters with etcd's texts. etcd does not support them either.
 Status check_order(const kv::RangeOperation& range, const pb::RangeRequest& request) {
   const bool is_by_key =
       request.sort_order() == pb::RangeRequest::NONE ||
@@ -29,7 +29,7 @@ Status check_order(const kv::RangeOperation& range, const pb::RangeRequest& requ
   return {};
 }
 
-// The pages of the store are the parts. Only the first one has the count.
+// Each page of the store becomes a part. The count comes from the first page, and is sent with the last part.
 void send_parts(GroupClient& group, PagedReads& reads, const std::shared_ptr<Answers>& answers,
                 kv::RangeOperation range, bool is_stale) {
   auto take = [&group, answers, first = std::optional<kv::RangeResult>()](kv::RangeResult page) mutable {
@@ -43,7 +43,7 @@ void send_parts(GroupClient& group, PagedReads& reads, const std::shared_ptr<Ans
     is_last ? group.complete(*answer.mutable_header()) : answer.clear_header();
     answers->send(part);
   };
-  // A target without an order sorts too, as in Range. Then all keys are in one part.
+  // A sort target without a sort order still sorts, as in Range. Then all keys are in one part.
   reads.read(
       answers, std::move(range), is_stale, std::move(take),
       [answers](auto done) { answers->finish(done ? Status{} : std::move(done.error())); },

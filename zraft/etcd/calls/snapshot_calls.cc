@@ -29,20 +29,20 @@ namespace {
 
 namespace pb = ::etcdserverpb;
 
-constexpr std::size_t snapshots_max = 4;                         // at a time. Each needs some memory for each key
-constexpr std::uint32_t read_bytes_max = 1U << 20;               // of a page of keys
-constexpr std::size_t part_bytes = std::size_t{256} << 10;       // of the file, for one answer
-constexpr std::size_t part_items_max = 1000;                     // the same
-constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // by the client; then the call waits
+constexpr std::size_t snapshots_max = 4;                         // concurrent snapshots; each needs memory per key
+constexpr std::uint32_t read_bytes_max = 1U << 20;               // size of a page of keys
+constexpr std::size_t part_bytes = std::size_t{256} << 10;       // bytes of the file in one answer
+constexpr std::size_t part_items_max = 1000;                     // items in one answer
+constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // the call pauses at this many unread bytes
 
 constexpr Duration silence_of_client_max = Duration::seconds(120);
-constexpr Duration time_for_leader = Duration::seconds(2);  // then this member tells the revision
-// Of a lease in the file that the group does not have. Nobody will renew it.
+constexpr Duration time_for_leader = Duration::seconds(2);  // after this timeout, this member picks the revision
+// The time to live of a placeholder lease, which is in the file but not in the group. Nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
 constexpr std::size_t change_key_size = 17;
 
-// A revision, and the number of the change in it.
+// Encodes etcd's database key for a change: the revision, and the number of the change within the revision.
 Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
   Bytes key;
   bolt::append_number(key, kv::version_of(revision));
@@ -65,8 +65,8 @@ class SnapshotCall final : public Call {
   // A key and its place in the file.
   struct Place {
     kv::Revision mod_revision;
-    std::uint32_t number;  // among the changes of this revision
-    std::uint32_t size;    // of the record
+    std::uint32_t number;  // position among the changes of this revision
+    std::uint32_t size;    // size of the record
     Bytes key;
   };
 
@@ -85,7 +85,7 @@ class SnapshotCall final : public Call {
   void send(Bytes part);
   void send_in_parts(BytesView pages);
   void send_end();
-  // Asks the member on this node. `then` gets the answer if there is a good one.
+  // Asks the member on this node. Calls `then` with the answer, or ends the call after an error.
   template <class Answer, class Then>
   void read(const Answers* caller, const kv::RevisionQuery& query, Then then);
 
@@ -93,14 +93,14 @@ class SnapshotCall final : public Call {
   const std::shared_ptr<Answers> answers_;
   const Allowance snapshots_;
   Allowance::Share share_;
-  kv::Revision revision_ = 0;  // of the snapshot
+  kv::Revision revision_ = 0;  // the revision that the snapshot shows
   kv::Accounts accounts_;
-  std::map<std::uint64_t, std::int64_t> leases_;    // their seconds
-  std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that stands for each
-  std::vector<Place> places_;                       // first by key, then in the order of the file
-  std::unique_ptr<const bolt::Tree> keys_;          // where the places are in the file
+  std::map<std::uint64_t, std::int64_t> leases_;    // the time to live of each lease, in seconds
+  std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that represents each session
+  std::vector<Place> places_;                       // sorted by key until plan(), then in file order
+  std::unique_ptr<const bolt::Tree> keys_;          // the layout of `places_` in the file
   std::size_t next_leaf_ = 0;
-  std::size_t left_ = 0;  // bytes of the file
+  std::size_t left_ = 0;  // bytes of the file that are still to be sent
   Sha256 sum_;
   bool waits_for_leader_ = false;
   bool is_reading_ = false;
@@ -138,8 +138,8 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
   });
 }
 
-// If the leader tells the revision, the snapshot has every write that was answered before. But a snapshot is needed
-// most when the majority is lost.
+// With the leader's revision, the snapshot has every acknowledged write. If the leader does not answer, this member's
+// revision is used, because a snapshot is needed most when the majority is lost.
 void SnapshotCall::ask_leader() {
   waits_for_leader_ = true;
   group_.loop().wake_at(group_.loop().now() + time_for_leader, [this, life = lifetime_.watch()] {
@@ -209,8 +209,8 @@ void SnapshotCall::read_keys(Bytes from) {
   });
 }
 
-// Everything before the keys is small, and sent at once. A million keys need about 0.2 s here, in which this node
-// answers no other client of etcd.
+// Plans the file, and sends the small buckets before the keys at once. Planning a million keys takes about 0.2 s, in
+// which this node answers no other client of etcd.
 void SnapshotCall::plan() {
   std::ranges::sort(places_, {},
                     [](const Place& place) { return std::pair(place.mod_revision, BytesView(place.key)); });
@@ -225,7 +225,7 @@ void SnapshotCall::plan() {
     small["lease"].push_back({.key = {}, .value = stored.SerializeAsString()});
     bolt::append_number(small["lease"].back().key, lease);
   }
-  // So the revisions of the restored cluster begin after this one, also if the newest key was deleted since.
+  // With this record, the restored cluster's revisions begin after `revision_`, even if the newest key was deleted.
   small["meta"] = {{.key = "finishedCompactRev", .value = key_of_change(revision_, 0)}};
   std::map<std::string, std::uint64_t> roots;
   Bytes pages;
@@ -248,7 +248,7 @@ void SnapshotCall::plan() {
   send_more();
 }
 
-// on_drained() continues. A client that has stopped must not keep its place for ever.
+// on_drained() resumes the sending. The timeout keeps a stalled client from holding a snapshot slot for ever.
 void SnapshotCall::wait_for_client() {
   group_.loop().wake_at(group_.loop().now() + silence_of_client_max,
                         [this, life = lifetime_.watch(), leaf = next_leaf_] {

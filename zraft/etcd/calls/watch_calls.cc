@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See watch_calls.h. Requests of one stream are answered in their order. All that have arrived share one read of the
-// current revision, which the answers name.
+// See watch_calls.h. The requests of one stream are answered in order. All waiting requests share one read of the
+// current revision, which their answers report.
 #include "zraft/etcd/calls/watch_calls.h"
 
 #include <algorithm>
@@ -22,14 +22,14 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::int64_t no_watch = -1;
-constexpr std::size_t unread_bytes_max = std::size_t{4} << 20;    // of a stream; then its watches pause
-constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // the same while the hub is short of memory
-constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // of a response, if the client wants fragments
+constexpr std::size_t unread_bytes_max = std::size_t{4} << 20;    // a stream's watches pause at this many unread bytes
+constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // that limit while the hub is short of memory
+constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
 constexpr Duration stall_time = Duration::seconds(10);
 constexpr Duration check_interval = Duration::seconds(5);
-constexpr Duration progress_pause = Duration::milliseconds(5);  // until this node has applied what the leader has
-constexpr std::size_t watch_overhead = 800;                     // bytes, besides the keys
-constexpr std::size_t copies_of_keys = 4;                       // of each watch, here and in the hub
+constexpr Duration progress_pause = Duration::milliseconds(5);  // polling interval while a watch lags the leader
+constexpr std::size_t watch_overhead = 800;                     // bytes of a watch, besides its keys
+constexpr std::size_t copies_of_keys = 4;                       // per watch, here and in the hub
 constexpr std::size_t request_overhead = 200;
 
 struct Allowances {
@@ -43,10 +43,10 @@ kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
   return range_of(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
 }
 
-// A client with a password logs in when it opens the stream again, and its watches go on.
+// Ends the stream. A client with a password then logs in, opens the stream again, and resumes its watches.
 const Status needs_user{Status::Code::unavailable, "authentication was turned on; log in, and watch again"};
 
-// etcd gives a denial in the form in which Go prints a status. Go's client compares it, to log in again.
+// etcd formats a denial as Go prints a status. The Go client matches this text to decide to log in again.
 std::string reason_of(const Status& why) {
   if (!why.denial) return why.text;
   const char* const code = why.code == Status::Code::unauthenticated     ? "Unauthenticated"
@@ -67,17 +67,17 @@ class OneWatch final : public WatchHub::Watcher {
   void tell_progress(kv::Revision reached);
 
   [[nodiscard]] const kv::KeyRange& keys() const { return keys_; }
-  // A client that connects again continues after the last progress. Before this is true, it would get older events than
-  // it has asked for.
+  // A client that reconnects resumes after the last progress notification. If it were notified before has_begun() is
+  // true, it would get older events than it asked for.
   [[nodiscard]] bool has_begun(kv::Revision reached) const { return first - 1 <= reached; }
 
-  std::uint64_t number = 0;             // in the hub
-  kv::Revision first = 0;               // that it reports
-  kv::Revision told = 0;                // of its last event or progress
-  kv::Revision compacted_at_start = 0;  // as in etcd, its events have no previous values
+  std::uint64_t number = 0;             // identifies the watch in the hub
+  kv::Revision first = 0;               // the first revision to report
+  kv::Revision told = 0;                // the revision of the last event or progress notification
+  kv::Revision compacted_at_start = 0;  // as in etcd, events of this revision have no previous values
   Allowance::Share share;
   bool wants_progress = false;
-  bool was_told = false;  // something since the last progress
+  bool was_told = false;  // the watch has sent something since the last progress notification
 
  private:
   void keep(const WatchHub::Page& page, WatchHub::Run run);
@@ -89,9 +89,9 @@ class OneWatch final : public WatchHub::Watcher {
   bool without_deletions_ = false;
   bool is_fragmented_ = false;
   bool wants_previous_ = false;
-  std::vector<Pieces> responses_;  // their events, until the last revision is complete. All but the last are fragments
-  std::size_t bytes_ = 0;          // of the last one
-  kv::Revision last_kept_ = 0;     // of its last event
+  std::vector<Pieces> responses_;  // events held until the last revision is complete; all but the last are fragments
+  std::size_t bytes_ = 0;          // size of the last response
+  kv::Revision last_kept_ = 0;     // revision of the last held event
 };
 
 class WatchCall final : public Call, private GroupClient::AccountReader {
@@ -140,7 +140,7 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
     return false;
   }
   void finish(const Status& why) { answers_->finish(why); }
-  // Deletes the watch later, because one of its functions may be the caller.
+  // Removes the watch, but destroys it in a later task, because one of the watch's functions may be the caller.
   void end(std::int64_t id) {
     const auto found = watches_.find(id);
     const std::shared_ptr<OneWatch> watch = std::move(found->second);
@@ -188,23 +188,23 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
   Outbox outbox_{*answers_, hub_};
   std::vector<QueuedRequest> waiting_;
   std::vector<QueuedRequest> batch_;   // the requests that are served now
-  std::size_t unchecked_ = 0;          // of these
-  bool was_full_ = false;              // so watches may have paused
-  std::optional<kv::Revision> asked_;  // by the newest request for progress, until it is answered
+  std::size_t unchecked_ = 0;          // requests of `batch_` whose rights are not checked yet
+  bool was_full_ = false;              // the outbox was full, so watches may have paused
+  std::optional<kv::Revision> asked_;  // the revision of the newest unanswered progress request
   node::TimerId progress_timer_;
   node::TimerId stall_timer_;
   std::map<std::int64_t, std::shared_ptr<OneWatch>> watches_;
-  std::optional<Bytes> user_;     // of the watches. None: authentication was off
-  kv::Revision compacted_ = 0;    // when the batch began
-  std::optional<Status> denial_;  // for the new watches of the batch
+  std::optional<Bytes> user_;     // the user of the watches; no value: authentication was off
+  kv::Revision compacted_ = 0;    // the compacted revision when the batch began
+  std::optional<Status> denial_;  // if set, refuses the new watches of the batch
   std::int64_t last_id_ = 0;
   node::Lifetime lifetime_;
 };
 
 // --- requests ---
 
-// The rights for all requests are checked first, so that none overtakes another one.
-// They wait while their answers would, so the limit of requests covers a client that does not read.
+// The rights for all requests are checked first, so that no request overtakes another. Requests stay queued while the
+// outbox is full, so the memory limit for requests also covers a client that does not read.
 void WatchCall::serve_waiting() {
   batch_.clear();
   if (outbox_.waiting_bytes() >= unread_bytes_max) return;
@@ -225,14 +225,14 @@ bool WatchCall::only_cancels() const {
   return std::ranges::all_of(batch_, [](const QueuedRequest& waiting) { return waiting.request.has_cancel_request(); });
 }
 
-// A cancellation needs no member that answers.
+// A batch of only cancellations is served even if no member answers.
 void WatchCall::serve_batch() {
   if (only_cancels() && !group_.problem().empty()) {
     return group_.loop().post([this, life = lifetime_.watch()] {
       if (!life.is_over()) serve_batch_at(group_.told());
     });
   }
-  // The hub ends all watches when it learns that the group was replaced, so it learns this before new ones begin.
+  // Refreshes the member first: the hub ends all watches when it learns of a replaced group, and must spare new ones.
   group_.learn_member([this, life = lifetime_.watch()] {
     if (!life.is_over()) read_revision();
   });
@@ -249,7 +249,7 @@ void WatchCall::read_revision() {
   });
 }
 
-// A watch outlasts its token, as in etcd. It ends when its user loses the right.
+// As in etcd, a watch outlives its token. The watch ends when its user loses the permission.
 void WatchCall::identify(kv::Revision revision) {
   const auto creates = [](const QueuedRequest& waiting) { return waiting.request.has_create_request(); };
   if (std::ranges::none_of(batch_, creates)) return serve_batch_at(revision);
@@ -288,7 +288,7 @@ void WatchCall::on_accounts_changed() {
 
 void WatchCall::serve_batch_at(kv::Revision revision) {
   for (const QueuedRequest& waiting : batch_) {
-    // Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
+    // Ends the stream, because clients retry a stream, here or at another node, but take the end of a watch as final.
     if (!waiting.may && waiting.may.error().code != Code::denied) {
       return answers_->finish(status_of(waiting.may.error()));
     }
@@ -390,7 +390,7 @@ void WatchCall::ask_progress(kv::Revision revision) {
 // Answers when all watches of the stream have reported everything up to this revision.
 void WatchCall::tell_progress(kv::Revision revision) {
   kv::Revision reached = INT64_MAX;
-  // A watch that has read the history may be ahead of the others. Its client would go back.
+  // A watch that has read the history may be ahead of the others. A lower revision would move its client backwards.
   for (const auto& [id, watch] : watches_) revision = std::max(revision, watch->told);
   for (const auto& [id, watch] : watches_) {
     reached = std::min(reached, hub_.reached(watch->number));
@@ -429,8 +429,8 @@ void OneWatch::tell_progress(kv::Revision reached) {
   call_.send(response, reached);
 }
 
-// The client continues at another node after the last revision that it has heard of. A notice that it has not asked for
-// may surprise it, so it gets one only if that revision is compacted, or in the older half of a history that was cut.
+// The client resumes at another node after the last revision that it knows. An unrequested progress notification may
+// surprise it, so one is sent only if that revision is compacted, or in the older half of a compacted history.
 void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
   const kv::Revision next = std::max(first, told + 1);
   if (compacted > 0 && next.value - compacted.value < (reached.value - compacted.value) / 2) tell_progress(reached);
@@ -438,7 +438,7 @@ void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
 
 // --- events ---
 
-// A client that reads nothing keeps the memory that the events of others need.
+// Ends the stream of a stalled client while memory is short, because it holds memory that other clients' events need.
 void WatchCall::arm_stall_check() {
   stall_timer_ = group_.loop().wake_at(group_.loop().now() + stall_time, [this] {
     stall_timer_ = {};
@@ -516,7 +516,7 @@ void OneWatch::on_compacted(kv::Revision compacted) {
   call_.end(id_);
 }
 
-// Clients take the end of a watch as final. After the end of the stream they ask again, or another node.
+// `unavailable` ends the whole stream, because clients retry a stream but take the end of a watch as final.
 void OneWatch::on_failed(const Status& why) {
   if (why.code == Status::Code::unavailable) return call_.finish(why);
   pb::WatchResponse response;

@@ -23,7 +23,7 @@ Bytes in_hexadecimal(std::int64_t number) {
   return {digits.data(), std::to_chars(digits.begin(), digits.end(), number, 16).ptr};
 }
 
-// When the key of a candidate was created, from the result of its first write.
+// Returns the create revision of a candidate's key, from the result of the candidate's first write.
 kv::Revision created_in(const kv::TxnResult& joined) {
   if (joined.has_held) return joined.revision;
   return std::get<kv::RangeResult>(joined.results.at(0).what).items.at(0).create_revision;
@@ -104,7 +104,7 @@ void Candidate::check_rights() {
                });
 }
 
-// The write outlasts the call, because only its outcome tells whether there is a place to give up.
+// The write continues after the call has ended, because only its outcome tells whether there is a key to delete.
 void Candidate::join(GroupClient::Audited audited) {
   const auto is_answered = std::make_shared<bool>(false);
   group_.loop().wake_at(group_.loop().now() + GroupClient::request_time, [this, life = lifetime_.watch(), is_answered] {
@@ -139,12 +139,12 @@ void Candidate::take_over() {
                          if (!outcome) return end(std::unexpected(outcome.error()));
                          const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                          if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
-                         // Otherwise the call that made the place has given it up meanwhile.
+                         // If the comparison failed, the call that created the key has deleted it meanwhile.
                          taken->has_held ? look() : join(nullptr);
                        });
 }
 
-// Reads this key and the one before it.
+// Reads this candidate's key and its predecessor in the queue.
 void Candidate::look() {
   const kv::Txn reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
                                                   .limit = 2,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The functions of GroupClient (group_client.h) about etcd's users. The store checks reads and writes. Only watches are
-// checked here, because the node reads their events once for all clients. For that it keeps a copy of the accounts, and
-// renews the copy before it passes on events that were read after a change of them.
+// checked here, because the node reads their events once for all clients. So the node keeps a copy of the accounts, and
+// refreshes the copy before it passes on events that were read after the accounts changed.
 #include <utility>
 #include <variant>
 
@@ -27,7 +27,7 @@ bool GroupClient::lacks_accounts(const Status& why) const {
          (why.code == Status::Code::invalid_argument || why.code == Status::Code::unimplemented);
 }
 
-// Each denial but those of a change shows that authentication is on. To assume it costs only a signature.
+// A denial of the caller, unlike that of a change, shows that authentication is on. A wrong guess costs a signature.
 Status GroupClient::take_denial(const kv::Denied& denied) {
   may_have_authentication_ = may_have_authentication_ || denied.why <= kv::Denial::no_permission;
   return status_of(denied.why);
@@ -55,7 +55,7 @@ void GroupClient::admit_to_status(const Answers& caller, Then<kv::Admitted> then
                 const auto* denied = answer ? std::get_if<kv::Denied>(&*answer) : nullptr;
                 if (denied == nullptr) return then(kv::Admitted());
                 if (who.kind != kv::Caller::Kind::token) return then(std::unexpected(take_denial(*denied)));
-                // The token may be newer than this member.
+                // This member may lag and not know the token yet, so the leader decides.
                 ask_leader(Bytes(query), loop_.now() + request_time, [then = std::move(then)](Answer newest) mutable {
                   newest ? then(kv::Admitted()) : then(std::unexpected(std::move(newest.error())));
                 });

@@ -12,11 +12,11 @@ namespace {
 
 constexpr Duration wait_for_change = Duration::seconds(4);
 
-// Failures of a node that another one need not have.
+// True for errors that are specific to one node, so that another node may succeed.
 bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
 
-// Older builds cannot decode ReadChanges::among, or not even `passed`. So `read` is repeated without them where
-// possible. Without `among`, the answer has more changes.
+// Older builds cannot decode ReadChanges::among, and the oldest not even `passed`. So `read` is retried without these
+// fields where possible. Without `among`, the answer has more changes.
 template <class Read>
 void read_at_any_build(kv::ReadChanges query, GroupClient::Then<kv::RevisionAnswer> then, Read read) {
   const kv::RevisionQuery first = query;
@@ -42,7 +42,7 @@ void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> t
                     });
 }
 
-// A member that has restarted knows no entry with a change, so it would wait although it has the revision.
+// Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.
 void GroupClient::await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
   if (query.from <= answered_.revision) return read_changes(std::move(query), std::move(then));
   read_at_any_build(std::move(query), after_accounts(std::move(then)),

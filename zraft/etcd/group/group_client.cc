@@ -27,7 +27,7 @@ std::expected<Value, Status> result_of(Result<Value>&& decoded) {
   return std::move(*decoded);
 }
 
-// The revision of the store. 0: the message does not tell it.
+// Returns the store's revision from a message, or 0 if the message does not carry it.
 template <class Message>
 kv::Revision revision_of(const Message& message) {
   const auto* refusal = std::get_if<kv::Refusal>(&message);
@@ -86,7 +86,7 @@ bool GroupClient::needs_check(const Answers* caller) const {
   return options_.allows_all_keys == nullptr || !options_.allows_all_keys();
 }
 
-// A member knows the version of its group only when its state is confirmed. So this reads first.
+// A member knows the version of its group only when its state is confirmed. So begin() starts with a read.
 void GroupClient::begin(Instant deadline, Then<void> then) {
   if (has_begun_) return then({});
   is_used_ = true;
@@ -234,14 +234,14 @@ bool GroupClient::tell_at_once(kv::Revision revision, Instant deadline) {
   return true;
 }
 
-// The answer is told only afterwards, so reads of this member need not wait for it.
+// `told_` rises only after the wait, so reads at this member need not wait for the revision meanwhile.
 void GroupClient::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
   if (tell_at_once(revision, deadline)) return then();
   unapplied_.push_back({.revision = revision, .then = std::move(then)});
   if (!is_catching_up_) catch_up();
 }
 
-// A follower learns with the next heartbeat that a write is committed. A read makes the leader send one now.
+// A follower learns of a commit with the next heartbeat. This read makes the leader send a heartbeat now.
 void GroupClient::catch_up() {
   is_catching_up_ = true;
   ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::follower, loop_.now() + request_time,
@@ -328,8 +328,8 @@ void GroupClient::ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionA
              });
 }
 
-// A bounded read with the longest bound asks the leader once after the start of the member. A token may be
-// newer than the member.
+// A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
+// retried at the leader, because the member may lag.
 void GroupClient::ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   ask_member(Bytes(query), net::Consistency::bounded, deadline,
              [this, deadline, query, then = std::move(then)](std::optional<Answer> answer) mutable {
@@ -380,7 +380,7 @@ GroupClient::Answer GroupClient::take_answer(const net::Reply& reply) {
   Answer answer = take_answer(reply.error, data == nullptr ? BytesView() : BytesView(data->data));
   const kv::Revision revision = answer ? revision_of(*answer) : 0;
   if (data == nullptr || revision <= 0) return answer;
-  // The builds that do not tell the index have only groups in which it is the revision.
+  // Builds that do not report the index have only groups whose revisions are log indexes.
   answered_ = {revision, data->index == raft::Index{} ? raft::Index{kv::version_of(revision)} : data->index};
   return answer;
 }
@@ -392,10 +392,10 @@ void GroupClient::learn_member(std::move_only_function<void()> then) {
   const auto take = [this](const net::Reply& reply) {
     const auto* status = std::get_if<net::Status>(&reply.body);
     if (status == nullptr || status->peers.empty()) return false;
-    // A member that was removed knows no others, and one that has stopped knows no leader.
+    // Ignores a removed member, which knows no other members, and a stopped member, which knows no leader.
     const net::PeerStatus& there = status->peers.front();
     if (there.membership.members.empty() || there.role == "stopped") return false;
-    // The group was destroyed, and created or restored again.
+    // A different group id means that the group was destroyed, and then created or restored again.
     const bool is_another = member_.group_id.value != 0 && member_.group_id != there.group_id;
     if (is_another) {
       has_begun_ = false;
@@ -431,11 +431,11 @@ void GroupClient::learn_member(std::move_only_function<void()> then) {
               });
 }
 
-// The leader, or the next one of the other known nodes, if the leader is unknown or its node has no member either.
-// Empty: no other node is known.
+// Returns the leader's node. If the leader is unknown or its node has no member either, returns the other known nodes
+// in turn. Returns an empty string if no other node is known.
 std::string GroupClient::another_node() {
   if (does_leader_tell_ && !client_.leader().empty()) return client_.leader();
-  const std::vector<std::string>& nodes = client_.hosts();  // the first is this one
+  const std::vector<std::string>& nodes = client_.hosts();  // the first host is this node
   return nodes.size() == 1 ? std::string() : nodes[1 + next_node_++ % (nodes.size() - 1)];
 }
 
@@ -467,7 +467,7 @@ void GroupClient::refresh() {
                   });
   };
   learn_member([this, again] {
-    // A group that has replaced the former one may have no history, and watches that wait send no request.
+    // Begins the history of a replacement group here, because waiting watches send no request that would begin it.
     if (is_used_ && std::exchange(is_replaced_, false)) {
       begin(loop_.now() + request_time, [this](const auto& begun) {
         is_replaced_ = is_replaced_ || (!begun && begun.error().code == Status::Code::unavailable);
@@ -475,7 +475,7 @@ void GroupClient::refresh() {
     }
     is_stalled_ = member_.applied < std::exchange(committed_, member_.commit);
     if (!has_member_) return again();
-    // A denial tells that authentication is on.
+    // If the store denies this query, this node learns that authentication is on.
     Bytes query = encode(query_of_alarms());
     if (may_have_authentication_) query = kv::signed_by(identify(nullptr), query);
     ask_member(std::move(query), net::Consistency::bounded, loop_.now() + request_time,

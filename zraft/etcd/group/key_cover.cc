@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See key_cover.h. The cover of long keys is that of their first bytes, so a query with all ranges stays small.
+// See key_cover.h. Long keys are widened to a prefix, so a query with all ranges stays small.
 #include "zraft/etcd/group/key_cover.h"
 
 #include <algorithm>
@@ -26,7 +26,7 @@ kv::KeyRange widened(const kv::KeyRange& keys) {
 
 bool KeyCover::add(const kv::KeyRange& keys) {
   kv::KeyRange joined = widened(keys);
-  if (!joined.contains(joined.key)) return false;  // it is empty
+  if (!joined.contains(joined.key)) return false;  // the range is empty
   // The ranges that overlap or touch the new one.
   const auto first =
       std::ranges::partition_point(ranges_, [&](const auto& one) { return ends_before(one, joined.key); });
@@ -43,7 +43,7 @@ bool KeyCover::add(const kv::KeyRange& keys) {
   return true;
 }
 
-// The longer the common start of the two bounds of a gap, the fewer keys it probably has.
+// Joins the ranges around the gap whose bounds have the longest common prefix. That gap probably has the fewest keys.
 void KeyCover::join_closest() {
   auto closest = ranges_.begin();
   std::ptrdiff_t longest = -1;

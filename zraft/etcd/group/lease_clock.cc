@@ -13,14 +13,14 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration look_interval = Duration::milliseconds(500);
-constexpr Duration step_max = Duration::milliseconds(1'000);  // of the clock between two looks
-constexpr Duration grace_of_others = Duration::seconds(5);    // for the node of the leader
+constexpr Duration step_max = Duration::milliseconds(1'000);  // largest advance of the clock between two looks
+constexpr Duration grace_of_others = Duration::seconds(5);    // extra wait at other nodes, so the leader acts first
 constexpr std::size_t ended_at_once = 500;
 constexpr std::size_t renewed_at_once = 10'000;
-constexpr std::size_t read_for_each_ended = 100;  // at most so many leases are read to find one that has ended
+constexpr std::size_t read_for_each_ended = 100;  // a new listing needs one ended lease per this many leases
 constexpr Duration time_to_ask_leader = Duration::seconds(2);
 
-// A part of the first second is over when the client asks, even if the clock has not moved yet.
+// Subtracts a millisecond, because some time has passed when the client asks, even if the clock has not moved yet.
 std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
   const Duration left = Duration::seconds(lease.seconds) - passed - Duration::milliseconds(1);
   return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
@@ -30,7 +30,7 @@ std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
 
 // --- renewals ---
 
-// Renewals that arrive while one write is under way share the next one.
+// Renewals that arrive while a write is in flight share the next write.
 void LeaseClock::renew(std::int64_t lease, GroupClient::Then<Renewed> then) {
   waiting_.push_back({.lease = lease, .then = std::move(then)});
   if (is_renewing_) return;
@@ -52,7 +52,7 @@ void LeaseClock::renew_waiting() {
   group_.write(nullptr, std::move(command),
                [this, life = lifetime_.watch(), all = std::move(all)](auto outcome) mutable {
                  if (life.is_over()) return;
-                 // The renewals that wait would fail too, but only after twice the time of a request.
+                 // Fails the waiting renewals too. They would otherwise fail only after a second timeout.
                  if (!outcome) {
                    for (QueuedRenewal& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
                  }
@@ -90,7 +90,7 @@ void LeaseClock::ask_left(const kv::LeaseState& lease, std::move_only_function<v
          const auto answer = kv::decode_revision_answer(data == nullptr ? BytesView() : BytesView(data->data));
          if (!answer || data == nullptr) return then(left(lease));
          const auto* start = std::get_if<kv::LeaseStart>(&*answer);
-         if (start == nullptr) return then(0);  // it has ended meanwhile
+         if (start == nullptr) return then(0);  // the lease has ended meanwhile
          then(seconds_left(lease, Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0))));
        }});
 }
@@ -101,7 +101,7 @@ void LeaseClock::look_later() {
   });
 }
 
-// Without leases, this reads only the state of this node, so that an idle group rests.
+// Without leases, look() reads only this node's state, so that an idle group can stay quiescent.
 void LeaseClock::look() {
   if (!leases_.empty()) return read_leases();
   group_.read_here(nullptr, kv::ReadLeases{.after = newest_}, [this, life = lifetime_.watch()](auto answer) {
@@ -139,8 +139,8 @@ void LeaseClock::take(const kv::Leases& leases) {
   for (auto& [id, lease] : leases_) lease.seen = clock_;
 }
 
-// The group tells how many leases there are, but not which ones have ended. So the next look reads all again. Until
-// then, such a lease costs memory, and a write without an effect when it is overdue.
+// The group reports how many leases exist, but not which have ended. If many have, the next look lists all again. Until
+// then, an ended lease costs memory, and one useless write when it is overdue.
 void LeaseClock::forget_ended(std::size_t count) {
   if (is_listing_) std::erase_if(leases_, [](const auto& one) { return !one.second.is_listed; });
   is_listing_ = leases_.size() < count || (leases_.size() - count) * read_for_each_ended > count;

@@ -16,10 +16,10 @@ constexpr Duration idle_pause = Duration::milliseconds(5);
 constexpr Duration memory_pause = Duration::milliseconds(20);
 constexpr Duration shrinking_pause = Duration::milliseconds(100);
 constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
-constexpr Duration silent_failures = Duration::seconds(2);  // a change of the leader is shorter
+constexpr Duration silent_failures = Duration::seconds(2);  // no warning before this; an election is shorter
 constexpr Duration warning_interval = Duration::seconds(20);
-constexpr std::size_t reads_max = 8;              // of the history, at a time
-constexpr std::size_t small_pages_per_page = 16;  // a small one never waits for memory
+constexpr std::size_t reads_max = 8;              // limit for history reads in flight
+constexpr std::size_t small_pages_per_page = 16;  // a page this many times smaller never waits for memory
 constexpr std::size_t stored_overhead = 32;       // bytes, besides the key and the value
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
@@ -40,7 +40,7 @@ std::size_t count_before(const std::vector<kv::ChangeOfKey>& changes, kv::Revisi
   return static_cast<std::size_t>(std::ranges::partition_point(changes, is_before) - changes.begin());
 }
 
-// Afterwards the page has complete revisions only, or a part of the revision `from` only.
+// Trims the page so that it holds only complete revisions, or only a part of the revision `from`.
 void cut_at_revision(kv::Changes& read, kv::Revision from) {
   if (read.next == from) return;
   read.changes.resize(count_before(read.changes, read.next));
@@ -170,7 +170,7 @@ void WatchHub::after(Duration pause, std::move_only_function<void()> then) {
 
 // --- pages ---
 
-// No value: the page must wait for memory. A revision that has begun never waits, because its start stays in memory.
+// Returns nothing if the page must wait for memory. A partly delivered revision never waits: its start holds memory.
 std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor) {
   std::size_t bytes = bytes_of(changes);
   if (cursor.unfinished.empty()) {
@@ -265,7 +265,7 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
     return end_failed(reader->watches, answer);
   }
   cursor.failing_since.reset();
-  // A member that lacks the revision has answered.
+  // Retries if the answer came from a lagging member that lacks the revision.
   if (read->next == cursor.next && read->passed < cursor.passed) return after(retry_pause, read_again);
   cut_at_revision(*read, cursor.next);
   const bool is_unfinished = read->passed != 0;
@@ -286,7 +286,7 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
     Watch& watch = found->second;
     watch.reader = nullptr;
     watch.read = std::min(read->next - 1, read->revision);
-    if (!goes_on) continue;  // until resume()
+    if (!goes_on) continue;  // the watch pauses until resume()
     if (!feed_ && read->next > read->revision) {
       feed_ = Cursor{.next = read->revision + 1};
       join_feed(number, watch);
@@ -300,7 +300,7 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
   cursor.unfinished.empty() ? ready_.push_back(reader) : ready_.push_front(reader);
 }
 
-// No further watch joins the reader.
+// Closes the reader to further watches.
 void WatchHub::close(const Reader& reader) {
   const auto found = open_.find(reader.wanted);
   if (found != open_.end() && found->second.get() == &reader) open_.erase(found);
@@ -360,7 +360,7 @@ WatchHub::Numbers WatchHub::all_fed() const {
   return all;
 }
 
-// The pause grows with the number of watches, so that this takes a small share of the time.
+// The pause grows with the number of watches, so that rebuilding the cover takes a small share of the time.
 void WatchHub::shrink_cover() {
   const Instant now = group_.loop().now();
   if (!may_cover_shrink_ || now < next_shrinking_) return;
@@ -372,8 +372,8 @@ void WatchHub::shrink_cover() {
   }
 }
 
-// An answer may lack changes for a watch that has joined meanwhile. They are then read again, for all keys, because
-// further watches may join without end.
+// An answer may lack changes for a watch that has joined meanwhile. The feed then reads again for all keys, because
+// with a new cover each further watch could force another retry.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.empty() || !feed_) return feed_.reset();
   shrink_cover();
@@ -428,10 +428,10 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
 }
 
-// Removes the changes that concern no watch of the feed. Returns who gets the others.
+// Removes the changes that concern no watch of the feed. Returns the audiences of the remaining changes.
 std::vector<WatchHub::Audience> WatchHub::keep_wanted(std::vector<kv::ChangeOfKey>& changes) const {
   std::vector<Audience> audiences;
-  std::map<const Numbers*, std::size_t> places;  // in `audiences`
+  std::map<const Numbers*, std::size_t> places;  // each set's index in `audiences`
   std::size_t kept = 0;
   for (kv::ChangeOfKey& change : changes) {
     bool is_wanted = false;
@@ -476,7 +476,7 @@ void WatchHub::give_feed(const std::vector<Audience>& audiences, kv::Changes rea
   for (const Audience& audience : audiences) offer(audience.watches, audience.runs);
   if (read.passed == 0) {
     offer(Numbers(feed.unfinished), {});
-    feed.unfinished.clear();  // of watches that have gone
+    feed.unfinished.clear();  // only removed watches are left in the set
   }
   if (!page) start_reads();
 }

@@ -20,8 +20,8 @@ namespace {
 
 const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserver: no leader"};
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
-constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // of an encoded answer, converted at once
-constexpr Duration json_room_pause = Duration::milliseconds(50);  // the port does not tell when it has room again
+constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
+constexpr Duration json_room_pause = Duration::milliseconds(50);  // polling interval: the port does not signal room
 
 // A browser sends the request of a web page only if this answer allows its origin.
 http::Response options_page(const http::Request& request, bool is_allowed) {
@@ -33,7 +33,7 @@ http::Response options_page(const http::Request& request, bool is_allowed) {
   return page;
 }
 
-// /debug/vars has only that variable of etcd which is not about Go or its Raft library.
+// /debug/vars has only the one variable of etcd that is not about Go or etcd's Raft library.
 std::optional<http::Response> fixed_page(const std::string& path, const std::string& version) {
   if (path == "/debug/vars") {
     const std::string limit = std::to_string(http::process_usage().files_max);
@@ -50,7 +50,7 @@ std::optional<http::Response> fixed_page(const std::string& path, const std::str
 void GatewayCall::start(http::HttpRequest raw) {
   http::Request request{std::move(raw)};
   read_address(std::exchange(request.path, {}), request);
-  // Any web page that a user opens can make the browser send requests, and text as a body needs no permission.
+  // Refuses cross-site requests: any web page can make a browser send a text body without asking for permission.
   const bool is_allowed = http::is_same_site(request.origin, request.host, service_.options().own_names);
   if (request.method == "OPTIONS") return respond(options_page(request, is_allowed));
   if (!is_allowed) {
@@ -68,7 +68,7 @@ void GatewayCall::start(http::HttpRequest raw) {
     const auto timeout = parse_timeout(request.timeout);
     if (!timeout) return finish({.code = Status::Code::invalid_argument, .text = "invalid grpc-timeout"});
     deadline_ = service_.now() + *timeout;
-    // A client of gRPC has a timer of its own. This one has none.
+    // A gRPC client enforces its own deadline. A JSON client does not, so the server needs a timer.
     timer_ = service_.loop().wake_at(deadline_, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->end(json_too_late);
     });
@@ -149,10 +149,10 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
       give(*object);
     }
   }
-  // No body is an empty request.
+  // An empty body counts as one empty request.
   if (!is_finished() && (call_ == nullptr || !rest.empty())) give(rest);
   if (!is_finished() && call_ != nullptr) call_->on_last_message();
-  // begin() may have ended the call before it was known here.
+  // The method's begin() may have ended the call before `call_` was set.
   if (is_finished()) service_.destroy_later(std::exchange(call_, nullptr));
 }
 
@@ -195,7 +195,7 @@ void GatewayCall::send_encoded(Pieces answer) {
   write_waiting();
 }
 
-// Writes one step. The next one follows when the client has taken it.
+// Converts and writes one step of the first waiting answer. The next step follows when the client has read this one.
 void GatewayCall::write_waiting() {
   if (answer_ == nullptr || waiting_.empty() || answer_->unsent_bytes() > 0 || is_waiting_for_room_) return;
   if (!answer_->has_room()) {

@@ -73,7 +73,7 @@ static_assert(std::ranges::is_sorted(routes, std::less{}, &Route::first));
 }  // namespace
 
 std::optional<std::string_view> method_of_path(std::string_view path) {
-  constexpr std::string_view earlier = "/v3beta/";  // of etcd 3.3
+  constexpr std::string_view earlier = "/v3beta/";  // the path prefix of etcd 3.3
   const std::string now =
       path.starts_with(earlier) ? "/v3/" + std::string(path.substr(earlier.size())) : std::string(path);
   const auto found = std::ranges::lower_bound(routes, std::string_view(now), std::less{}, &Route::first);

@@ -17,7 +17,7 @@ constexpr HttpField grpc_content_type{"content-type", "application/grpc", true};
 
 Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
 
-// "application/grpc", also with "+proto" or parameters. Other forms have other messages.
+// True for "application/grpc", also with "+proto" or parameters. Other subtypes do not carry protobuf.
 bool has_protobuf(std::string_view type) {
   const std::string_view rest = type.substr(std::string_view("application/grpc").size());
   return rest.empty() || rest == "+proto" || rest.starts_with("+proto;") || rest[0] == ';' || rest[0] == ' ';
@@ -52,7 +52,7 @@ void GrpcCall::begin(const Http2Head& head) {
 
 void GrpcCall::begin_call() {
   call_ = method_->begin(std::static_pointer_cast<GrpcCall>(shared_from_this()));
-  // begin() may have ended the call before it was known here.
+  // The method's begin() may have ended the call before `call_` was set.
   if (is_finished() && call_ != nullptr) session()->service().destroy_later(std::exchange(call_, nullptr));
 }
 
@@ -114,7 +114,7 @@ void GrpcCall::on_check(Instant now) {
   if (deadline_ < now) {
     return finish({.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"});
   }
-  // Without this, a watch at a node that is cut off would be silent, and the client would not ask another one.
+  // Without this check, a watch at a partitioned node would stay silent, and its client would not try another node.
   if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
   const bool is_waiting = reader_.memory() > 0 || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
@@ -184,7 +184,7 @@ void GrpcCall::finish(Status status) {
     const std::array<HttpField, 2> trailers = {{number, text}};
     return end_answer(std::span(trailers).first(text_.empty() ? 1 : 2));
   }
-  // The last one says which compression is supported, after a request with another one.
+  // The last field lists the supported compressions, for a client that used an unsupported compression.
   const std::array<HttpField, 5> fields = {
       {status_ok, grpc_content_type, number, text, {"grpc-accept-encoding", known_encodings}}};
   const bool is_unimplemented = status.code == Status::Code::unimplemented;

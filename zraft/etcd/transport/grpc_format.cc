@@ -53,13 +53,13 @@ std::expected<std::optional<BytesView>, Status> MessageReader::take(BytesView& i
 }
 
 std::expected<std::optional<BytesView>, Status> MessageReader::decompress(BytesView message) {
-  constexpr int either_format = MAX_WBITS + 32;  // that of gzip, or that of zlib, which gRPC calls deflate
+  constexpr int either_format = MAX_WBITS + 32;  // accepts gzip, and zlib, which gRPC calls deflate
   constexpr std::size_t part_size = std::size_t{16} << 10;
   z_stream stream{};
   if (inflateInit2(&stream, either_format) != Z_OK) {
     return std::unexpected(Status{.code = Status::Code::resource_exhausted, .text = "grpc: no memory to decompress"});
   }
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(message.data()));  // zlib changes nothing
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(message.data()));  // zlib only reads the input
   stream.avail_in = static_cast<uInt>(message.size());
   std::array<char, part_size> part{};
   int state = Z_OK;

@@ -18,26 +18,26 @@
 namespace zraft::etcd {
 namespace {
 
-// Bytes that a client may send before it has to wait for an acknowledgement. Requests are read at once, so this limits
-// only the speed over long distances.
+// Flow-control windows: the bytes that a client may send before it must wait for an acknowledgement. Requests are read
+// at once, so the windows only limit throughput at high latency.
 constexpr std::uint32_t stream_window = 1 << 20;
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
-// Go's gRPC measures the connection with a ping of this content, to enlarge its window. As soon as one is acknowledged,
-// the next answer causes another: up to two more packets for each request. So the acknowledgement waits for the next
-// check, unless the answers fill a quarter of the first window. Smaller ones would not enlarge it.
+// Go's gRPC sends a ping with this content to size its window. After each acknowledgement, the next answer triggers
+// another ping: up to two more packets per request. So the acknowledgement is delayed until the next check, unless the
+// answers fill a quarter of the initial window. Less data would not enlarge the window.
 constexpr std::array<std::uint8_t, 8> probe_content = {2, 4, 16, 16, 9, 14, 7, 7};
 constexpr std::size_t probe_bytes = std::size_t{16} << 10;
 
-constexpr std::size_t frame_bytes_usual = 64;  // of the frames of an answer, besides its body
+constexpr std::size_t frame_bytes_usual = 64;  // frame overhead of an answer, besides its body
 
 BytesView view(const std::uint8_t* data, std::size_t size) { return {reinterpret_cast<const char*>(data), size}; }
 
 nghttp2_nv to_nv(const HttpField& field) {
   constexpr std::uint8_t without_copies = NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE;
   const auto bytes = [](std::string_view text) {
-    return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 changes nothing
+    return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));  // nghttp2 only reads the text
   };
   return {.name = bytes(field.name),
           .value = bytes(field.value),
@@ -57,7 +57,7 @@ struct Fields {
 
 bool ends_request(const nghttp2_frame& frame) { return (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0; }
 
-// In the words of Go's library, for which the scripts of etcd's users search. Other fields may carry secrets.
+// Uses the wording of Go's library, which scripts of etcd's users search for. Hides values that may be secret.
 std::string describe_field(std::string_view name, std::string_view value) {
   const bool is_public = name.starts_with(':') || name == "content-type" || name == "user-agent" || name == "te" ||
                          name == "grpc-timeout" || name == "hasleader";
@@ -183,7 +183,7 @@ struct Http2Session::Callbacks {
       nghttp2_option_set_no_auto_ping_ack(option, 1);
       // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
       nghttp2_option_set_no_http_messaging(option, 1);
-      // The default ends connections on which many calls reach their deadline.
+      // The default rate limit would close connections on which many calls reach their deadline.
       nghttp2_option_set_stream_reset_rate_limit(option, cancelled_burst, cancelled_per_second);
       return option;
     }();
@@ -195,7 +195,7 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
   CHECK(nghttp2_session_server_new2(&session_, Callbacks::all(), this, Callbacks::options()) == 0,
         "nghttp2 has no memory");
   const Limits& limits = service_.limits();
-  // A client waits when it has reached the announced number. So it is larger than the limit, which has a clear answer.
+  // A client waits silently at the announced number. So by default it exceeds our limit, which gives a clear error.
   const std::size_t streams = limits.streams != 0 ? limits.streams : 2 * limits.calls_per_connection;
   const std::array<nghttp2_settings_entry, 3> settings = {{
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(streams)},
@@ -271,8 +271,8 @@ void Http2Session::answer_probe() {
   sent_since_probe_ = 0;
 }
 
-// Requests that are on their way are still served. If this named the last one that was served, a client would send a
-// later one again, and a write could be done twice.
+// Requests in flight are still served. If the GOAWAY frame named the last served stream, a client would retry later
+// requests, and a write could be applied twice.
 void Http2Session::send_away() {
   nghttp2_submit_shutdown_notice(session_);
   outlet_.want_flush();

@@ -69,7 +69,7 @@ Health Service::health() const {
   return {.leader = options_.problem ? options_.problem() : ""};
 }
 
-// Also without connections: the first request of a new one may need the answer.
+// Polls even without connections, because the first request of a new connection may need has_lost_leader().
 void Service::look_for_leader() {
   loop_.wake_at(loop_.now() + limits().check_interval, [this, life = lifetime_.watch()] {
     if (life.is_over()) return;
@@ -79,7 +79,7 @@ void Service::look_for_leader() {
 }
 
 bool Service::has_lost_leader() const {
-  // It may have come back since the last look.
+  // Checks problem() again, because the leader may have come back since the last poll.
   return !is_held_ && without_leader_ >= limits().time_without_leader && !options_.problem().empty();
 }
 
