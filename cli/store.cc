@@ -19,7 +19,7 @@ namespace {
 
 using By = kv::Retention::By;
 
-// A quota of a few bytes is a forgotten unit, and would stop all writes.
+// A quota of a few bytes means that the user forgot the unit, and would stop all writes.
 constexpr std::uint64_t size_min = std::uint64_t{1} << 20;
 
 std::string size_text(std::uint64_t bytes) {

@@ -32,11 +32,11 @@ namespace {
 
 constexpr char start_order = 's';
 constexpr char end_order = 'e';
-constexpr int look_interval_ms = 100;  // for what the command has left behind
+constexpr int look_interval_ms = 100;  // polling interval for the command's remaining descendants
 constexpr int looks_max = 50;          // between SIGTERM and SIGKILL
 
 struct Process {
-  char state = 0;  // Z: it has ended, and its parent does not know yet
+  char state = 0;  // Z: a zombie
   pid_t parent = 0;
   pid_t group = 0;
   pid_t session = 0;
@@ -217,10 +217,10 @@ class Supervisor {
   const int orders_;
   // The clock of Instant, which also runs while the machine is suspended.
   const int end_timer_ = ::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-  std::string text_;  // of orders that are not complete
+  std::string text_;  // buffers incomplete orders
   pid_t command_ = 0;
   bool command_ended_ = false;
-  int looks_ = 0;  // since then
+  int looks_ = 0;  // polls since the command ended
   bool spares_detached_ = true;
   int status_ = 0;
 };
@@ -267,7 +267,7 @@ void SupervisedCommand::send(int signal) {
 
 void SupervisedCommand::kill_at(Instant time) {
   constexpr std::int64_t second = 1'000'000'000;
-  // Zero would mean that there is no such time.
+  // A time of zero would disarm the timer.
   const std::int64_t ns = std::max<std::int64_t>(time.ns, 1);
   const timespec at{.tv_sec = ns / second, .tv_nsec = ns % second};
   std::string order(1, end_order);

@@ -11,7 +11,7 @@ namespace zraft::sim {
 
 namespace {
 
-constexpr std::uint64_t slow_ppm = 100'000;  // of the events
+constexpr std::uint64_t slow_ppm = 100'000;  // the chance that the follower is slow at an event
 constexpr Duration slow_mean = Duration::milliseconds(100);
 
 std::string shown(const kv::ChangeOfKey& change) {

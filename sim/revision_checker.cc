@@ -18,7 +18,7 @@ namespace zraft::sim {
 
 namespace {
 
-// Without the result: the leader has passed it on to the client already.
+// The checksum omits the result, because the leader has already passed the result on to the client.
 std::uint32_t checksum_of(const node::Outcome& outcome) {
   std::uint32_t sum = 0;
   for (const node::Change& change : outcome.changes) {
@@ -86,7 +86,7 @@ std::uint64_t RevisionChecker::data_bytes() const {
   return static_cast<std::uint64_t>(bytes);
 }
 
-// The store measures its history in steps. So once it may be too large, the model allows any compaction.
+// The store measures its history in steps. So once the history may be too large, the model allows any compaction.
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;

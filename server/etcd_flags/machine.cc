@@ -56,7 +56,7 @@ std::string default_host() {
   return {};
 }
 
-// The host reports a file that is damaged.
+// Ignores a damaged file, which the host reports later.
 std::string owner_of(const std::string& directory) {
   std::ostringstream text;
   text << std::ifstream(directory + "/zraft.id").rdbuf();

@@ -12,8 +12,8 @@ namespace zraft::server::etcd_flags {
 namespace {
 
 struct TlsSide {
-  std::string flag;     // the beginning of the names of its flags
-  std::string setting;  // and of its settings
+  std::string flag;     // the prefix of this side's flag names
+  std::string setting;  // the prefix of this side's setting names
   std::string crl;      // the flags whose names follow no rule
   std::string allowed;
   std::string urls;  // for messages
@@ -38,7 +38,7 @@ std::string restrictions_of(const GivenFlags& given, const TlsSide& side) {
   return names;
 }
 
-// A file must not have a name with a meaning of its own.
+// Prefixes "./" to a file named `auto` or `system`, because these words have a special meaning in the settings.
 std::string path_of(const std::string& file) { return file == "auto" || file == "system" ? "./" + file : file; }
 
 void translate_side(Translator& to, const TlsSide& side) {

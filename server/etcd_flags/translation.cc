@@ -42,7 +42,7 @@ void translate_directories(Translator& to) {
   if (!given.text("wal-dir").empty()) to.set("log_dir", given.text("wal-dir") + "/zraft");
 }
 
-// A number is one of hours or revisions. As in etcd, a time in the mode `revision` counts its nanoseconds.
+// A plain number counts hours or revisions. As in etcd, a duration in the mode `revision` counts as its nanoseconds.
 void translate_retention(Translator& to) {
   constexpr std::int64_t amount_max = 1'000'000'000'000;
   constexpr std::int64_t hours_max = 1'000'000;
@@ -160,7 +160,7 @@ bool has_default(const GivenFlags& given, const Flag& flag) {
   return given.text(flag.name).empty() || given.text(flag.name) == flag.by_default;
 }
 
-// The notes have no values, because some of these are secrets.
+// The notes name only the flags, because some values are secrets.
 void name_other_flags(Translator& to) {
   for (const FlagGroup& group : flag_groups()) {
     std::string names;

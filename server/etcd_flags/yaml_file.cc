@@ -75,7 +75,7 @@ bool is_null(const yaml_node_t& node) {
          (node.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && (text == "~" || lowered(text) == "null"));
 }
 
-// The value as a flag has it.
+// Converts a YAML value to the syntax of the flag.
 std::string as_flag(const Flag& flag, std::string value) {
   if (flag.type == Type::duration && parse_integer(value)) return value + "ns";
   if (flag.type != Type::boolean) return value;
@@ -117,7 +117,7 @@ class YamlReader {
     asked_.problems.push_back(path_ + ":" + std::to_string(node.start_mark.line + 1) + ": " + text);
   }
 
-  // Without those that have no value.
+  // Returns the entries of a mapping, except those without a value.
   [[nodiscard]] std::vector<Entry> entries_of(const yaml_node_t& node) const {
     std::vector<Entry> entries;
     if (node.type != YAML_MAPPING_NODE) return entries;
@@ -128,7 +128,7 @@ class YamlReader {
     return entries;
   }
 
-  // A list gets commas. Returns nothing for deeper structures.
+  // Returns a scalar, or a list joined with commas. Returns nothing for deeper structures.
   [[nodiscard]] std::optional<std::string> value_of(const yaml_node_t& node) const {
     if (node.type == YAML_SCALAR_NODE) return scalar_of(node);
     if (node.type != YAML_SEQUENCE_NODE) return std::nullopt;

@@ -78,7 +78,7 @@ class ChunkStream {
   ChunkStream(const ChunkStream&) = delete;
   ChunkStream& operator=(const ChunkStream&) = delete;
 
-  // `number`: among the chunks of all files.
+  // `number`: the index of the chunk, counted over all files.
   Result<Bytes> take(std::uint64_t number) {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return offered_ || is_closed_; });
@@ -110,7 +110,7 @@ class ChunkStream {
   std::optional<Bytes> offered_;
   std::uint64_t taken_ = 0;
   bool is_closed_ = false;
-  std::thread thread_;  // last, because it uses the others
+  std::thread thread_;  // declared last, because the thread uses the other members
 };
 
 // A SnapshotSender reads whole chunks.

@@ -107,8 +107,8 @@ struct FrontEnd::World {
   std::unique_ptr<NodeHealth> health;
   std::unique_ptr<NodeMetrics> metrics;
   std::unique_ptr<http::Port> port;
-  Service* api = nullptr;                    // of that port
-  std::unique_ptr<http::Port> metrics_port;  // null: there is none
+  Service* api = nullptr;                    // the service of `port`
+  std::unique_ptr<http::Port> metrics_port;  // null: no separate metrics port
   std::optional<net::LoopThread> thread;
 };
 

@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t group_name_bytes_max = 128;
 constexpr std::uint64_t entries_of_a_new_group_max = 64;
 constexpr std::size_t undone_max = 1'000;
-// Of a restored log. So an index never overflows.
+// The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
 
 // For StartPeer, UndoPeer and DestroyPeer.

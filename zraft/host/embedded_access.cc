@@ -10,7 +10,7 @@
 
 namespace zraft::host {
 
-// Tasks run in their order. If the host has stopped, it destroys the promise.
+// Posts a last task and waits for it, because tasks run in order. A stopped host destroys the promise, ending the wait.
 EmbeddedAccess::~EmbeddedAccess() {
   std::promise<void> last;
   const std::future<void> is_last = last.get_future();

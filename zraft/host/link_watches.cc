@@ -93,7 +93,7 @@ void Host::LinkWatches::end_all() {
 
 void Host::LinkWatches::tell(const WatchTold& told) {
   const auto found = places_.find(told.watch.request);
-  if (found == places_.end()) return;  // it has ended, and the client knows
+  if (found == places_.end()) return;  // the watch has ended, and the client knows
   if (connection_.queued_bytes() > host_.options_.watch_queue_bytes_max) return cut_off();
   if (told.is_last) places_.erase(found);
   send_event(told);

@@ -187,7 +187,7 @@ void Host::MovedLink::send(node::FrameKind kind, Pieces body) {
   publish_queue();
 }
 
-// A link does not report that its queue has become shorter.
+// Polls the size of the queue, because a link does not report that its queue has become shorter.
 void Host::MovedLink::publish_queue() {
   const std::size_t bytes = queued_bytes();
   known_.load->queued_bytes = bytes;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a shard hears from other hosts: whether they live, and the messages for its members.
+// Handles what a shard receives from other hosts: their heartbeats, and the messages for its members.
 #include <algorithm>
 #include <tuple>
 #include <utility>

@@ -72,7 +72,7 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   const std::int64_t total = std::clamp<std::int64_t>(room.total, 0, room_max);
   const auto quota = static_cast<std::uint64_t>(
       std::max<std::int64_t>((recent + std::clamp(room.left, -recent, total - recent)) / (share + 1) * share, 1));
-  // An earlier leader may have known the member that is silent.
+  // While a member is silent, the quota never rises: an earlier leader may have known that member's room.
   return is_complete || *named == 0 ? quota : std::min(quota, *named);
 }
 

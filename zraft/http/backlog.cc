@@ -10,7 +10,7 @@ namespace zraft::http {
 namespace {
 
 constexpr std::size_t kept_bytes_max = std::size_t{64} << 10;    // sent bytes that may stay in memory
-constexpr std::size_t kept_capacity_max = std::size_t{4} << 10;  // of an empty backlog
+constexpr std::size_t kept_capacity_max = std::size_t{4} << 10;  // capacity that an empty backlog may keep
 
 }  // namespace
 

@@ -11,7 +11,7 @@ namespace zraft::http {
 namespace {
 
 constexpr std::size_t small_max = 256;                          // a smaller answer is not compressed
-constexpr std::size_t events_bytes_max = std::size_t{4} << 20;  // that the client has not read yet
+constexpr std::size_t events_bytes_max = std::size_t{4} << 20;  // limit for events that the client has not read
 
 void compress(HttpContent& content) {
   Bytes packed = gzip(content.body);
@@ -101,7 +101,7 @@ void Call::end_events() {
   detach();
 }
 
-// A comment shows whether the other side still reads.
+// Sends an SSE comment on an idle stream, to detect a client that has gone.
 void Call::check(Instant /*now*/) {
   if (end_events_ == nullptr) return;
   if (std::exchange(is_quiet_, true)) back_->write_part(":\n\n");

@@ -14,8 +14,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // each connection may always have so much
-constexpr std::size_t control_bytes_max = 64;  // a client that takes no more at once only exchanges pings
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // a backlog that each connection may have
+constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
 
 }  // namespace
 
@@ -61,7 +61,7 @@ std::size_t Connection::memory() const {
   return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
 }
 
-// The second half is for clients that keep up, so that a slow one does not delay them.
+// The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them.
 bool Connection::has_room() const {
   const std::size_t bytes_max = all_.application().limits().memory_bytes;
   return all_.unread_bytes() < (unread_bytes_ < small_backlog_bytes ? bytes_max : bytes_max / 2);
@@ -107,7 +107,7 @@ bool Connection::end_input() {
 }
 
 std::optional<Duration> Connection::silence() const {
-  if (is_spare_) return std::nullopt;  // it has no place that another one could take
+  if (is_spare_) return std::nullopt;  // closing a spare connection would free no slot
   return protocol_ == nullptr || is_finished_ ? std::optional(waited_) : protocol_->silence();
 }
 

@@ -11,7 +11,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr Duration time_to_leave = Duration::milliseconds(50);  // until requests that are on their way have arrived
+constexpr Duration time_to_leave = Duration::milliseconds(50);  // lets requests in transit arrive
 constexpr Duration look_pause = Duration::milliseconds(5);
 constexpr std::size_t spares_max = 256;
 constexpr std::size_t last_spares_max = 4;  // they take descriptors that are kept for the log and for other nodes

@@ -11,7 +11,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t line_bytes_max = 256;  // of the size of a chunk, and of its extensions
+constexpr std::size_t line_bytes_max = 256;  // limit for a chunk's size line, with its extensions
 
 std::unexpected<HttpProblem> refuse(int status, std::string text) {
   return std::unexpected(HttpProblem{.status = status, .text = std::move(text)});

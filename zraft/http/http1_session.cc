@@ -13,7 +13,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t waiting_share = 8;  // of Limits::memory_bytes, for the requests that wait on one connection
+constexpr std::size_t waiting_share = 8;  // pipelined requests of a connection may use 1/8 of Limits::memory_bytes
 constexpr std::size_t output_max = std::size_t{1} << 20;  // above it, further requests wait
 
 }  // namespace
@@ -99,7 +99,7 @@ void Http1Session::take_waiting() {
 }
 
 void Http1Session::end_request() {
-  if (is_head_ && has_parts_) exchange_->detach();  // it would go on writing
+  if (is_head_ && has_parts_) exchange_->detach();  // the exchange would go on writing
   exchange_ = nullptr;
   has_parts_ = false;
   body_size_ = 0;

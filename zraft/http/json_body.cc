@@ -22,7 +22,7 @@ constexpr std::size_t values_max = 2'000'000;    // each takes up to 100 bytes o
 constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
 constexpr std::size_t cause_max = 200;           // characters of the library's text in an error
 
-// The parser calls it for each part of the text, until it returns false.
+// The SAX parser calls this handler for each token, until the handler returns false.
 class ShapeCheck final : public nlohmann::json_sax<Json> {
  public:
   explicit ShapeCheck(std::string_view text) : text_(text) {}
@@ -78,7 +78,7 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
   }
 
   std::string_view text_;
-  std::vector<std::set<std::string>> levels_;  // around the present place, each with the names of its fields
+  std::vector<std::set<std::string>> levels_;  // the open objects and lists, each with its field names
   std::size_t values_ = 0;
   Result<> result_;
 };

@@ -12,7 +12,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr Duration accept_pause = Duration::milliseconds(100);  // without free descriptors
+constexpr Duration accept_pause = Duration::milliseconds(100);  // retry delay when descriptors run out
 
 }  // namespace
 

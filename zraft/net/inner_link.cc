@@ -20,10 +20,10 @@ struct InnerLink::Channel {
   InnerLink* reader = nullptr;  // used on its loop only
 
   std::mutex mutex;            // guards the members below
-  node::Loop* loop = nullptr;  // of the reader; null: there is none yet, it is suspended, or it has left
-  bool is_left = false;        // by the reader
+  node::Loop* loop = nullptr;  // the reader's loop; null: not set yet, suspended, or the reader has left
+  bool is_left = false;        // the reader has left
   std::vector<Frame> frames;
-  std::size_t bytes = 0;  // of the frames
+  std::size_t bytes = 0;  // total size of `frames`
   bool is_woken = false;  // a task that delivers the frames is waiting
   bool has_opened = false;
   bool has_ended = false;  // the writer has left

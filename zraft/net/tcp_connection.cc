@@ -102,7 +102,7 @@ TcpConnection::Detached::~Detached() {
   if (socket >= 0) ::close(socket);
 }
 
-// Another object continues, because tasks of this loop may still refer to this one.
+// A new object takes over the socket, because tasks of this loop may still refer to this object.
 void TcpConnection::detach(Detached& to) {
   shared_->loop.forget(socket_);
   to.socket = std::exchange(socket_, -1);
@@ -180,7 +180,7 @@ void TcpConnection::read_together(TcpConnections& shared) {
     const std::span<const int> sizes = shared.calls.run();
     for (std::size_t at = 0; at < connections.size(); ++at) {
       TcpConnection& one = *connections[at];
-      if (!one.is_open()) continue;  // closed by a callback of another one
+      if (!one.is_open()) continue;  // closed by a callback of another connection
       if (one.on_received(sizes[at], part(at)) == Next::read_more) static_cast<void>(one.read());
     }
   }

@@ -15,7 +15,7 @@ namespace {
 // The memory that an entry and a change need when they are reported, besides their bytes. More than in a block.
 constexpr std::size_t entry_overhead = 48;
 constexpr std::size_t change_overhead = 64;
-constexpr std::size_t packed_max = std::size_t{1} << 10;  // an entry
+constexpr std::size_t packed_max = std::size_t{1} << 10;  // the largest entry that is packed
 constexpr std::size_t block_max = std::size_t{8} << 10;
 constexpr std::size_t blocks_min = 32;  // in a full history, so that little is forgotten at once
 
@@ -54,7 +54,7 @@ void ChangeHistory::count(std::size_t size) {
   }
 }
 
-// Only a block after a full one gets its memory at once, because there may be many groups with few changes.
+// Reserves a block's memory only if the previous block is full, because there may be many groups with few changes.
 void ChangeHistory::pack(raft::Index index, const std::vector<node::Change>& changes, std::size_t size) {
   const std::size_t block_size = std::min(block_max, bytes_max_ / blocks_min);
   if (blocks_.empty() || blocks_.back().large != nullptr) {

@@ -54,7 +54,7 @@ constexpr auto algorithms = std::to_array<Algorithm>({
 const unsigned char* unsigned_bytes(BytesView bytes) { return reinterpret_cast<const unsigned char*>(bytes.data()); }
 unsigned char* writable_bytes(Bytes& bytes) { return reinterpret_cast<unsigned char*>(bytes.data()); }
 
-// Without it, OpenSSL would ask on the terminal for the passphrase of an encrypted key.
+// Without this callback, OpenSSL would ask on the terminal for the passphrase of an encrypted key.
 int no_passphrase(char* /*buffer*/, int /*size*/, int /*is_writing*/, void* /*user*/) { return -1; }
 
 template <class Read>
@@ -95,7 +95,7 @@ nlohmann::json json_in(std::string_view part) {
   return nlohmann::json::parse(decode_base64(std::string(part)).value_or(""), nullptr, /*allow_exceptions=*/false);
 }
 
-// Returns false if the claim is there, but no number.
+// Returns false if the claim is present but is not a number.
 bool read_time(const nlohmann::json& claims, const char* name, std::int64_t& seconds) {
   constexpr double seconds_max = 1e15;
   const auto claim = claims.find(name);
@@ -123,7 +123,7 @@ struct Jwt::Key {
     return is_set ? std::move(made) : nullptr;
   }
 
-  // Empty: it has failed.
+  // Returns the signature, or empty bytes if OpenSSL fails.
   [[nodiscard]] Bytes signature_of(BytesView text) const {
     const DigestContext signer = context(EVP_DigestSignInit_ex, RSA_PSS_SALTLEN_DIGEST);
     std::size_t size = static_cast<std::size_t>(std::max(EVP_PKEY_get_size(key.get()), EVP_MAX_MD_SIZE));

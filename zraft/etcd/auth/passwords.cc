@@ -17,7 +17,7 @@ namespace {
 constexpr BytesView label_of_go = "$2a$";
 constexpr const char* label_of_libxcrypt = "$2b$";
 
-// `setting`: the cost and the salt, or a whole hash, without its label. So is the result.
+// `setting`: the cost and the salt, or a whole hash. Neither `setting` nor the result has the label.
 std::optional<Bytes> bcrypt(BytesView password, BytesView setting) {
   // libxcrypt would ignore the rest of such a password.
   if (password.find('\0') != BytesView::npos) return std::nullopt;

@@ -16,14 +16,14 @@ namespace {
 
 constexpr const char* forming_role = "forming";
 constexpr const char* founding_role = "founding";
-constexpr raft::Position first_entries{{1}, {2}};  // of a group without data: its members and its version
-constexpr raft::Term restored_term{1};             // of a directory that etcdutl has made
+constexpr raft::Position first_entries{{1}, {2}};  // a group without data starts with its members and its version
+constexpr raft::Term restored_term{1};             // the term of a directory that etcdutl has made
 
 using Rows = std::vector<net::PeerStatus>;
 
 bool is_candidate(const net::PeerStatus& row) { return row.role == forming_role || row.role == founding_role; }
 
-// A name may stand for any address.
+// True if the URLs may name the same socket. A host name may resolve to any address.
 bool may_be_same(const std::string& url, const std::string& other) {
   const auto one = net::parse_address(address_of_url(url).value_or(""));
   const auto two = net::parse_address(address_of_url(other).value_or(""));
@@ -133,7 +133,7 @@ Step found(const Candidacy& own, const Rows& candidates, bool is_complete) {
   return Found{.membership = std::move(membership), .is_complete = is_complete};
 }
 
-// `candidates`: of the same cluster.
+// Decides which node founds the group. `candidates`: the other candidates of the same cluster.
 Step elect(const Candidacy& own, const Rows& candidates) {
   const auto rank = [](raft::Position last, std::uint64_t id) { return std::tuple(last, ~id); };
   std::size_t voters = 0;
@@ -206,7 +206,7 @@ Step next_step(const Candidacy& own, const Rows& others) {
   Rows members;
   Rows candidates;
   std::string strangers;
-  bool is_expected = false;  // by another cluster
+  bool is_expected = false;  // another cluster lists this node as a member
   for (const net::PeerStatus& row : others) {
     if (is_own_group(own, row)) {
       members.push_back(row);
@@ -222,7 +222,7 @@ Step next_step(const Candidacy& own, const Rows& others) {
   if (!members.empty()) return join(own, members);
   if (own.joins_only) return Wait{"the initial state is existing, but no node of the initial cluster has a member"};
   Step step = elect(own, candidates);
-  // Several nodes that agree on other settings are meant to begin again. One alone has rather lost its data.
+  // Several nodes with the same new settings probably mean a fresh start. A single node has more likely lost its data.
   if (is_expected && own.members.size() == 1) step = Wait{"another cluster has a member at this address"};
   if (is_expected) strangers += ". To join that cluster, start with --initial-cluster-state existing";
   if (auto* wait = std::get_if<Wait>(&step)) wait->why += strangers;

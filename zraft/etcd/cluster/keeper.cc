@@ -188,13 +188,13 @@ void ClusterKeeper::start(net::StartPeer peer) {
 // --- with a member ---
 
 void ClusterKeeper::keep(const net::PeerStatus& member) {
-  if (member.membership.members.empty()) return look_later(forming_pause);  // it loads, or is damaged
+  if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
   if (member.leader.empty()) return look_for_rivals(member);
   if (member.role == "leader" && configured_ != member.term) return configure_store(member);
   if (is_ready_) return loop_.now() - compared_at_ < reminder_pause ? look_later(keeping_pause) : compare(member);
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
-    // The list of members in a group of an earlier version does without.
+    // A group of an earlier version cannot store the introduction, so the member continues without it.
     is_introduced_ = changed || changed.error().code == Status::Code::unimplemented;
     if (!is_introduced_) return take(Wait{"the others do not know of this member yet: " + changed.error().text});
     look_later({});
@@ -217,7 +217,7 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
   });
 }
 
-// If another group of the same cluster has a leader, this one never gets its first.
+// If another group of the same cluster has a leader, this member's group will never elect its first leader.
 void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
   ask_all(addresses_around(member, {}), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
     const auto rival = rival_of(member, rows);

@@ -14,7 +14,7 @@ namespace {
 
 // A contact counts after this time. etcd takes five seconds; a connection to a node may be tried only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
-constexpr std::uint64_t missing_share = 10;  // a learner may lack this part of the log when it is promoted
+constexpr std::uint64_t missing_share = 10;  // a learner may lack a tenth of the log when it is promoted
 
 // The voters, as clients of etcd see them.
 struct Voters {

@@ -12,13 +12,13 @@
 namespace zraft::etcd::bolt {
 namespace {
 
-constexpr std::size_t summed_bytes = 56;  // of a head page
+constexpr std::size_t summed_bytes = 56;  // the bytes of a head page that its checksum covers
 constexpr std::size_t head_page_bytes = head_size + summed_bytes + 8;
 constexpr std::uint64_t page_size_min = 128;
 constexpr std::uint64_t page_size_max = std::uint64_t{1} << 20;
 constexpr int depth_max = 32;
 
-// Nothing: there is no intact head page at this offset.
+// Returns nothing if there is no intact head page at this offset.
 Result<std::optional<Reader::Head>> head_at(const Input& file, std::uint64_t offset) {
   if (file.size < offset + head_page_bytes) return std::nullopt;
   const Result<Bytes> page = file.read(offset, head_page_bytes);
@@ -101,7 +101,7 @@ class Walk {
   }
 
   Result<> leaf_items(std::uint64_t number, BytesView bytes, std::size_t count) {
-    std::uint64_t end = head_size * (count + 1);  // of the item before; items do not overlap
+    std::uint64_t end = head_size * (count + 1);  // the end of the previous item; items do not overlap
     for (std::size_t at = head_size; at <= head_size * count; at += head_size) {
       Decoder in(bytes.substr(at, head_size));
       in.raw(4);

@@ -39,7 +39,7 @@ std::string wal_folder(const DataDirectory& directory) {
   return directory.wal.empty() ? directory.member + "/wal" : directory.wal;
 }
 
-// Adds what leads on.
+// Adds recovery instructions to an error about a damaged or missing file.
 std::unexpected<Error> refusal_of_directory(const Error& error) {
   if (error.code != Code::corrupt && error.code != Code::not_found) return std::unexpected(error);
   return fail(Code::corrupt,
@@ -53,7 +53,7 @@ std::unexpected<Error> refusal_of_directory(const Error& error) {
 // The files of a directory, checked and ready for a replay.
 class MemberFiles {
  public:
-  // `on_read` hears of each read of a file. Its error ends the work.
+  // `on_read` is called for each read of a file. An error from `on_read` ends the work.
   using OnRead = std::function<Result<>(const Input& file, std::size_t bytes)>;
   MemberFiles(const DataDirectory& directory, OnRead on_read) : directory_(directory), on_read_(std::move(on_read)) {}
 
@@ -162,7 +162,7 @@ Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directo
   return text + " wal " + segments->back() + " " + std::to_string(checksum);
 }
 
-// The terms of the group go on from there, because clients take a lower term for that of a stale member.
+// The group's terms continue from etcd's last term, because clients take a lower term as a sign of a stale member.
 raft::Term last_term_of(const WalReader& wal) { return std::max(wal.last().term, raft::Term{1}); }
 
 Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSink& log) {
@@ -188,7 +188,7 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .store_bytes = *bytes};
 }
 
-// `term` becomes that of the last entry.
+// Sets `term` to the term of the last entry.
 Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::Term& term,
                                          const MemberFiles::OnRead& on_read) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();

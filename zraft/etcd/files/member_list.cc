@@ -63,7 +63,7 @@ Member member_in(const Document& from) {
   return member;
 }
 
-// 0: invalid.
+// Returns 0 for an invalid id.
 std::uint64_t id_in(BytesView hexadecimal) {
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(hexadecimal.data(), hexadecimal.data() + hexadecimal.size(), id, 16);
@@ -93,7 +93,7 @@ Result<MemberList> MemberList::of_snap_file(const Input& file) {
     Member member = member_in(value_below(node, "raftAttributes"));
     member.id = id_in(id);
     take_attributes(member, value_below(node, "attributes"));
-    // An update of its URLs takes this mark from a learner in the v2 store, but gives it no vote.
+    // Updating a learner's URLs clears its learner flag in the v2 store, although the member stays a learner.
     const auto& learners = snap.metadata().configuration().learners();
     member.is_learner = member.is_learner || std::ranges::find(learners, member.id) != learners.end();
     if (member.id == 0) return damaged(file.name, "a member has no id");

@@ -36,7 +36,7 @@ struct FrameSize {
 
 bool is_zero(BytesView bytes) { return bytes.find_first_not_of('\0') == BytesView::npos; }
 
-// Whether the disk has missed a sector of these bytes.
+// True if a sector of these bytes is all zeros, which indicates a torn write.
 bool has_empty_sector(BytesView bytes, std::uint64_t offset) {
   for (std::size_t size = sector_bytes - offset % sector_bytes; !bytes.empty(); size = sector_bytes) {
     if (is_zero(bytes.substr(0, size))) return true;
@@ -103,7 +103,7 @@ class SegmentScan {
     return {};
   }
 
-  // Shorter at the end of the file. Valid until the next call.
+  // Returns `length` bytes, or fewer at the end of the file. The view is valid until the next call.
   Result<BytesView> view(std::uint64_t offset, std::uint64_t length) {
     length = std::min(length, file_.size - offset);
     if (offset < window_begin_ || offset + length > window_begin_ + window_.size()) {

@@ -346,7 +346,7 @@ void GroupClient::ask_member(Bytes&& query, net::Consistency consistency, Instan
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
   client_.ask(options_.own_address, std::move(request), deadline_of_member(deadline),
               [this, least = told_, then = std::move(then)](const net::Reply& reply) mutable {
-                // An error of the state machine has data too. Every member would give it.
+                // An error of the state machine has Data too, and counts as an answer: every member would agree.
                 if (!std::holds_alternative<net::Data>(reply.body)) return then(std::nullopt);
                 Answer answer = take_answer(reply);
                 const kv::Revision revision = answer ? revision_of(*answer) : 0;

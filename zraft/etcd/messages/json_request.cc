@@ -45,13 +45,13 @@ std::optional<Integer> plain_integer(std::string_view digits) {
   return error == std::errc{} && end == digits.data() + digits.size() ? std::optional(number) : std::nullopt;
 }
 
-// A number of JSON. It never becomes a double, which would change the id of a lease.
+// Parses a JSON number as an integer. A conversion through double could change the id of a lease.
 template <class Integer>
 std::optional<Integer> whole_number(std::string_view text) {
   const bool is_negative = take_one_of(text, "-");
   std::string digits(take_digits(text));
   if (digits.empty() || (digits.size() > 1 && digits.front() == '0')) return std::nullopt;
-  std::int64_t zeros = 0;  // that follow the digits
+  std::int64_t zeros = 0;  // the power of ten by which `digits` is multiplied
   if (take_one_of(text, ".")) {
     const std::string_view fraction = take_digits(text);
     if (fraction.empty()) return std::nullopt;
@@ -106,7 +106,7 @@ class RequestReader final : public nlohmann::json_sax<nlohmann::json> {
   enum class Kind { yes, no, number, string };
   struct Open {
     ProtoMessage* message = nullptr;
-    const ProtoField* field = nullptr;  // whose value is next; null: an unknown one
+    const ProtoField* field = nullptr;  // the field of the next value; null: an unknown field
     bool is_in_list = false;
     std::vector<const ProtoField*> seen = {};
   };
@@ -247,7 +247,7 @@ bool RequestReader::end_array() {
 Result<> parse_json(std::string_view text, google::protobuf::Message& message) {
   message.Clear();
   if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return {};
-  // The parser would take it for the end.
+  // The parser would take a zero byte for the end of the text.
   if (text.contains('\0')) return fail(Code::bad_request, "invalid JSON: it contains a zero byte");
   RequestReader reader(message);
   if (nlohmann::json::sax_parse(text, &reader)) return {};

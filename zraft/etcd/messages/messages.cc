@@ -98,7 +98,7 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
   });
 }
 
-// A key never has fewer than no writes.
+// A comparison that never holds, because the number of writes is never negative.
 const kv::Comparison never{.keys = {.key = "any"}, .is = kv::Comparison::Is::less, .number = 0};
 
 bool has_effect(const pb::Compare& compare) {
