@@ -74,7 +74,7 @@ void fit_into_memory(host::Options& options, std::uint64_t memory) {
   const std::uint64_t least = std::uint64_t{options.command_bytes_max} * 4;
   lower(options.uncommitted_bytes_max, usual.uncommitted_bytes_max, std::max(least, memory / uncommitted_share));
   lower(options.snapshots.bytes, usual.snapshots.bytes, std::max(least, memory / snapshot_interval_share));
-  // Without a rule for its size, only the operator knows how long the log gets.
+  // If the log's size triggers no snapshots, only the operator knows how long the log gets, so its limit stays.
   if (options.snapshots.bytes == 0) return;
   const std::uint64_t needed =
       2 * (options.snapshots.bytes + options.uncommitted_bytes_max + options.log_bytes_retained);

@@ -173,7 +173,7 @@ void FrontEnd::write_and_give_up() {
     if (!*has_ended) ++counts_["writes given up"];
     caller->end_call();
     life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
-      // Timers that were due during a pause run together, so the tasks that they post get one more turn.
+      // Waits again: timers due during a pause fire together, before the tasks that they post have run.
       life_->loop.wake_at(life_->loop.now() + time_to_end_write, [this, has_ended, value] {
         if (!*has_ended) broken_.push_back("I63: the write " + value + " goes on after its caller has left");
       });

@@ -29,7 +29,7 @@ void add_bound(const std::vector<net::Url>& urls, std::vector<std::string>& list
   for (const net::Url& url : urls) list.push_back(net::to_text(as_bound(url)));
 }
 
-// A member that listens on 0.0.0.0 and advertises the default tells the address of its machine instead.
+// A member that listens on 0.0.0.0 and has the default advertised URL advertises its machine's address instead.
 std::vector<std::string> advertised(const Translator& to, std::string_view flag, std::string_view listen_flag) {
   const std::string given = to.given().text(flag);
   const net::Address listens = address_of(to.urls(listen_flag).front());

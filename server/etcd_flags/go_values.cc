@@ -40,7 +40,7 @@ std::optional<bool> parse_boolean(std::string_view text) {
   return std::nullopt;
 }
 
-// A number above the largest one counts as that: the flags without a sign allow it, and it always means "no limit".
+// Clamps a number above INT64_MAX: unsigned flags allow such numbers, and they always mean "no limit".
 std::optional<std::int64_t> parse_integer(std::string_view text) {
   const bool is_negative = take_sign(text);
   const int base = take_base(text);

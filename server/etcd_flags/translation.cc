@@ -33,7 +33,7 @@ void translate_directories(Translator& to) {
   if (name.empty()) return to.refuse("--name is empty; give the member a name");
   const std::string root = given.text("data-dir").empty() ? name + ".etcd" : given.text("data-dir");
   const std::string data = root + "/member/zraft";
-  const std::string owner = owner_of(data);  // etcd lets an operator change the name
+  const std::string owner = owner_of(data);  // the node keeps this name even if --name changes
   to.set("name", owner.empty() ? node_name_of(name) : owner);
   to.set("member_name", name);
   to.set("data", data);
@@ -115,7 +115,7 @@ void translate_limits(Translator& to) {
   set_within(to, "warning-unary-request-duration", "slow_request", {1, hour_ms});
   to.copy("enable-grpc-gateway", "etcd_json");
   const std::int64_t streams = to.given().number("max-concurrent-streams");
-  if (streams == 0 || streams > calls_max) return;  // the default of etcd is the largest number
+  if (streams == 0 || streams > calls_max) return;  // such values, including etcd's default, mean no limit
   const auto usual = static_cast<std::int64_t>(etcd::PortLimits().calls_per_connection);
   to.set("etcd_streams_max", std::to_string(streams));
   to.set("etcd_calls_max", std::to_string(std::max(streams, usual)));

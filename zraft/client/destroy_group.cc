@@ -85,7 +85,7 @@ void destroy_group(node::Loop& loop, AsyncClient& client, std::string group, std
   std::vector<std::string> hosts = client.hosts();
   if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // no other member may know it
   auto destroying = std::make_shared<Destroying>(client, group, std::move(at), deadline, std::move(done));
-  // A node that does not answer must leave time for the others.
+  // Gathering gets half of the time, so that a silent node leaves time for the requests to the others.
   const Instant patience = loop.now() + (deadline - loop.now()) / 2;
   gather_status(loop, client, std::move(hosts), std::move(group), patience,
                 [destroying](const Rows& rows) { destroying->take(rows); });

@@ -30,7 +30,7 @@ void Host::LinkWatches::reach(Host& host, std::size_t from, std::uint64_t link, 
   });
 }
 
-// A task for each event would make a write with many watches a tenth slower.
+// Delivers directly where possible: a task for each event would slow a write with many watches by a tenth.
 void Host::LinkWatches::deliver(Host& host, std::size_t from, const WatchTold& told) {
   if (LinkWatches* const here = find(host, from, told.watch.link)) return here->tell(told);
   reach(host, from, told.watch.link, [told](LinkWatches* watches) {

@@ -201,9 +201,9 @@ void Shard::free_log(directories::PeerKey key, raft::Index to) {
 
 // --- after a failure ---
 
-// A member whose state machine has failed while it ran, for example because the disk of its database was full. Its log
-// still works. So the member is closed, and starts again when the failure has passed, as after a restart of the
-// process. Each step is posted, because the member itself makes these calls.
+// Called when a member's state machine fails, for example because the disk of its database is full. The log still
+// works. So the member is closed, and starts again when the failure has passed, as after a restart of the process. Each
+// step is posted, because the member itself makes these calls.
 void Shard::start_again_later(directories::PeerKey key, const Error& why) {
   if (!Quarantine::may_pass(why.code)) return;
   seams_.loop.post([this, key, why, life = lifetime_.watch()] {

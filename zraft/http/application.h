@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The border between a port for HTTP (port.h) and what answers its requests: the admin port (http_server.h), and the
-// API of etcd (etcd/service.h). Everything runs on one event loop.
+// API of etcd (etcd/transport/service.h). Everything runs on one event loop.
 #pragma once
 
 #include <cstddef>

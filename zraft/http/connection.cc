@@ -92,8 +92,8 @@ bool Connection::fill() {
   return true;
 }
 
-// Closing the socket at the end could destroy the answer on its way: the kernel of the client drops it if more of the
-// request arrives here.
+// Closes only the sending side. After a full close, more request bytes would cause a reset, and the client's kernel
+// could drop the answer.
 void Connection::on_all_sent() {
   if (protocol_ == nullptr || !protocol_->is_over() || std::exchange(is_finished_, true)) return;
   waited_ = {};

@@ -55,7 +55,7 @@ void GroupRequests::check_store(Then<Result<>> then) {
   });
 }
 
-// A client that has only closed its side of the connection looks the same, so the first attempts get some time.
+// Cancels only after a delay, because a half-closed client that awaits its answer looks like a client that has gone.
 void GroupRequests::cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel) {
   if (caller.expired()) return;
   loop_.wake_at(loop_.now() + left_check_interval,

@@ -150,7 +150,7 @@ Http1Reader::Taken Http1Reader::parse_request_line(std::string_view line) {
   return parse_target(line.substr(first + 1, last - first - 1));
 }
 
-// RFC 9112, 3.2: a path, a whole URL, whose host replaces the header Host, or an asterisk.
+// RFC 9112, 3.2: the target is a path, an asterisk, or a whole URL. The host of a URL replaces the header Host.
 Http1Reader::Taken Http1Reader::parse_target(std::string_view target) {
   const std::string_view scheme = target.substr(0, target.find("://"));
   const bool is_url = scheme.size() < target.size() && (is_same(scheme, "http") || is_same(scheme, "https"));

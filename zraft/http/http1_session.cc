@@ -61,7 +61,7 @@ bool Http1Session::receive(BytesView input) {
 // Takes requests until one is being answered.
 void Http1Session::take(BytesView& input) {
   while (!input.empty() && exchange_ == nullptr && !is_last_ && output_.size() < output_max) {
-    if (reader_.is_between_requests()) waited_ = {};  // not for each byte: a request has a time to arrive
+    if (reader_.is_between_requests()) waited_ = {};  // not reset for each byte: the timeout is per request
     const auto taken = reader_.take(input);
     is_head_ = reader_.request().method == "HEAD";
     if (!taken) {
@@ -87,7 +87,7 @@ void Http1Session::take(BytesView& input) {
   }
 }
 
-// The rest moves to the front only when most is taken, so many small requests need little copying.
+// Compacts `waiting_` only when most of it is consumed, so many small requests need little copying.
 void Http1Session::take_waiting() {
   BytesView input = BytesView(waiting_).substr(taken_);
   take(input);

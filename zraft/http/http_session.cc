@@ -58,8 +58,8 @@ void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then
   });
 }
 
-// The group refuses a number as bad_request if another node has acknowledged a later one. Its clock is then ahead of
-// the clock here.
+// The group refuses a number as bad_request if another node has acknowledged a later number. That node's clock is then
+// ahead of this node's clock.
 void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);

@@ -16,8 +16,8 @@ namespace {
 
 using client::Json;
 
-constexpr std::size_t depth_max = 16;            // the library copies a value with one call for each level
-constexpr std::size_t fields_max = 64;           // of an object; the library compares each name with all before it
+constexpr std::size_t depth_max = 16;            // nesting limit; the library copies values recursively
+constexpr std::size_t fields_max = 64;           // per object; the library's name lookup is linear
 constexpr std::size_t values_max = 2'000'000;    // each takes up to 100 bytes of memory, besides its text
 constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
 constexpr std::size_t cause_max = 200;           // characters of the library's text in an error

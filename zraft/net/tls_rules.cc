@@ -15,7 +15,7 @@ namespace {
 
 constexpr unsigned host_flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
-// Returns the list for OpenSSL. Ciphers that it has dropped are left out, and those of TLS 1.3 are always on.
+// Returns the cipher list for OpenSSL, without ciphers that OpenSSL has dropped. The ciphers of TLS 1.3 are always on.
 Result<std::string> cipher_list_of(const std::vector<std::string>& ciphers) {
   std::string list;
   for (const std::string& cipher : ciphers) {

@@ -28,7 +28,7 @@ constexpr Duration transfer_time = Duration::seconds(10);
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
 
-constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // as in etcd; JSON would leave out 0
+constexpr std::uint32_t hash_of_no_keys = 1'084'519'789;  // etcd's value; JSON would omit a hash of 0
 const kv::KeyRange hashed_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 
 // Returns the store's alarms and this member's own alarm. Only this node lists the latter; other members carry on.

@@ -188,7 +188,7 @@ Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::strin
                    .joins_only = settings.initial_state == ClusterSettings::State::existing};
 }
 
-// The membership is empty, so nobody takes a candidate for a member.
+// The status has an empty membership, so that nobody mistakes a candidate for a member.
 net::PeerStatus status_of(const Candidacy& own, const std::string& group, bool is_founding) {
   net::PeerStatus status;
   status.group = group;
@@ -229,7 +229,7 @@ Step next_step(const Candidacy& own, const Rows& others) {
   return step;
 }
 
-// Two nodes have founded at the same time, or the member was waiting for a group that --force-new-cluster has ended.
+// A rival exists if two nodes founded at the same time, or if --force-new-cluster ended the group that `member` awaits.
 bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival, const Rows& others) {
   const auto is_in_use = [&member](const net::PeerStatus& row) {
     return row.group_id == member.group_id && has_seen_election(row);

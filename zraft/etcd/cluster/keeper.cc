@@ -201,7 +201,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   });
 }
 
-// The others may have been cut off while this node, or one of them, began the cluster again.
+// Looks for a second cluster with this id: some nodes may have been partitioned while another node began again.
 void ClusterKeeper::compare(const net::PeerStatus& member) {
   compared_at_ = loop_.now();
   options_.announce(std::nullopt, [this, member](const Callers& callers) {

@@ -12,7 +12,7 @@
 namespace zraft::etcd {
 namespace {
 
-// A contact counts after this time. etcd takes five seconds; a connection to a node may be tried only once a second.
+// A contact counts once it has lasted this long. etcd uses five seconds, but our nodes may redial only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
 constexpr std::uint64_t missing_share = 10;  // a learner may lack a tenth of the log when it is promoted
 

@@ -133,10 +133,10 @@ Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_
     out.u32(page_size);
     out.u32(0);  // flags
     out.u64(list_of_buckets);
-    out.u64(0);  // the last number that the list has given out
+    out.u64(0);  // the sequence counter of the list of buckets
     out.u64(free_pages);
     out.u64(pages);
-    out.u64(copy);  // the last transaction: the copy with the greater one counts
+    out.u64(copy);  // the transaction id: the head with the higher id counts
     out.u64(checksum_of(numbers));
     Encoder page(all);
     append_head(page, copy, Kind::head, 0, 1);
@@ -151,8 +151,8 @@ Bytes head_pages(const std::map<std::string, std::uint64_t>& roots, std::uint64_
     Bytes place;
     Encoder to(place);
     to.u64(root);
-    to.u64(0);                                            // the last number that the bucket has given out
-    if (root == 0) append_head(to, 0, Kind::leaf, 0, 1);  // an empty bucket is a part of the list
+    to.u64(0);                                            // the bucket's sequence counter
+    if (root == 0) append_head(to, 0, Kind::leaf, 0, 1);  // an empty bucket is stored inline in the list
     buckets.push_back({.key = name, .value = std::move(place)});
   }
   all += leaf(list_of_buckets, buckets, is_bucket);

@@ -37,7 +37,7 @@ std::optional<kv::RevisionCommand> command_in(const etcdfiles::Request& request)
   return kv::GrantLease{.lease = grant.id(), .seconds = grant.ttl()};
 }
 
-// etcd looks into both branches, but not into inner transactions.
+// True if the alarm NOSPACE refuses the request. Like etcd, this checks both branches, but no nested transactions.
 bool needs_space(const etcdfiles::Request& request) {
   const auto has_put = [](const auto& branch) { return std::ranges::any_of(branch, &pb::RequestOp::has_request_put); };
   return request.has_put() || request.has_lease_grant() || has_put(request.txn().success()) ||

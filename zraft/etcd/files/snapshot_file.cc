@@ -14,7 +14,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::uint64_t hash_bytes = 32;
-constexpr std::uint64_t database_unit_bytes = 512;  // the size of a database is a multiple of it
+constexpr std::uint64_t database_unit_bytes = 512;  // a database's size is a multiple of this unit
 constexpr std::uint64_t hashed_at_once = std::uint64_t{1} << 20;
 
 // Returns the database in the file.

@@ -16,7 +16,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr std::size_t converted_bytes_max = std::size_t{64} << 10;  // at once, unless one field is larger
+constexpr std::size_t converted_bytes_max = std::size_t{64} << 10;  // per conversion, unless one field is larger
 constexpr std::size_t field_head_bytes_max = 20;
 
 struct WireField {
