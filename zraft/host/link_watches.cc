@@ -30,7 +30,7 @@ void Host::LinkWatches::reach(Host& host, std::size_t from, std::uint64_t link, 
   });
 }
 
-// A task for each event would make a write with many watches a tenth slower.
+// Delivers directly where possible: a task for each event would slow a write with many watches by a tenth.
 void Host::LinkWatches::deliver(Host& host, std::size_t from, const WatchTold& told) {
   if (LinkWatches* const here = find(host, from, told.watch.link)) return here->tell(told);
   reach(host, from, told.watch.link, [told](LinkWatches* watches) {
@@ -93,7 +93,7 @@ void Host::LinkWatches::end_all() {
 
 void Host::LinkWatches::tell(const WatchTold& told) {
   const auto found = places_.find(told.watch.request);
-  if (found == places_.end()) return;  // it has ended, and the client knows
+  if (found == places_.end()) return;  // the watch has ended, and the client knows
   if (connection_.queued_bytes() > host_.options_.watch_queue_bytes_max) return cut_off();
   if (told.is_last) places_.erase(found);
   send_event(told);
