@@ -88,8 +88,8 @@ struct SessionRecord {
 // the same name should have the same data, at all members and at all times.
 constexpr BytesView snapshot_part_prefix = "zraft.part-";
 struct SnapshotPart {
-  std::string name;
-  std::uint64_t size = 0;
+  std::string name;        // begins with snapshot_part_prefix
+  std::uint64_t size = 0;  // in bytes
 };
 
 // The files of a snapshot that is being written. Used by one thread, off the loop. A file name has 1 to 64 of the
