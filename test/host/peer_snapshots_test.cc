@@ -45,6 +45,7 @@ class KeptSnapshots : public ::testing::Test {
   void run(Duration length) { world_.run_until(world_.now() + length); }
   std::vector<std::string> on_disk() { return files_.list("kept").value_or(std::vector<std::string>{}); }
 
+  std::string told_;
   sim::World world_{1};
   sim::Fabric fabric_{world_, {}};
   sim::HostId id_ = world_.add_host("h");
@@ -60,7 +61,7 @@ class KeptSnapshots : public ::testing::Test {
       {.group = {7}, .self = {1}, .backend = "test", .directory = "kept"},
       {},
       Random(1),
-      [](LogLevel, std::string_view) {}};
+      [this](LogLevel, std::string_view line) { told_ += line; }};
 };
 
 // The receiver may return for the rest, perhaps over another link.
@@ -141,7 +142,7 @@ class SnapshotsWithParts : public KeptSnapshots {
         if (writer.share(part(number))) continue;
         ++written_;
         if (auto begun = writer.begin(part(number)); !begun) return begun;
-        if (auto added = writer.append(Bytes(1 << 20, 'p')); !added) return added;
+        if (auto added = writer.append(Bytes(part_bytes_, 'p')); !added) return added;
       }
       return {};
     };
@@ -153,6 +154,7 @@ class SnapshotsWithParts : public KeptSnapshots {
     return written_;
   }
 
+  std::size_t part_bytes_ = 1 << 20;
   int written_ = 0;
 };
 
@@ -168,6 +170,18 @@ TEST_F(SnapshotsWithParts, ShareNothingAfterDamageWasFound) {
   EXPECT_EQ(parts_written(30), part_count);
   EXPECT_EQ(parts_written(40), 0);
   EXPECT_EQ(lost, 1);
+}
+
+TEST_F(SnapshotsWithParts, VerifyAllPartsOnRequestAndReportDamage) {
+  part_bytes_ = 4 << 20;  // more in all than a snapshot verifies by itself
+  parts_written(10);
+  run(Duration::seconds(10));
+  for (int number = 0; number < part_count; ++number) disk_.flip("kept/snap-10-1/" + part(number), 3, 1);
+  snapshots_.doubt_all_parts();
+  parts_written(20);
+  run(Duration::seconds(10));
+  EXPECT_EQ(written_, part_count);
+  EXPECT_TRUE(told_.contains("a part of the last snapshot is corrupt")) << told_;
 }
 
 TEST_F(SnapshotsWithParts, AreWrittenAgainIfDamageIsFoundWhileOneIsWritten) {

@@ -272,6 +272,7 @@ void Shard::save_snapshot(const std::string& name, Answer answer) {
     return answer(reply_of({Code::loading, group->entry().peer + " has no state yet, because there is no leader: a " +
                                                "majority of the members must run and reach each other"}));
   }
+  group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
   group->node().save_snapshot([answer = std::move(answer)](Result<raft::SnapshotMeta> saved) mutable {
     answer(reply_of(saved ? Error{} : saved.error()));
   });

@@ -50,13 +50,19 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
   using Written = Result<storage::SnapshotManifest>;
   storage::SnapshotManifest earlier = earlier_than(meta.last.index);
   const bool may_share = std::ranges::any_of(earlier.files, storage::is_shareable);
+  const auto damage = std::make_shared<std::optional<Error>>();
+  storage::PartChecks checks{.on_damaged = [damage](const Error& why) { *damage = why; }};
+  if (std::exchange(doubts_all_parts_, false)) checks.verified_bytes = UINT64_MAX;
   on_disk<Written>(
       [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
-       earlier = std::move(earlier)]() mutable -> Written {
+       earlier = std::move(earlier), checks = std::move(checks)]() mutable -> Written {
         return storage::write_snapshot(files, peer.directory, peer.group, peer.backend, meta, std::move(task),
-                                       [&is_over] { return is_over->load(); }, earlier);
+                                       [&is_over] { return is_over->load(); }, earlier, checks);
       },
-      [this, done = std::move(done), may_share, damages = damages_](Written written) mutable {
+      [this, done = std::move(done), may_share, damage, damages = damages_](Written written) mutable {
+        if (*damage) {
+          tell_(LogLevel::error, "a part of the last snapshot is corrupt: " + (*damage)->text + "; it is rewritten");
+        }
         if (!written) return done(fail(written));
         damages_healed_ = may_share ? damages : damages_;
         add(std::move(*written));

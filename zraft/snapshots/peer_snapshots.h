@@ -70,6 +70,8 @@ class PeerSnapshots final : public node::Snapshots {
   ~PeerSnapshots() override;
 
   void save(const raft::SnapshotMeta& meta, node::SnapshotTask task, Done done) override;
+  // The next save() verifies all parts that it shares, and not only some.
+  void doubt_all_parts() { doubts_all_parts_ = true; }
   void fetch(const raft::Fetch& wanted, Fetched done) override;
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
@@ -121,6 +123,7 @@ class PeerSnapshots final : public node::Snapshots {
   // A damaged part may be in several snapshots. So after any damage, the next snapshot shares no parts.
   std::uint64_t damages_;          // found so far
   std::uint64_t damages_healed_ = 0;  // found before the newest snapshot without shared parts began
+  bool doubts_all_parts_ = false;
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet
   std::unique_ptr<SnapshotScrubber> scrubber_;  // null: no scrubbing, see Seams

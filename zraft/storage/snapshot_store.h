@@ -46,6 +46,12 @@ struct FoundSnapshots {
 // True if the result is no longer needed. Called on the thread that does the work.
 using Cancelled = std::function<bool()>;
 
+struct PartChecks {
+  // Shared parts of about this size are verified again. Each snapshot chooses other ones.
+  std::uint64_t verified_bytes = std::uint64_t{32} << 20;
+  std::function<void(const Error&)> on_damaged = nullptr;  // called for a part that is therefore written again
+};
+
 // Runs `task` to write a snapshot. Returns the manifest when the snapshot is complete and durable. If a snapshot of
 // this position exists, it is verified: an intact one stays and is returned, a damaged one is replaced. After an error
 // nothing remains. Requires: `task` does not throw. Once `is_cancelled` returns true, all calls of `task` fail. Errors:
@@ -53,12 +59,11 @@ using Cancelled = std::function<bool()>;
 // written), stopped or timeout (cancelled).
 //
 // `task` may share the parts of `earlier`, a complete snapshot in `directory` whose state led to the present one.
-// Shared parts of about shared_bytes_verified are verified again, and each snapshot chooses other ones.
-constexpr std::uint64_t shared_bytes_verified = std::uint64_t{32} << 20;
 [[nodiscard]] Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directory, raft::GroupId group,
                                                       const std::string& backend, const raft::SnapshotMeta& meta,
                                                       node::SnapshotTask task, const Cancelled& is_cancelled = nullptr,
-                                                      const SnapshotManifest& earlier = {});
+                                                      const SnapshotManifest& earlier = {},
+                                                      const PartChecks& checks = {});
 
 // Reads and verifies the whole snapshot. Calls `go_on` after each chunk, with its size: it can pause, or cancel by
 // returning false. Errors: corrupt (with file and offset), io, timeout (cancelled).

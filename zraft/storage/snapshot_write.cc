@@ -29,15 +29,17 @@ struct EarlierParts {
   std::string path;
   std::vector<SnapshotFile> files;  // sorted by name
   std::set<std::string> doubted;    // are verified before they are shared
+  std::function<void(const Error&)> on_damaged;
 };
 
-EarlierParts parts_of(const std::string& directory, const SnapshotManifest& earlier) {
+EarlierParts parts_of(const std::string& directory, const SnapshotManifest& earlier, const PartChecks& checks) {
   EarlierParts parts;
+  parts.on_damaged = checks.on_damaged;
   parts.path = join(directory, snapshot_name(complete_prefix, earlier.meta.last));
   std::ranges::copy_if(earlier.files, std::back_inserter(parts.files), is_shareable);
   if (parts.files.empty()) return parts;
   std::size_t at = Random(earlier.meta.last.index.value).below(parts.files.size());
-  for (std::uint64_t bytes = 0; bytes < shared_bytes_verified && parts.doubted.size() < parts.files.size(); ++at) {
+  for (std::uint64_t bytes = 0; bytes < checks.verified_bytes && parts.doubted.size() < parts.files.size(); ++at) {
     const SnapshotFile& file = parts.files[at % parts.files.size()];
     parts.doubted.insert(file.name);
     bytes += file.size;
@@ -74,10 +76,12 @@ class Writer final : public node::SnapshotWriter {
     const auto file = std::ranges::lower_bound(earlier_.files, name, {}, &SnapshotFile::name);
     if (file == earlier_.files.end() || file->name != name) return false;
     const std::string from = join(earlier_.path, name);
-    const bool is_intact = earlier_.doubted.contains(name)
-                               ? verify_file(files_, earlier_.path, *file, nullptr, Reading::once).has_value()
-                               : open_file_of_snapshot(files_, from, file->size).has_value();
-    if (!is_intact || !files_.link(from, join(path_, name))) return false;
+    const auto go_on = [this](std::size_t) { return !is_cancelled_ || !is_cancelled_(); };
+    const Result<> intact = earlier_.doubted.contains(name)
+                                ? verify_file(files_, earlier_.path, *file, go_on, Reading::once)
+                                : check_size(from, file->size);
+    if (!intact && intact.error().code == Code::corrupt && earlier_.on_damaged) earlier_.on_damaged(intact.error());
+    if (!intact || !files_.link(from, join(path_, name))) return false;
     done_.push_back(*file);
     shared_.insert(name);
     return true;
@@ -192,6 +196,11 @@ class Writer final : public node::SnapshotWriter {
     return (*file)->sync();
   }
 
+  Result<> check_size(const std::string& path, std::uint64_t size) {
+    const auto opened = open_file_of_snapshot(files_, path, size);
+    return opened ? Result<>() : fail(opened);
+  }
+
   Files& files_;
   const std::string path_;
   const Cancelled& is_cancelled_;
@@ -233,7 +242,7 @@ Result<SnapshotManifest> write_into(Files& files, const std::string& path, Snaps
 Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directory, raft::GroupId group,
                                         const std::string& backend, const raft::SnapshotMeta& meta,
                                         node::SnapshotTask task, const Cancelled& is_cancelled,
-                                        const SnapshotManifest& earlier) {
+                                        const SnapshotManifest& earlier, const PartChecks& checks) {
   if (auto made = files.make_directory(directory); !made) return fail(made);
   const std::string complete = join(directory, snapshot_name(complete_prefix, meta.last));
   auto present = files.exists(complete);
@@ -250,7 +259,7 @@ Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directo
   const std::string path = join(directory, snapshot_name(temporary_prefix, meta.last));
   if (auto removed = remove_tree(files, path); !removed) return fail(removed);
   const SnapshotManifest about{.group = group, .backend = backend, .meta = meta, .files = {}};
-  auto manifest = write_into(files, path, about, std::move(task), is_cancelled, parts_of(directory, earlier));
+  auto manifest = write_into(files, path, about, std::move(task), is_cancelled, parts_of(directory, earlier, checks));
   if (manifest) {
     std::optional<SnapshotManifest> stayed;  // a snapshot that could not be read above may prove intact
     auto named = give_name(files, directory, path, meta.last, &stayed);
