@@ -26,13 +26,13 @@ Error no_member(const std::string& group, const std::vector<client::MemberStatus
   if (rows.empty()) {
     return {Code::not_found, group.empty() ? "the nodes have no groups" : "no node has a member of the group " + group};
   }
-  // A node without groups has no row.
+  // A node without groups returns no row, so if no group was named, some nodes may have answered after all.
   const std::string found = group.empty() ? "no node named a group: " : "no node answered: ";
   return {Code::all_failed, found + rows.front().error.text + "; check --hosts"};
 }
 
 std::string silent_nodes(const std::vector<client::MemberStatus>& rows) {
-  std::map<std::string, std::string> reasons;  // by address
+  std::map<std::string, std::string> reasons;  // the error text for each address
   for (const client::MemberStatus& row : rows) {
     if (row.error.code != Code::ok && row.error.code != Code::not_found) reasons.emplace(row.address, row.error.text);
   }

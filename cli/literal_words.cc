@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See literal_words.h. A zero byte at its end hides such a word from CLI11, and each option removes it again. No
-// argument of a program contains one.
+// See literal_words.h. An appended zero byte keeps CLI11 from interpreting "++" or "[...]", and each option removes
+// that byte again. No argument of a program can contain a zero byte.
 #include "cli/literal_words.h"
 
 #include <algorithm>
@@ -29,12 +29,12 @@ void parse_literally(CLI::App& app, const std::vector<std::string>& arguments) {
   std::vector<std::string> words;
   std::string_view before;
   for (const std::string& word : arguments) {
-    // Templates for YAML print a list of hosts in brackets.
+    // The value of --hosts may be a list in brackets, because templates for YAML print lists that way.
     const bool is_hosts = std::exchange(before, word) == "--hosts";
     const bool is_special = word == "++" || (word.starts_with('[') && word.ends_with(']') && !is_hosts);
     words.push_back(is_special ? word + mark : word);
   }
-  std::ranges::reverse(words);  // as CLI11 expects them
+  std::ranges::reverse(words);  // CLI11 expects the arguments in reverse order
   unmark_in(app);
   app.parse(std::move(words));
 }

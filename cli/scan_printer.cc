@@ -40,7 +40,7 @@ Outcome ScanPrinter::end() {
   return {Exit::done, limit_ == 0 ? "]}\n" : beginning(has_more_) + items_ + "]}\n", {}};
 }
 
-// The text of the failure is an object too. Its fields become the last ones of the object that was begun.
+// If the JSON output has begun, closes its list of items and appends the fields of the failure to the same object.
 Outcome ScanPrinter::fail(Outcome failure) {
   if (is_json_ && limit_ == 0 && count_ > 0) failure.out.replace(0, 1, "],");
   return failure;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See store.h. The command reads first, so it sends no write to a group that is no store, or is too old for it.
+// See store.h. The command reads the status first, so it never writes to a group that does not support these settings.
 #include "cli/store.h"
 
 #include <CLI/CLI.hpp>
@@ -86,8 +86,8 @@ CLI::Validator size_or(const std::string& word) {
   return {convert, ""};
 }
 
-// Accepts a whole number above 0, followed by one of the units. In etcd 0 turns a retention off, so here it must not
-// drop the whole history. An empty word is an unset variable of a script.
+// Accepts a whole number above 0, followed by one of the units. 0 is refused: in etcd it turns the retention off, but
+// here it would drop the whole history. An empty word is refused too, because it may be an unset shell variable.
 CLI::Validator amount_in(std::map<std::string, std::uint64_t, std::less<>> units, const std::string& example) {
   const auto convert = [units = std::move(units), example](std::string& text) -> std::string {
     std::uint64_t number = 0;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An order to the supervisor is the number of a signal for all processes; or `start` and the variables, each with a
-// zero at its end, and one more zero; or `end` and the time when all must have ended. The end of the orders means that
-// this process is gone.
+// The supervisor reads three kinds of orders from a pipe: a signal number, to send to all its descendants;
+// `start_order` and the environment variables, each ending in a zero byte, then one more zero byte; `end_order` and the
+// time at which to kill all descendants. The end of the pipe means that the parent has exited or has called kill().
 #include "cli/supervised_command.h"
 
 #include <dirent.h>
@@ -33,7 +33,7 @@ namespace {
 constexpr char start_order = 's';
 constexpr char end_order = 'e';
 constexpr int look_interval_ms = 100;  // polling interval for the command's remaining descendants
-constexpr int looks_max = 50;          // between SIGTERM and SIGKILL
+constexpr int looks_max = 50;          // polls between SIGTERM and SIGKILL
 
 struct Process {
   char state = 0;  // Z: a zombie
@@ -42,7 +42,7 @@ struct Process {
   pid_t session = 0;
 };
 
-// All processes of the system that this one can see.
+// Returns all processes that are visible in /proc, by id.
 std::map<pid_t, Process> processes() {
   std::map<pid_t, Process> found;
   DIR* const all = ::opendir("/proc");
@@ -62,8 +62,8 @@ std::map<pid_t, Process> processes() {
   return found;
 }
 
-// Sends a signal to all descendants of this process. Returns how many there are. `is_of_session`: only those in the
-// session of this process.
+// Sends a signal to the living descendants of this process, and returns their number. With `is_of_session`, skips
+// descendants that are in another session.
 std::size_t signal_descendants(int signal, bool is_of_session) {
   const std::map<pid_t, Process> all = processes();
   std::size_t count = 0;
@@ -78,7 +78,7 @@ std::size_t signal_descendants(int signal, bool is_of_session) {
   return count;
 }
 
-// Removes processes that have ended. Returns false if no child is left.
+// Reaps the children that have exited, and sets `status` if `command` is among them. Returns false if no child is left.
 bool reap(pid_t command, int& status) {
   for (;;) {
     int ended = 0;
@@ -88,7 +88,7 @@ bool reap(pid_t command, int& status) {
   }
 }
 
-// Ends all descendants. A process that is being started now may be missed, so it looks again until there is none.
+// Kills all descendants. One pass may miss a process that is just starting, so the loop runs until no child is left.
 void end_all() {
   int status = 0;
   while (reap(0, status)) {
@@ -103,12 +103,12 @@ void take_another_name() {
   ::prctl(PR_SET_NAME, name.data());
   std::ifstream file("/proc/self/cmdline");
   const std::string line((std::istreambuf_iterator<char>(file)), {});
-  // The arguments of a process lie one after the other in its memory.
+  // Overwrites the command line in place: the arguments of a process are contiguous in its memory.
   std::memset(program_invocation_name, 0, line.size());
   name.copy(program_invocation_name, line.size() - std::min<std::size_t>(line.size(), 1));
 }
 
-// The process that starts the command.
+// The child process that starts the command, and ends the command's descendants.
 class Supervisor {
  public:
   Supervisor(const std::vector<std::string>& words, int orders) : words_(words), orders_(orders) {}
@@ -117,7 +117,7 @@ class Supervisor {
     sigset_t all;
     sigfillset(&all);
     ::sigprocmask(SIG_SETMASK, &all, nullptr);         // signals from the terminal are not for this process
-    static_cast<void>(std::signal(SIGCHLD, SIG_DFL));  // a parent that ignores it passes that on
+    static_cast<void>(std::signal(SIGCHLD, SIG_DFL));  // an ignored SIGCHLD is inherited from the parent
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     take_another_name();
     sigset_t child;
@@ -131,7 +131,7 @@ class Supervisor {
       const int count = ::poll(ready, 3, command_ended_ ? look_interval_ms : -1);
       if (count == 0 && ++looks_ >= looks_max) signal_descendants(SIGKILL, spares_detached_);
       if (ready[0].revents != 0) take_orders();
-      // A later order may have come at the last moment.
+      // is_late() reads the timer again, because an order that has just arrived may have postponed the deadline.
       if (ready[2].revents != 0 && is_late()) end();
       signalfd_siginfo change;
       while (::read(changes, &change, sizeof change) > 0) {
@@ -197,7 +197,7 @@ class Supervisor {
     std::_Exit(127);
   }
 
-  // Ends this process when the command and everything that it has started have ended.
+  // Exits the supervisor when the command and all processes that the command has started have ended.
   void look() {
     if (command_ == 0) return;
     int status = -1;
@@ -209,13 +209,13 @@ class Supervisor {
       signal_descendants(SIGCONT, spares_detached_);
     }
     if (!command_ended_ || (has_children && signal_descendants(0, spares_detached_) > 0)) return;
-    reap(command_, status);  // those that have ended since
+    reap(command_, status);  // children may have exited since the last reap()
     std::_Exit(status_);
   }
 
   const std::vector<std::string>& words_;
   const int orders_;
-  // The clock of Instant, which also runs while the machine is suspended.
+  // The timer uses the same clock as Instant, which keeps running while the machine is suspended.
   const int end_timer_ = ::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
   std::string text_;  // buffers incomplete orders
   pid_t command_ = 0;
@@ -242,7 +242,7 @@ Result<SupervisedCommand> SupervisedCommand::prepare(const std::vector<std::stri
     ::close(ends[1]);
     return fail(Code::io, "cannot start a process: " + std::string(std::strerror(error)));
   }
-  ::prctl(PR_SET_CHILD_SUBREAPER, 1);  // if the supervisor is killed, its children come here
+  ::prctl(PR_SET_CHILD_SUBREAPER, 1);  // if the supervisor is killed, this process adopts its children
   return SupervisedCommand(supervisor, ends[1]);
 }
 

@@ -17,7 +17,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A prefix with a dash at its end is followed by a number. Other files may be those of the user.
+// A prefix that ends in a dash matches only if digits follow, because other files may belong to the user.
 bool has_prefix(const std::string& name, const std::string& prefix) {
   if (!name.starts_with(prefix)) return false;
   const std::string_view rest = std::string_view(name).substr(prefix.size());
