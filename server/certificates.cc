@@ -22,7 +22,7 @@ bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
   return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
 }
 
-// The texts of a TlsContext begin with the name of a setting of the host.
+// An error of TlsContext begins with the name of a `tls_` setting. Renames that setting to the one of the etcd port.
 std::string for_etcd_port(std::string_view text) {
   return (text.starts_with("tls_") && !text.starts_with("tls_ciphers") ? "etcd_" : "") + std::string(text);
 }
@@ -37,7 +37,7 @@ std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   return hosts;
 }
 
-// RealFiles makes the directories durable, which the host relies on.
+// Makes a self-signed certificate unless a valid one exists. The host relies on RealFiles to sync the new directories.
 Result<> make_automatic(const Settings& settings, const std::string& name, const std::vector<std::string>& urls,
                         net::TlsFiles& files) {
   const std::string directory = settings.host.data_dir + "/certs";

@@ -34,7 +34,7 @@ Result<directories::Directories> open_own(const host::EmbedOptions& host) {
 Result<bool> has_member(const host::EmbedOptions& host) {
   std::error_code error;
   if (!std::filesystem::exists(host.data_dir, error) && !error) return false;
-  // The other directories may not exist yet.
+  // Opens only the data directory, because the directories for the log and the snapshots may not exist yet.
   const auto own = directories::open_directories({host.data_dir}, {}, {});
   if (!own) return fail(own);
   for (const directories::StoppedHost& shard : own->hosts) {
@@ -45,7 +45,7 @@ Result<bool> has_member(const host::EmbedOptions& host) {
   return false;
 }
 
-// A new node must not hide the data of etcd behind an empty store.
+// Fails if a new node would start with an empty store in a directory that contains the data of etcd.
 Result<> check_not_of_etcd(const Settings& settings) {
   const std::string& data = settings.host.data_dir;
   std::error_code error;
@@ -56,7 +56,7 @@ Result<> check_not_of_etcd(const Settings& settings) {
                                   "etcd. Otherwise choose another directory");
 }
 
-// `use` gets the files of the data directory, which is created if it is missing.
+// Calls `use` with the files of the directory. Creates the directory if it is missing.
 Result<> with_files(const std::string& directory, const std::function<Result<>(storage::Files&)>& use) {
   const auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
@@ -153,7 +153,7 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
   return saved ? own : fail(saved);
 }
 
-// The history counts for a chosen quota, as in etcd, unless it is compacted.
+// With a chosen quota, the retention is off by default: as in etcd, the history counts until a client compacts it.
 kv::Configure store_settings_of(const Settings& settings, const LogSink& log) {
   kv::Configure wanted{.retention = settings.cluster.retention};
   const std::uint64_t room = settings.host.host.quota_bytes;

@@ -14,13 +14,13 @@
 namespace zraft::server {
 namespace {
 
-// A store and its history take 5/4 of the quota, and twice as much while a member installs a snapshot. The rest is for
-// the log, the connections, and what the allocator wastes.
+// A store and its history take 5/4 of the quota, and twice as much while a member installs a snapshot. The remaining
+// memory is for the log, the connections, and the allocator's overhead.
 constexpr std::uint64_t quota_share = 4;
 constexpr std::uint64_t log_share = 4;
 constexpr std::uint64_t snapshot_interval_share = 16;
 constexpr std::uint64_t uncommitted_share = 32;
-// The code, and the stacks of the threads. They take address space, but hardly any memory.
+// The address space for the code and the thread stacks, which use hardly any physical memory.
 constexpr std::uint64_t mapped_bytes = std::uint64_t{256} << 20;
 
 std::string contents_of_file(const std::string& path) {
@@ -31,8 +31,8 @@ std::string contents_of_file(const std::string& path) {
 
 }  // namespace
 
-// A line has the form "0::/path" in version 2, and "7:memory:/path" in version 1. In a container, the path may be that
-// of the machine, and the root has the limit.
+// A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parent cgroups are
+// read too: in a container, the path may be the machine's, while the root cgroup has the limit.
 std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
   std::optional<std::uint64_t> least;
   std::istringstream lines(read("/proc/self/cgroup"));

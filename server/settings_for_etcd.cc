@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings with which a node takes the place of an etcd: how it finds its cluster, the data that it begins
-// with, and how users log in. See settings_table.cc for their form.
+// The settings with which a node replaces an etcd: how the node finds its cluster, its initial data, and how users log
+// in. settings_table.cc describes the form of a setting.
 #include <algorithm>
 #include <optional>
 #include <utility>

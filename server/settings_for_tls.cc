@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings for other forms of TLS than that of `zraft certs create`, which are those of etcd. See settings_table.cc
-// for their form, and docs/security.md for their use.
+// The settings for etcd's ways of using TLS, which differ from the setup of `zraft certs create`. settings_table.cc
+// describes the form of a setting, and docs/security.md explains the use of TLS.
 #include "server/setting_kinds.h"
 
 namespace zraft::server {

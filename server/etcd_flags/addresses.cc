@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates the URLs on which etcd listens, and those that it tells others.
+// Translates the URLs on which etcd listens, and the URLs that etcd advertises.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -15,7 +15,7 @@ namespace {
 
 net::Address address_of(const net::Url& url) { return net::parse_address(url.address).value_or(net::Address()); }
 
-// The socket that etcd opens for a URL. localhost is that of IPv4 only, and 0.0.0.0 includes IPv6.
+// Returns the address that etcd binds for a URL: localhost means IPv4 only, and 0.0.0.0 includes IPv6.
 net::Url as_bound(net::Url url) {
   if (url.is_unix) return url;
   net::Address address = address_of(url);
@@ -72,7 +72,7 @@ void translate_peer_urls(Translator& to) {
   to.set("initial_cluster", net::join_list(members));
 }
 
-// Without the gateway, the URLs for HTTP serve no keys.
+// If the gRPC gateway is off, --listen-client-http-urls serve no keys, so they become metrics URLs.
 void translate_client_urls(Translator& to) {
   std::vector<std::string> clients;
   std::vector<std::string> metrics;

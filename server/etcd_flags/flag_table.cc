@@ -146,7 +146,7 @@ std::vector<FlagGroup> refused_flags() {
   };
 }
 
-// The names of the flags. A star follows those that may begin with experimental-.
+// Returns the names of the flags. A star marks each flag that is also accepted with the prefix experimental-.
 std::string names_of(const FlagGroup& group, const std::string& before) {
   std::string names;
   for (const Flag& flag : group.flags) {

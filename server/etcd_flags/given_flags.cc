@@ -22,7 +22,7 @@ constexpr std::string_view variable_prefix = "ETCD_";
 
 struct Arguments {
   GivenFlags flags;
-  std::set<std::string> names;  // as they were written
+  std::set<std::string> names;  // the flag names as written on the command line
   std::string config_file;
 };
 
@@ -41,7 +41,7 @@ std::string problem_of_word(const std::string& word) {
   return "\"" + printable(word) + "\" is not a valid flag; write a boolean as --FLAG=false, and see etcd --help";
 }
 
-// Stops at the first problem, because a value cannot be told from a flag after it.
+// Stops at the first problem, because after an unknown flag the parser cannot tell values from flags.
 Result<Arguments> read_arguments(const std::vector<std::string>& arguments, Action& action) {
   Arguments found;
   for (std::size_t at = 0; at < arguments.size(); ++at) {
@@ -73,7 +73,7 @@ Result<Arguments> read_arguments(const std::vector<std::string>& arguments, Acti
   return found;
 }
 
-// ETCD_DATA_DIR becomes data-dir. A name with a small letter or a dash is that of no flag.
+// ETCD_DATA_DIR becomes data-dir. Returns "" if the variable contains a lower-case letter or a dash.
 std::string flag_name_of(std::string_view variable) {
   std::string name;
   for (const char c : variable.substr(variable_prefix.size())) {

@@ -13,7 +13,7 @@
 namespace zraft::server::etcd_flags {
 namespace {
 
-// Returns true for a minus.
+// Removes a leading sign from the text. Returns true if the sign was a minus.
 bool take_sign(std::string_view& text) {
   const bool is_negative = text.starts_with('-');
   if (is_negative || text.starts_with('+')) text.remove_prefix(1);

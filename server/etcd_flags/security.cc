@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Translates the flags of TLS. Clients and peers have the same ones under other names. As in etcd, the scheme of a URL
-// decides whether they apply. A flag that would restrict clients or peers, but that etcd drops, is refused.
+// Translates the TLS flags. Clients and peers have the same flags under different names. As in etcd, a URL's scheme
+// decides whether TLS applies. A flag that should restrict who may connect, but that etcd ignores, is refused.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -14,9 +14,9 @@ namespace {
 struct TlsSide {
   std::string flag;     // the prefix of this side's flag names
   std::string setting;  // the prefix of this side's setting names
-  std::string crl;      // the flags whose names follow no rule
+  std::string crl;      // `crl` is a whole flag name and `allowed` a prefix; neither follows from `flag`
   std::string allowed;
-  std::string urls;  // for messages
+  std::string urls;  // "clients" or "peers", for messages
 };
 
 bool has_tls_url(const Translator& to, std::string_view flag) {
@@ -28,7 +28,7 @@ bool has_certificate(const GivenFlags& given, const std::string& prefix) {
          given.is_on(prefix + "auto-tls");
 }
 
-// The flags that restrict who may connect, if they are set.
+// Returns the names of the given flags that restrict who may connect, separated by commas.
 std::string restrictions_of(const GivenFlags& given, const TlsSide& side) {
   std::string names = given.is_on(side.flag + "client-cert-auth") ? "--" + side.flag + "client-cert-auth" : "";
   for (const std::string& flag :

@@ -15,7 +15,7 @@
 namespace zraft::server::etcd_flags {
 namespace {
 
-// The name of a member of etcd may be any text.
+// Converts the name of an etcd member, which may be any text, to a valid node name.
 std::string node_name_of(const std::string& member) {
   constexpr std::size_t name_max = 64;
   std::string name = member;
@@ -76,7 +76,7 @@ void translate_cluster(Translator& to) {
 
 void translate_raft(Translator& to) {
   constexpr std::int64_t election_ms_max = 50'000;
-  constexpr std::int64_t heartbeats_min = 5;  // in an election timeout
+  constexpr std::int64_t heartbeats_min = 5;  // heartbeat intervals per election timeout
   const std::int64_t heartbeat = to.given().number("heartbeat-interval");
   const std::int64_t election = to.given().number("election-timeout");
   if (heartbeat == 0) return to.refuse("--heartbeat-interval is 0; use at least 1 ms");
@@ -94,7 +94,7 @@ struct Range {
   std::int64_t most;
 };
 
-// 0 keeps the default of zraftd. A value outside of its range does not stop a node that etcd would have started.
+// Clamps the flag's value to the range, so that a node starts wherever etcd would. 0 keeps the default of zraftd.
 void set_within(Translator& to, std::string_view flag, std::string_view setting, Range range) {
   const bool is_time = find_flag(flag)->type == Type::duration;
   const std::int64_t wanted = is_time ? to.given().duration(flag).to_milliseconds() : to.given().number(flag);
@@ -138,7 +138,7 @@ void translate_log(Translator& to) {
   to.set("log_format", format == "console" || logger == "capnslog" ? "text" : "etcd");
   auto outputs = net::split_list(given.text(given.has("log-outputs") ? "log-outputs" : "log-output"));
   for (std::string& output : outputs) {
-    if (output == "default" || output == "systemd/journal") output = "stderr";  // systemd takes it to the journal
+    if (output == "default" || output == "systemd/journal") output = "stderr";  // the journal gets stderr
   }
   std::ranges::sort(outputs);
   outputs.erase(std::unique(outputs.begin(), outputs.end()), outputs.end());

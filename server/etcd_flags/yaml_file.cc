@@ -22,7 +22,7 @@
 namespace zraft::server::etcd_flags {
 namespace {
 
-// A key of the sections for TLS, and its flags. Empty: it has no effect for clients.
+// Maps a key of a TLS section to its client flag and its peer flag. An empty flag name: the key has no effect.
 struct SecurityKey {
   std::string_view key;
   std::string_view of_clients;
