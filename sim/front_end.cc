@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See front_end.h. The process ends and restarts only in events of the world, never inside a call of an object that
-// this destroys.
+// See front_end.h. The simulated process ends and restarts only in events of the world, never during a call of an
+// object that the end of the process destroys.
 #include "sim/front_end.h"
 
 #include <algorithm>
@@ -18,7 +18,7 @@ const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
 constexpr std::uint64_t ample_quota = std::uint64_t{1} << 40;
 constexpr Duration sickness_max = Duration::seconds(3);
 constexpr Duration patience_mean = Duration::milliseconds(50);
-constexpr Duration time_to_end_write = Duration::milliseconds(1'100);  // two of them outlast the wait for the member
+constexpr Duration time_to_end_write = Duration::milliseconds(1'100);  // two such waits outlast the wait for the member
 
 }  // namespace
 
@@ -83,7 +83,7 @@ void FrontEnd::come_up() {
   think();
 }
 
-// Like a watch of a client, this first reads the revision of the group, which begins its history.
+// Reads the group's revision before the followers start, as a client's watch does. That read begins the history.
 void FrontEnd::begin_following() {
   life_->group.read(nullptr, kv::ReadOverview{}, [this](const auto& answer) {
     if (!answer) return begin_following();
@@ -157,7 +157,7 @@ void FrontEnd::write_and_give_up() {
   for (const kv::MvccKeyValue& item : checker_.keys_at(keys, checker_.revision())) {
     if (never_sent_.contains(item.value)) broken_.push_back("I63: the write " + item.value + " was said to be unsent");
   }
-  // A write that waits for the history to begin ends later.
+  // Skipped until the history has begun, because a write that waits for the history may outlast the check below.
   if (!life_->has_begun) return;
   const auto caller = std::make_shared<SilentCaller>();
   const auto has_ended = std::make_shared<bool>(false);
@@ -202,8 +202,8 @@ void FrontEnd::compact() {
   life_->group.write(nullptr, kv::Compact{revision}, [](const auto&) {});
 }
 
-// The checker cannot tell when a store without a retention is full, so such a store gets no quota. After the faults,
-// all clients need room.
+// Writes a random quota and retention. The checker cannot tell when a store with the retention off is full, so such a
+// store gets an ample quota or none. After the faults the quota is ample, because all clients need room.
 void FrontEnd::configure() {
   using By = kv::Retention::By;
   const auto by = lifts_quota_ ? By::quota : static_cast<By>(random_.below(static_cast<std::uint64_t>(By::last) + 1));
@@ -214,7 +214,7 @@ void FrontEnd::configure() {
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }
 
-// A member that has not begun its history shows its present state as the first revision.
+// Reads a random revision from 2 on: a member that has not begun its history shows its present state as revision 1.
 void FrontEnd::read() {
   const kv::Revision lowest = std::max<kv::Revision>(checker_.compacted_by_clients(), 2);
   if (lowest > checker_.revision()) return;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See lease_holder.h. All times are those of the world, so the drift of a clock cannot hide a lease that ends early.
+// See lease_holder.h. Lease ages are measured on the world's clock, so clock drift cannot hide a lease that ends early.
 #include "sim/lease_holder.h"
 
 #include <algorithm>
@@ -50,7 +50,7 @@ void LeaseHolder::grant() {
                });
 }
 
-// Some keys lose the lease again, because a later write has none.
+// Writes one of four keys. A fifth of the writes have no lease, which detaches the key from its earlier lease.
 void LeaseHolder::write() {
   const Bytes key = "leased/" + name_ + "/" + std::to_string(++last_key_ % 4);
   const bool has_lease = !random_.chance(200'000);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See locker.h. The checker knows every entry that some member has applied, so it is never behind an answer.
+// See locker.h. The checker knows every entry that any member has applied, so no answer is newer than its model.
 #include "sim/locker.h"
 
 #include <algorithm>

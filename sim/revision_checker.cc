@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See revision_checker.h. The model learns from the events of an entry which keys it has changed, and computes the rest
-// by itself: when each key was created, its writes, and its previous value.
+// See revision_checker.h. The events of an entry tell the model which keys the entry has changed. The model computes
+// the rest by itself: each key's create revision, number of writes, and previous value.
 #include "sim/revision_checker.h"
 
 #include <algorithm>
@@ -100,7 +100,7 @@ void RevisionChecker::retain(ClusterTime now) {
   if (by == By::size && changed_bytes_ > amount) retained_ = revision_;
 }
 
-// Returns nothing for entries that pass no command to the store, also if a session has repeated a write.
+// Returns the command that the entry passes to the store, or nothing, for example for a repeated write of a session.
 std::optional<BytesView> RevisionChecker::command_of(const raft::Record& record, const node::Outcome& outcome) {
   if (outcome.refusal.code != Code::ok) return std::nullopt;
   if (record.type() == raft::EntryType::command) return record.payload();
@@ -173,7 +173,7 @@ void RevisionChecker::check_ended(raft::Index index, const std::vector<node::Cha
 
 // --- revisions ---
 
-// The keys that exist already have no known past, and neither has a restored group.
+// If the store has keys already or was restored, its past is unknown, so the history begins at this entry's index.
 void RevisionChecker::begin_history(raft::Index index) {
   if (std::exchange(has_history_, true)) return;
   past_.clear();
@@ -192,7 +192,7 @@ void RevisionChecker::on(const kv::Compact& compact, kv::Renewal, Instant) {
   compacted_ = compact.revision;
 }
 
-// Each lease that ends makes a counted revision of its own.
+// Applies the changes of one entry. With counted revisions, each ended lease gets its own revision for its keys.
 void RevisionChecker::change_all(raft::Index index, const std::vector<node::Change>& changes) {
   std::optional<std::uint64_t> last_lease;
   for (const node::Change& one : changes) {

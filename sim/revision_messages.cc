@@ -43,7 +43,7 @@ std::optional<Told> told_by(const kv::PutResult& put) {
   return told;
 }
 
-// A deletion of nothing has no revision of its own.
+// A deletion that finds no key creates no revision, so its result has no version.
 std::optional<Told> told_by(const kv::DeleteResult& erase) {
   if (erase.deleted != std::ssize(erase.previous) || erase.deleted > 1) return std::nullopt;
   Told told{.outcome = Outcome::done, .existed = erase.deleted == 1};

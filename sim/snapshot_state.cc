@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See snapshot_state.h. The files are read past the faults of the disk.
+// See snapshot_state.h. The files are read directly from the simulated disk, bypassing its injected faults.
 #include "sim/snapshot_state.h"
 
 #include <algorithm>
