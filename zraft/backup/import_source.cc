@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// source_of() of import.h. A snapshot task pushes its bytes, and a sender pulls them. So the task runs on a thread of
-// its own, and waits there until each chunk is taken.
+// Implements source_of() of import.h. A snapshot task pushes its bytes, but a SnapshotSender pulls them. So the task
+// runs on its own thread, and blocks until the sender has taken the previous chunk.
 #include <condition_variable>
 #include <functional>
 #include <mutex>
@@ -17,7 +17,7 @@
 namespace zraft::backup {
 namespace {
 
-// Cuts the files of a snapshot into chunks, and notes what a manifest needs.
+// Cuts the files of a snapshot into chunks, and records their sizes and checksums for the manifest.
 class ChunkCutter final : public node::SnapshotWriter {
  public:
   explicit ChunkCutter(std::function<Result<>(Bytes)> take) : take_(std::move(take)) {}
@@ -113,7 +113,7 @@ class ChunkStream {
   std::thread thread_;  // declared last, because the thread uses the other members
 };
 
-// A SnapshotSender reads whole chunks.
+// A file whose chunks come from a ChunkStream. read() ignores the length, because a SnapshotSender reads whole chunks.
 class StreamedFile final : public node::SendableFile {
  public:
   StreamedFile(std::shared_ptr<ChunkStream> stream, std::uint64_t first_chunk, std::uint64_t size)
