@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// destroy_group() of async_admin.h: finds all members, and tells the node of each to delete it. The address of a member
-// may be outdated, so the request goes to the address from which its status came.
+// Implements destroy_group() of async_admin.h: finds all members, and tells each member's node to delete it. The
+// address in the membership may be outdated, so each request goes to the address that returned the member's status.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -41,12 +41,12 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   }
 
  private:
-  // The member still has the address that its node had before, and `at_` names the new one.
+  // True if `at_` names the row's node by its new address, while the membership still has the old address.
   [[nodiscard]] bool is_at_new_address(const MemberStatus& row) const {
     const auto at = net::parse_peer(at_);
     return at && at->address == row.address && (row.error.code != Code::ok || at->name == row.host);
   }
-  // The address of a member may be outdated: its node answers at another one.
+  // True if any row has a status from this member. Its node may have moved, and answer only at the new address.
   [[nodiscard]] static bool does_answer(const Rows& rows, const std::string& peer) {
     return std::ranges::any_of(
         rows, [&peer](const MemberStatus& row) { return row.peer == peer && row.error.code == Code::ok; });
@@ -83,7 +83,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 void destroy_group(node::Loop& loop, AsyncClient& client, std::string group, std::string at, Instant deadline,
                    std::move_only_function<void(Result<>)> done) {
   std::vector<std::string> hosts = client.hosts();
-  if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // no other member may know it
+  if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // the members may not know this address
   auto destroying = std::make_shared<Destroying>(client, group, std::move(at), deadline, std::move(done));
   // Gathering gets half of the time, so that a silent node leaves time for the requests to the others.
   const Instant patience = loop.now() + (deadline - loop.now()) / 2;

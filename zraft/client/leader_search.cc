@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// How an AsyncClient learns the members of the group and its leader: from a host that answers, and from other hosts
-// while the answer of the leader is overdue.
+// How an AsyncClient learns the members of the group and the leader: the client asks a host that answers, and asks
+// other hosts while the leader's answer is overdue.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -17,7 +17,7 @@ constexpr Duration learning_interval = Duration::seconds(30);
 
 }  // namespace
 
-// Asks for the members at the first answer and from time to time, while this host can still name them.
+// Asks a host that has just answered for the members: at the first answer, then once per learning_interval.
 void AsyncClient::learn_members(const std::string& host) {
   if (loop_.now() < next_learning_) return;
   next_learning_ = loop_.now() + learning_interval;
@@ -52,10 +52,10 @@ void AsyncClient::learn(const net::Status& status) {
   if (hosts_.take(status)) leave_deposed();
 }
 
-// Compares the members that an answer names with the nodes that their addresses have led to. The answer may be
-// outdated, so a node with another name is not refused: it only gets a new connection.
+// Checks that each connection leads to the node that the reply names for its address. The reply may be outdated, so a
+// node with another name is not refused: the client only opens a new connection to that address.
 void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
-  std::map<std::string, bool> is_named;  // by address
+  std::map<std::string, bool> is_named;  // by address: whether the reply names the connected node
   const auto compare = [&](const std::string& text) {
     const auto peer = net::parse_peer(text);
     const auto found = peer ? connections_.find(peer->address) : connections_.end();
@@ -72,7 +72,7 @@ void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
   }
 }
 
-// Closes connections that wait for the answer of a leader, if their host no longer leads.
+// Closes each connection whose answer is overdue, if its host is not the current leader.
 void AsyncClient::leave_deposed() {
   const std::string leader = hosts_.leader();
   const Instant late = loop_.now() - settings_.attempt_timeout / 8;
