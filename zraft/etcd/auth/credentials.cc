@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t random_token_bytes = 24;
 constexpr std::size_t key_file_bytes_max = std::size_t{64} << 10;
-constexpr std::size_t used_tokens_max = 50'000;  // their digests fit into one command
+constexpr std::size_t used_tokens_max = 50'000;  // the digests of this many tokens fit into one command
 constexpr std::size_t verified_tokens_max = 10'000;
 constexpr std::int64_t renewals_in_lifetime = 10;
 
@@ -97,7 +97,7 @@ Duration Credentials::renewal_interval() const {
   return Duration::seconds(static_cast<std::int64_t>(settings_.token_seconds)) / renewals_in_lifetime;
 }
 
-// A token that is used at its last moment must outlast the wait for the next renewal.
+// The lifetime includes two extra renewal intervals, so a token used just before it expires lasts until its renewal.
 Duration Credentials::lifetime() const { return renewal_interval() * (renewals_in_lifetime + 2); }
 
 std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {
@@ -109,7 +109,7 @@ std::optional<std::string> Credentials::draw_token(kv::LogIn& login) const {
   return token;
 }
 
-// If a renewal fails or a token is left out, its client logs in again.
+// Queues the token for the next renewal. If the renewal fails or the queue is full, the client must log in again.
 void Credentials::note_use(const Bytes& digest) {
   if (used_.empty()) {
     group_.loop().wake_at(group_.loop().now() + renewal_interval(), [this, life = lifetime_.watch()] {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See jwt.h. The algorithm is that of the settings; a token that names another one is invalid.
+// See jwt.h. The settings choose the algorithm; a token that names another algorithm is invalid.
 #include "zraft/etcd/auth/jwt.h"
 
 #include <openssl/bn.h>
@@ -69,7 +69,7 @@ OwnedKey public_key_in(BytesView pem) {
   return OwnedKey(certificate == nullptr ? nullptr : X509_get_pubkey(certificate.get()));
 }
 
-// A JWT has the two numbers of a signature on a curve side by side. OpenSSL has them in DER.
+// Converts an ECDSA signature from OpenSSL's DER encoding to that of JWT: the numbers r and s side by side.
 Bytes side_by_side(BytesView der, int number_bytes) {
   const unsigned char* next = unsigned_bytes(der);
   const CurveSignature signature(d2i_ECDSA_SIG(nullptr, &next, std::ssize(der)));
@@ -109,7 +109,7 @@ bool read_time(const nlohmann::json& claims, const char* name, std::int64_t& sec
 struct Jwt::Key {
   [[nodiscard]] int number_bytes() const { return (algorithm.curve_bits + 7) / 8; }
 
-  // Null: OpenSSL has failed.
+  // Returns a context for signing or verifying, or null if OpenSSL fails.
   template <class Begin>
   [[nodiscard]] DigestContext context(Begin begin, int salt_bytes) const {
     DigestContext made(EVP_MD_CTX_new());
@@ -147,7 +147,7 @@ struct Jwt::Key {
     const bool is_good =
         verifier != nullptr && EVP_DigestVerify(verifier.get(), unsigned_bytes(signature), signature.size(),
                                                 unsigned_bytes(text), text.size()) == 1;
-    ERR_clear_error();  // TLS on this thread would take the errors for its own
+    ERR_clear_error();  // otherwise TLS on this thread would report these errors as its own
     return is_good;
   }
 
@@ -191,7 +191,7 @@ std::optional<std::string> Jwt::sign(const Claims& claims) const {
   try {
     body_text = body.dump();
   } catch (const nlohmann::json::exception&) {
-    return std::nullopt;  // the name is not UTF-8, and a repaired one could be that of another user
+    return std::nullopt;  // the user name is not UTF-8, and a repaired name could belong to another user
   }
   const std::string text = url_base64(head.dump()) + "." + url_base64(body_text);
   const Bytes signature = key_->signature_of(text);

@@ -19,7 +19,7 @@ constexpr const char* label_of_libxcrypt = "$2b$";
 
 // `setting`: the cost and the salt, or a whole hash. Neither `setting` nor the result has the label.
 std::optional<Bytes> bcrypt(BytesView password, BytesView setting) {
-  // libxcrypt would ignore the rest of such a password.
+  // libxcrypt would ignore everything after a zero byte in the password.
   if (password.find('\0') != BytesView::npos) return std::nullopt;
   const auto scratch = std::make_unique<crypt_data>();
   const std::string phrase(password.substr(0, password_bytes_max));
