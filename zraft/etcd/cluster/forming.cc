@@ -45,7 +45,7 @@ const raft::Member* own_member(const Candidacy& own, const raft::Membership& mem
   return found == membership.members.end() ? nullptr : &*found;
 }
 
-// Whether the group began with the data of which this node has a copy.
+// True if the group was founded on the same etcd data of which this node has a copy.
 bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
   if (!note.is_imported) return false;
   if (own.last.term != restored_term) return note.first_term != restored_term;
@@ -101,8 +101,8 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
                         .is_incomplete = is_incomplete}};
 }
 
-// Prefers a group that counts on this node, then a leader, then the longest log. A member that has just joined knows
-// too little.
+// Chooses the member through which to join: preferably one whose group lists this node, then a leader, then the longest
+// log. Waits if even that member has an empty log, because it has only just joined.
 Step join(const Candidacy& own, const Rows& rows) {
   const net::PeerStatus& best = *std::ranges::max_element(rows, {}, [&own](const net::PeerStatus& row) {
     return std::tuple(own_member(own, row.membership) != nullptr, row.role == "leader", !row.leader.empty(),
@@ -229,7 +229,7 @@ Step next_step(const Candidacy& own, const Rows& others) {
   return step;
 }
 
-// A rival exists if two nodes founded at the same time, or if --force-new-cluster ended the group that `member` awaits.
+// True if `member` yields to `rival`, a second group that a simultaneous founding or --force-new-cluster has created.
 bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival, const Rows& others) {
   const auto is_in_use = [&member](const net::PeerStatus& row) {
     return row.group_id == member.group_id && has_seen_election(row);
@@ -241,7 +241,7 @@ bool gives_way(const net::PeerStatus& member, const net::PeerStatus& rival, cons
   return has_same_origin({.last = {own.first_term, own.first_index}, .store_bytes = own.imported_bytes}, theirs);
 }
 
-// The term rises only when a majority has granted a pre-vote.
+// A term above the first one proves an election, because the term rises only after a majority has granted a pre-vote.
 bool has_seen_election(const net::PeerStatus& member) { return cluster_note_of(member).first_term < member.term; }
 
 }  // namespace zraft::etcd

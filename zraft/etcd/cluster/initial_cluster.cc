@@ -16,7 +16,7 @@
 namespace zraft::etcd {
 namespace {
 
-// The first eight bytes of the SHA-1, as a big-endian number.
+// Returns the first eight bytes of the text's SHA-1, as a big-endian number.
 std::uint64_t id_of_text(std::string_view text) {
   std::array<unsigned char, SHA_DIGEST_LENGTH> sum{};
   SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), sum.data());

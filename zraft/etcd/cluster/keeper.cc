@@ -21,8 +21,8 @@ constexpr Duration keeping_pause = Duration::milliseconds(500);
 constexpr Duration answer_time = Duration::seconds(1);
 constexpr Duration start_time = Duration::seconds(60);
 constexpr Duration reminder_pause = Duration::seconds(30);
-// Before a group is founded, nodes that are slow to answer get this time. So do the members of an earlier group that
-// the settings do not name: they connect to this node at least once a second.
+// The wait before a node founds a group, so that slow nodes can answer. The wait also reveals members of an earlier
+// group that the settings do not name, because they connect to this node at least once a second.
 constexpr Duration founding_patience = Duration::milliseconds(1'100);
 
 std::vector<std::string> addresses_around(const net::PeerStatus& member, std::vector<std::string> addresses) {
@@ -57,7 +57,7 @@ void ClusterKeeper::look_later(Duration pause) {
 void ClusterKeeper::look() {
   ask_all({options_.own_address}, [this](const Rows& rows, const std::vector<std::string>& silent) {
     if (!silent.empty()) return look_later(forming_pause);
-    // A member that was removed stays in the list of the node, beside a later one.
+    // The node still lists a removed member, possibly beside a newer member of the same group.
     const auto member = std::ranges::find_if(rows, [](const auto& row) { return !row.backend.empty(); });
     const auto running =
         std::ranges::find_if(member, rows.end(), [](const auto& row) { return row.role != "removed"; });
@@ -96,7 +96,7 @@ void ClusterKeeper::ask_all(std::vector<std::string> addresses,
                     round->silent.push_back(address);
                   }
                   if (--round->missing > 0) return;
-                  std::ranges::sort(round->rows, {}, &net::PeerStatus::peer);  // so a reason to wait keeps its text
+                  std::ranges::sort(round->rows, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
                   then(std::move(round->rows), std::move(round->silent));
                 });
   }
@@ -163,7 +163,7 @@ void ClusterKeeper::take(const Found& step) {
   });
 }
 
-// The other members must know the name of this node before they take its messages. Without a leader, that has to wait.
+// Other members accept this node's messages only if they know its name. Without a leader, keep() introduces it later.
 void ClusterKeeper::take(const Join& step) {
   options_.log(LogLevel::info, "this node joins the cluster " + text_of_id(cluster_note_of(step.through).id) +
                                    " as the member " + text_of_id(step.start.self.value));
@@ -201,7 +201,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   });
 }
 
-// Looks for a second cluster with this id: some nodes may have been partitioned while another node began again.
+// Logs an error if a second cluster has the same id, as when one node founded a new group during a partition.
 void ClusterKeeper::compare(const net::PeerStatus& member) {
   compared_at_ = loop_.now();
   options_.announce(std::nullopt, [this, member](const Callers& callers) {
@@ -262,7 +262,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
-                // A new leader may have reported an older version.
+                // The store may deny the command if a new leader reported an old version. The next round retries.
                 const auto* data = std::get_if<net::Data>(&reply.body);
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);
@@ -271,7 +271,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
               });
 }
 
-// A read through the leader shows that the member has all that is committed, its own introduction too.
+// A read confirmed by the leader proves that the member has applied all committed entries, including its introduction.
 void ClusterKeeper::await_ready(const net::PeerStatus& member) {
   const raft::Member* self = member.membership.find(member.self);
   const bool has_place = self != nullptr && !member.membership.is_joint() && member.role != "incomplete" &&

@@ -34,7 +34,7 @@ std::string address_of(const raft::Member& member) { return member.peer.substr(m
 
 Member member_of(const raft::Membership& membership, const raft::Member& member, std::string_view scheme) {
   MemberNote note = member_note_of(membership, member);
-  // `zraft replace` changes an address, but no note.
+  // The note's URLs may be outdated, because `zraft replace` changes a member's address but not its note.
   if (address_of_urls(note.peer_urls).value_or("") != address_of(member)) {
     note.peer_urls = {std::string(scheme) + address_of(member)};
   }

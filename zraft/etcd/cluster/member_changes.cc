@@ -12,11 +12,11 @@
 namespace zraft::etcd {
 namespace {
 
-// A contact counts once it has lasted this long. etcd uses five seconds, but our nodes may redial only once a second.
+// A contact is steady after this time. etcd uses five seconds, but zraft nodes may reconnect only once a second.
 constexpr std::uint64_t steady_contact_ms = 4'000;
 constexpr std::uint64_t missing_share = 10;  // a learner may lack a tenth of the log when it is promoted
 
-// The voters, as clients of etcd see them.
+// Counts of the voters, as clients of etcd see them.
 struct Voters {
   std::size_t all = 0;
   std::size_t started = 0;

@@ -33,7 +33,7 @@ class Editing : public std::enable_shared_from_this<Editing> {
                   if (has_member && status->peers.back().role == "leader") {
                     return self->change(address, status->peers.back());
                   }
-                  // The reply names a leader that has moved, or another member if that of this node was removed.
+                  // The reply itself names a node to ask if the leader has moved or this node's member was removed.
                   const bool is_named = !reply.leader.empty() || !has_member;
                   const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
                   next&& is_first ? self->ask(next->address, /*is_first=*/false) : self->look_later();
