@@ -13,7 +13,7 @@
 namespace zraft::etcd {
 namespace {
 
-// A password that zraft cannot hash leaves a user who cannot log in. The change itself must count, as it did in etcd.
+// If zraft cannot hash a password, the user cannot log in. The change is still applied, because etcd has applied it.
 template <class Request>
 std::optional<kv::ChangeAccounts> with_hash(const Request& request) {
   const bool is_in_clear = !request.password().empty() && request.hashedpassword().empty();
@@ -41,7 +41,7 @@ bool take_user_record(kv::Accounts& to, BytesView value) {
   return true;
 }
 
-// A permission of an unknown type allows nothing in etcd.
+// Skips permissions of an unknown type, because they allow nothing in etcd.
 bool take_role_record(kv::Accounts& to, BytesView value) {
   etcdfiles::Role record;
   if (!record.ParseFromString(Bytes(value))) return false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See bolt_file.h. A page has a head, then a head for each item, then their keys and values. An item that is larger
-// than a page has several pages for itself.
+// See bolt_file.h. A page has a head, then a head for each item, then the keys and values of the items. An item that is
+// larger than a page occupies several pages alone.
 #include "zraft/etcd/files/bolt_file.h"
 
 #include <algorithm>
@@ -30,7 +30,7 @@ Bytes leaf(std::uint64_t page, std::span<const Item> items, std::uint32_t flags)
   pages.reserve(pages_for(bytes) * page_size);
   Encoder out(pages);
   append_head(out, page, Kind::leaf, items.size(), pages_for(bytes));
-  std::size_t distance = items.size() * head_size;  // from the head of the item to its key
+  std::size_t distance = items.size() * head_size;  // bytes from the item's head to its key
   for (const Item& item : items) {
     out.u32(flags);
     out.u32(static_cast<std::uint32_t>(distance));
@@ -68,8 +68,8 @@ Bytes branch(std::uint64_t page, std::span<const Child> children) {
   return pages;
 }
 
-// The end of the children that go into one branch with the first of them. bbolt panics when it deletes below a branch
-// with one child, so the last branch gets at least two.
+// Returns how many of the children go into the next branch page. bbolt panics when it deletes below a branch with one
+// child, so the last branch gets at least two children.
 std::size_t end_of_branch(std::span<const Child> children) {
   std::size_t bytes = head_size;
   const auto is_over = [&bytes](const Child& child) { return (bytes += head_size + child.key.size()) > page_size; };

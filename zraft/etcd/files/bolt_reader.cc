@@ -37,7 +37,7 @@ Result<std::optional<Reader::Head>> head_at(const Input& file, std::uint64_t off
   return head;
 }
 
-// A crash may have torn either head page. Without the first, the size of a page is not known.
+// Returns the newer intact head page. A crash may have torn either; if the first is torn, all page sizes are tried.
 Result<Reader::Head> newest_head(const Input& file) {
   const auto first = head_at(file, 0);
   if (!first) return fail(first);
@@ -54,7 +54,7 @@ Result<Reader::Head> newest_head(const Input& file) {
   return *newest;
 }
 
-// One visit of a tree.
+// One traversal of a B+ tree, which visits the items in key order and validates the pages.
 class Walk {
  public:
   Walk(const Input& file, const Reader::Head& head, const Reader::Visit& visit)

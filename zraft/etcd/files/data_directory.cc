@@ -65,7 +65,7 @@ class MemberFiles {
   };
 
   [[nodiscard]] Result<Opened> open() const {
-    // First the database, whose lock tells that etcd runs.
+    // Opens the database first, because a running etcd holds a lock on that file.
     Result<Database> database = read_with(Database::open, file_at(directory_.member + "/snap/db"));
     if (!database) return fail(database);
     Result<WalReader> wal = read_with(WalReader::open, segments());
@@ -118,7 +118,7 @@ class MemberFiles {
     return files;
   }
 
-  // Without a snapshot, the WAL has all changes of the members. A snapshot without a v2 store is from a later etcd.
+  // Reads the members from the newest v2 store; newer etcds have none. Without a snapshot, the WAL has all changes.
   [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, MembersAt in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
     for (const raft::Position& at : wal.snapshots() | std::views::reverse) {
@@ -146,7 +146,7 @@ Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directo
   }
   std::string text = "db " + std::to_string(database->transaction()) + " " + std::to_string(database->applied().value);
   if (segments->empty()) {
-    // An etcd that has never come up leaves an empty database.
+    // An etcd that never finished its first start leaves an empty database, which counts as no data.
     const Result<std::uint64_t> bytes = database->store_bytes();
     if (!bytes) return fail(bytes);
     return *bytes == 0 && database->applied() == raft::Index{} ? std::nullopt : std::optional(text);
@@ -179,7 +179,7 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
   end->guards.warn(log);
   if (end->members.all().empty()) return damaged(directory.member, "it names no members");
   if (log && end->members.has_v2_keys()) log(LogLevel::warning, "the keys of etcd's v2 API are left behind");
-  // etcd may apply an entry before its own copy is in the WAL.
+  // The applied index may be beyond the WAL, because etcd may apply an entry before writing the entry to its own WAL.
   return DirectorySurvey{.cluster_id = files->wal.owner().cluster(),
                          .member_id = files->wal.owner().member(),
                          .members = end->members.all(),
@@ -188,7 +188,7 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .store_bytes = *bytes};
 }
 
-// Sets `term` to the term of the last entry.
+// Loads the database and replays the WAL. Sets `term` to the term of the last entry.
 Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::Term& term,
                                          const MemberFiles::OnRead& on_read) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();
@@ -204,7 +204,7 @@ Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::T
   return store;
 }
 
-// Tells the log from time to time what an import does, and asks whether it should go on.
+// Logs the progress of an import periodically, and checks whether the import was stopped.
 class ImportProgress {
  public:
   ImportProgress(const std::function<bool()>& is_stopped, const LogSink& log)

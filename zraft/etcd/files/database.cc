@@ -18,8 +18,8 @@ bool parse_into(google::protobuf::MessageLite& message, BytesView bytes) {
   return bytes.size() <= INT32_MAX && message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Adds up what a store needs for a history, without knowing its keys. The bytes of each version count once: as data,
-// or when a change replaces it.
+// Computes the bytes that a store needs for a history, without keeping the keys. Each version of a key counts once: as
+// current data, or as history after a change has replaced that version.
 class HistorySize {
  public:
   HistorySize(kv::Revision compacted, bool is_compaction_done) : compacted_(compacted), is_done_(is_compaction_done) {}
@@ -33,7 +33,7 @@ class HistorySize {
       return;
     }
     const std::int64_t of_any_key = machines::quota_bytes(0, 0, false);
-    const bool is_first = item.mod_revision == compacted_;  // the store may need a stand-in for the version before it
+    const bool is_first = item.mod_revision == compacted_;  // a stand-in for the previous version may be needed
     bytes_ += std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (change.is_deletion) {
       bytes_ -= is_first ? 0 : of_any_key;
@@ -45,7 +45,7 @@ class HistorySize {
 
  private:
   const kv::Revision compacted_;
-  const bool is_done_;  // otherwise a key may have many versions before the compaction
+  const bool is_done_;  // etcd has finished the compaction; if not, a key may have many versions before `compacted_`
   std::map<std::size_t, std::int64_t> newest_;
   std::int64_t bytes_ = 0;
 };
@@ -95,7 +95,7 @@ Result<Database> Database::open(Input file) {
   return it;
 }
 
-// A compaction holds for clients as soon as it is scheduled.
+// Reads one item of the bucket `meta`. A scheduled compaction counts, because etcd's clients already see its effect.
 bool Database::take_meta(BytesView key, BytesView value) {
   has_storage_version_ = has_storage_version_ || key == "storageVersion";
   if (key == "consistent_index") {

@@ -7,7 +7,7 @@
 //   /0/removed_members/ID
 //   /1/...                         the keys of clients
 //
-// The database and the changes in the WAL have the fields of both values, and "id", in one object.
+// The database and the WAL store a member as one JSON object: "id" and the fields of both kinds of attributes.
 #include "zraft/etcd/files/member_list.h"
 
 #include <algorithm>
@@ -24,7 +24,7 @@ using Document = nlohmann::json;
 
 Document document_of(BytesView text) { return Document::parse(text, nullptr, false); }
 
-// Null if there is no such field.
+// Returns the field, or a JSON null if the object has no such field.
 const Document& field_of(const Document& object, const char* name) {
   static const Document none;
   const auto found = object.find(name);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See replay.h. Checkpoints of leases are passed over, because each lease gets its whole time from a new leader.
+// See replay.h. Lease checkpoints are skipped, because a new leader gives each lease its whole time to live again.
 #include "zraft/etcd/files/replay.h"
 
 #include <google/protobuf/io/coded_stream.h>
@@ -17,7 +17,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr int nested_messages_max = 300;  // two for each inner transaction
+constexpr int nested_messages_max = 300;  // each nested transaction adds two levels of messages
 
 bool parse_request(const Bytes& bytes, etcdfiles::Request& request) {
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
@@ -50,8 +50,8 @@ void change_guards(Guards& guards, const etcdfiles::Request& request) {
   if (alarm.action() == pb::AlarmRequest::DEACTIVATE) guards.alarms.erase({alarm.alarm(), alarm.memberid()});
 }
 
-// etcd checks the user of a compaction and of a new lease before it writes them to its WAL, if at all. A caller without
-// a name has no keys, but may end a lease without any.
+// Compactions and lease grants run as the node, because etcd checks their user, if at all, before writing to its WAL. A
+// caller without a name has no right to any key, but may revoke a lease that has no keys.
 kv::Caller caller_of(const etcdfiles::Request& request) {
   if (request.has_compaction() || request.has_lease_grant()) return {.kind = kv::Caller::Kind::node};
   return {

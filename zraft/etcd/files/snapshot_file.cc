@@ -17,7 +17,7 @@ constexpr std::uint64_t hash_bytes = 32;
 constexpr std::uint64_t database_unit_bytes = 512;  // a database's size is a multiple of this unit
 constexpr std::uint64_t hashed_at_once = std::uint64_t{1} << 20;
 
-// Returns the database in the file.
+// Verifies the SHA-256 at the end of a snapshot file, if there is one, and returns the database before it.
 Result<Input> without_hash(Input file, const LogSink& log) {
   if (file.size % database_unit_bytes == 0) {
     if (log) log(LogLevel::warning, file.name + " has no hash. A copy of etcd's database lacks the last writes");

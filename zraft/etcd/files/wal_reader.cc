@@ -45,7 +45,7 @@ bool has_empty_sector(BytesView bytes, std::uint64_t offset) {
   return false;
 }
 
-// A record begins with its type, and the tag of its checksum.
+// True if the frame's record has this type. An encoded record begins with its type and then the tag of its checksum.
 bool begins_frame_of(BytesView bytes, RecordType type) {
   const char begin[] = {8, static_cast<char>(type), 16};
   return bytes.size() > word_bytes && bytes.substr(word_bytes).starts_with(BytesView(begin, sizeof begin));
@@ -53,7 +53,7 @@ bool begins_frame_of(BytesView bytes, RecordType type) {
 
 class SegmentScan {
  public:
-  // `checksum`: at the end of the segment before; then at the end of this one.
+  // `checksum` is the running CRC: the scan starts from that of the previous segment, and updates it.
   SegmentScan(const Input& file, std::optional<std::uint32_t>& checksum) : file_(file), checksum_(checksum) {}
 
   Result<> run(bool is_last, const TakeRecord& take) {
@@ -85,8 +85,8 @@ class SegmentScan {
     return true;
   }
 
-  // The records end at `end`. Parts of a torn write may follow, but no write after it. etcd syncs after it has written
-  // entries and then a state. So if an entry follows a state twice, the bytes at `end` were durable, and are lost.
+  // Fails if more than a torn write follows `end`, where the valid records stop. etcd writes entries, then a state,
+  // then syncs. So if an entry follows a state twice in the tail, the record at `end` was durable and is now corrupt.
   Result<> check_tail(std::uint64_t end) {
     int writes = 0;
     for (std::uint64_t offset = end; offset < file_.size; offset += word_bytes) {
@@ -147,7 +147,7 @@ Result<WalReader> WalReader::open(std::vector<Input> segments) {
   if (wal.owner_.member() == 0) return damaged(segments.empty() ? "the WAL" : segments[0].name, "it names no member");
   wal.segments_ = std::move(segments);
   std::erase_if(wal.snapshots_, [&wal](raft::Position snapshot) { return snapshot.index > wal.committed_; });
-  // A snapshot from the leader replaces the whole log, also entries of earlier terms that reach beyond it.
+  // A snapshot from the leader replaces the whole log, including entries of earlier terms beyond the snapshot's index.
   const raft::Position newest = wal.snapshots_.empty() ? raft::Position{} : wal.snapshots_.back();
   if (wal.last_.index < newest.index || wal.last_.term < newest.term) {
     wal.runs_.clear();
