@@ -10,7 +10,7 @@
 namespace zraft::etcd {
 namespace {
 
-// The value of each digit of base64, in both alphabets; -1: none.
+// Maps each digit of both base64 alphabets to its value, and every other byte to -1.
 constexpr auto base64_values = [] {
   constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   std::array<int, 256> values{};

@@ -49,7 +49,7 @@ std::string to_json(const google::protobuf::Message& message) {
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;
-  // Fails only for types that the messages of etcd do not have.
+  // The conversion fails only for field types that etcd's messages do not use.
   if (!google::protobuf::util::MessageToJsonString(message, &json, options).ok()) json = "{}";
   return json;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See json_request.h. The values go into the message while the text is read, so unknown fields need no memory.
+// See json_request.h. The parser writes values straight into the message, so unknown fields need no memory.
 #include "zraft/etcd/messages/json_request.h"
 
 #include <algorithm>
@@ -23,8 +23,8 @@ namespace {
 using ProtoField = google::protobuf::FieldDescriptor;
 using ProtoMessage = google::protobuf::Message;
 
-constexpr std::size_t message_depth_max = 100;  // as for gRPC
-constexpr std::size_t json_error_max = 200;     // bytes of an error, which may quote the request
+constexpr std::size_t message_depth_max = 100;  // the same nesting limit as for gRPC
+constexpr std::size_t json_error_max = 200;     // limit for an error text, which may quote the request
 
 std::string_view take_digits(std::string_view& text) {
   const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
@@ -90,7 +90,7 @@ class RequestReader final : public nlohmann::json_sax<nlohmann::json> {
   bool number_unsigned(std::uint64_t value) override { return take(Kind::number, std::to_string(value)); }
   bool number_float(double /*rounded*/, const std::string& text) override { return take(Kind::number, text); }
   bool string(std::string& text) override { return take(Kind::string, std::move(text)); }
-  bool binary(binary_t& /*value*/) override { return false; }  // only other formats have it
+  bool binary(binary_t& /*value*/) override { return false; }  // JSON text has no binary values
   bool start_object(std::size_t /*size*/) override;
   bool key(std::string& name) override;
   bool end_object() override;
@@ -123,7 +123,7 @@ class RequestReader final : public nlohmann::json_sax<nlohmann::json> {
 
   ProtoMessage& request_;
   std::vector<Open> open_;
-  std::size_t ignored_ = 0;  // open objects and lists in the value of an unknown field
+  std::size_t ignored_ = 0;  // nesting depth inside the value of an unknown field
   std::string problem_;
 };
 
@@ -137,7 +137,7 @@ bool RequestReader::refuse_value() {
                 (field.is_repeated() ? ", in a list" : ""));
 }
 
-// Whether the present field takes one value or object here.
+// True if the current field accepts a value here: only a repeated field takes a list, and a oneof is set only once.
 bool RequestReader::may_set() {
   if (open_.empty() || open_.back().field->is_repeated() != open_.back().is_in_list) return refuse_value();
   const Open& at = open_.back();
@@ -151,7 +151,7 @@ bool RequestReader::take(Kind kind, std::string text) {
   return is_ignored() || (may_set() && (set(kind, std::move(text)) || refuse_value()));
 }
 
-// Knows the types that the requests of etcd have.
+// Stores a scalar in the current field. Supports only the field types that etcd's requests use.
 bool RequestReader::set(Kind kind, std::string text) {
   using Reflection = google::protobuf::Reflection;
   ProtoMessage* const message = open_.back().message;

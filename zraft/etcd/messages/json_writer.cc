@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See json_writer.h. A field on the wire begins with the varint (number << 3 | wire type). The answers of etcd have two
-// wire types: 0 is followed by a varint, and 2 by a varint with a length and by so many bytes.
+// See json_writer.h. A field on the wire begins with the varint (number << 3 | wire type). The answers of etcd use two
+// wire types: type 0 is followed by a varint value, and type 2 by a varint length and a body of that length.
 #include "zraft/etcd/messages/json_writer.h"
 
 #include <google/protobuf/io/coded_stream.h>
@@ -78,7 +78,7 @@ JsonWriter::Step JsonWriter::step(BytesView& input, Bytes& out) {
     return Step::done;
   }
   if (size > own.size()) return Step::needs_input;
-  // Each conversion has a fixed cost, so small elements share one.
+  // Each conversion has a fixed cost, so consecutive small elements of a repeated field are converted together.
   for (auto next = first_field(own.substr(size)); next && next->tag == first->tag;
        next = first_field(own.substr(size))) {
     if (size + next->head + next->body > std::min(own.size(), converted_bytes_max)) break;
@@ -94,14 +94,14 @@ bool JsonWriter::convert(const Field& field, BytesView encoded, Bytes& out) {
   if (!message->ParseFromArray(encoded.data(), static_cast<int>(encoded.size()))) return false;
   const std::string json = to_json(*message);  // {"name":value} or {"name":[values]}
   const std::size_t colon = json.find(':');
-  if (colon == std::string::npos) return true;  // a default value
+  if (colon == std::string::npos) return true;  // to_json() omits a field that has its default value
   const std::size_t brackets = field.is_repeated() ? 1 : 0;
   begin_field(field, out);
   out.append(json, colon + 1 + brackets, json.size() - colon - 2 - 2 * brackets);
   return true;
 }
 
-// Writes what precedes a value.
+// Writes the separator and, unless a list continues, the field's name.
 void JsonWriter::begin_field(const Field& field, Bytes& out) {
   const Field* const last = std::exchange(levels_.back().last, &field);
   if (last == &field && field.is_repeated()) return out.push_back(',');

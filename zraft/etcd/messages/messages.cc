@@ -17,7 +17,7 @@ namespace {
 
 bool is_ok(const Status& status) { return status.code == Status::Code::ok; }
 
-// Each inner transaction may have as many operations as the outer ones left.
+// `operations_left`: the limit on operations, minus the sizes of the enclosing transactions.
 Status check_sizes(const pb::TxnRequest& request, int operations_left);
 
 Status check_one(const pb::RequestOp& operation, int operations_left) {
@@ -45,12 +45,12 @@ Status check_sizes(const pb::TxnRequest& request, int operations_left) {
   return {};
 }
 
-// The keys that a list of operations writes. No key may be put twice, or put and deleted, unless the two are in
-// different branches of one inner transaction. Like etcd, this overlooks deletions without an end: such a deletion and
-// a put of one key take effect in their order.
+// The keys that a list of operations writes. No key may be put twice, or put and deleted, unless the two operations are
+// in different branches of one inner transaction. Like etcd, the check ignores deletions of open-ended ranges: such a
+// deletion and a put of the same key take effect in their order.
 struct WrittenKeys {
   std::set<std::string_view> puts;
-  std::map<Bytes, Bytes, std::less<>> deletions;  // the end of each range by its first key; they do not overlap
+  std::map<Bytes, Bytes, std::less<>> deletions;  // disjoint ranges: first key to end
 
   void erase(Bytes first, Bytes end) {
     if (end <= first) return;
@@ -131,7 +131,7 @@ kv::Comparison comparison_of(const pb::Compare& compare) {
       comparison.of = kv::Comparison::Of::writes;
       comparison.number = compare.version();
       break;
-    default:  // of a later version of the API: compares nothing with nothing
+    default:  // an unknown target, from a later version of the API
       comparison = never;
   }
   return comparison;
