@@ -20,7 +20,7 @@ kv::Caller caller_of(const node::Principal& client) {
   return {.kind = kv::Caller::Kind::user, .name = client.common_name};
 }
 
-// The command or query in a request other than a SessionWrite. Null: it has none.
+// Returns the command or query in the request, or null if there is none. The caller handles a SessionWrite.
 Bytes* message_in(net::RequestBody& request) {
   if (auto* propose = std::get_if<net::Propose>(&request)) return &propose->data;
   if (auto* query = std::get_if<net::Query>(&request)) return &query->data;
@@ -56,7 +56,7 @@ bool is_trusted(node::Node& member, const node::Principal& client, const std::st
          (client.has(own_name) || std::ranges::any_of(member.core().membership().members, is_its));
 }
 
-// This member may lag, so a signature is removed also while authentication seems to be off.
+// A client's own signature is removed even while authentication seems to be off, because this member may lag.
 Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
   auto* const write = std::get_if<net::SessionWrite>(&request);

@@ -18,7 +18,7 @@ constexpr std::size_t undone_max = 1'000;
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
 
-// For StartPeer, UndoPeer and DestroyPeer.
+// Returns the key of the member that a StartPeer, UndoPeer or DestroyPeer names.
 directories::PeerKey key_of(const auto& body) { return {body.group_id, body.self}; }
 directories::PeerKey key_of_entry(const directories::CatalogueEntry& entry) { return {entry.group_id, entry.self}; }
 
@@ -26,7 +26,7 @@ std::string_view node_of(std::string_view peer) { return peer.substr(0, peer.fin
 
 raft::Recovered first_state(const net::StartPeer& wanted) {
   if (wanted.membership.find(wanted.self) == nullptr) {
-    // This member joins an existing group, whose leader sends it the log. Until then it only knows whom to answer.
+    // This member joins an existing group, and gets the log from the leader. The membership tells it whom to answer.
     raft::Recovered first;
     first.base.membership = wanted.membership;
     first.hard_state.is_incomplete = wanted.is_incomplete;
@@ -43,8 +43,8 @@ raft::Recovered first_state(const net::StartPeer& wanted) {
   return first;
 }
 
-// The sessions in a backup are those of clients of the former group, which may have written more since. The restored
-// group begins with the end of these sessions, so the clients learn of the restore, and locks that they held are free.
+// A backup contains the sessions of the former group's clients, which may have written more since. The restored log
+// begins by closing these sessions, so that the clients learn of the restore and their locks are released.
 std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::SnapshotMeta& base,
                                           const session::SessionTable& table) {
   std::vector<raft::Record> entries;
@@ -57,7 +57,7 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// A group in use must not be undone. `began` is the index at which its log began.
+// True if the log is long or has a command; then the creation must not be undone. `began`: the log's initial index.
 bool is_in_use(const raft::LogWindow& log, raft::Index began) {
   if (log.last().index.value > began.value + entries_of_a_new_group_max) return true;
   for (raft::Index at = log.first(); at <= log.last().index; at = next(at)) {
@@ -86,7 +86,7 @@ Result<> Shard::Creations::check_new(const directories::CatalogueEntry& entry) c
                 "node " + shard_.options_.name + " has no backend \"" + entry.backend + "\"; available: " + known);
   }
   // Members of one group must be on different machines, or one failure could stop the group. So this node refuses a
-  // second member with its name, whatever the spelling of its address is. A removed one has no vote.
+  // second member with the same node name, even at another address. Removed members do not count: they have no vote.
   const auto is_in_the_way = [&entry](const directories::CatalogueEntry& other) {
     if (key_of_entry(other) == key_of_entry(entry)) return true;
     if (other.group != entry.group) return false;
@@ -115,7 +115,7 @@ void Shard::Creations::on(net::CheckPeer&& body, Answer answer) {
   entry.backend = body.backend;
   entry.peer = body.peer;
   Result<> good = check_new(entry);
-  // The name is also checked if the peer is to join a group that has another member here.
+  // The node name is checked even if the group already has another member on this node.
   const bool is_here =
       std::ranges::find(shard_.catalogue_, body.peer, &directories::CatalogueEntry::peer) != shard_.catalogue_.end();
   const bool is_name_checked = good || (good.error().code == Code::already_present && !is_here);
@@ -133,8 +133,8 @@ void Shard::Creations::on(net::CheckPeer&& body, Answer answer) {
   answer(std::move(reply));
 }
 
-// The catalogue entry for a StartPeer or RestorePeer. It is empty if the member runs already: then the request is a
-// retry.
+// Returns the catalogue entry for a StartPeer or RestorePeer. Returns no entry if the member runs already, which means
+// that the request is a retry.
 Result<std::optional<directories::CatalogueEntry>> Shard::Creations::entry_of(const auto& body) {
   if (body.group_id.value == 0 || body.self.value == 0) {
     return fail(Code::bad_request, "invalid request: the group id or the member id is zero");
@@ -224,7 +224,7 @@ void Shard::Creations::begin_start(const directories::CatalogueEntry& entry, raf
   });
 }
 
-// Removes the files before the group name can be used again.
+// Removes the member's files first, and only then frees the group name.
 void Shard::Creations::give_up_start(const directories::CatalogueEntry& entry, Error why, Answer answer) {
   const PeerFiles files{.data = shard_.seams_.files, .snapshots = shard_.seams_.snapshot_files};
   shard_.seams_.worker.run(
@@ -320,7 +320,7 @@ void Shard::Creations::destroy(directories::PeerKey key, Answer answer) {
         if (saved) {
           shard_.say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " and its data were destroyed");
           std::erase(doubtful_, entry);
-          // A former member may be destroyed beside the present one, whose roles stay in force.
+          // Clears the roles only with the last member of their group here: a removed member may have a successor.
           if (entry.group == roles::roles_group && !shard_.has(entry.group)) shard_.around_.roles_read({});
           shard_.wal_->end_group(entry.log, [](const Result<>&) {});
           shard_.remove_files(entry, std::move(ended));

@@ -39,7 +39,7 @@ bool EmbeddedAccess::allows_all_keys(const std::string& group) const {
   return allows_all_keys_ != nullptr && *allows_all_keys_ && group != roles::roles_group;
 }
 
-// Another shard may answer after this object has gone.
+// `is_in_use` guards the callback, because another shard may answer after this object has been destroyed.
 void EmbeddedAccess::read_load(std::string group,
                                std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then) {
   auto pass_on = [&loop = loop_, is_in_use = is_in_use_, then = std::move(then)](auto load) mutable {

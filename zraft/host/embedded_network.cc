@@ -16,7 +16,7 @@ std::unique_ptr<node::Link> EmbeddedNetwork::connect(const std::string& address,
   near->set_handler(handler);
   near->read_on(loop_);
   const bool has_names = host_.tls() != nullptr && host_.tls()->names_nodes();
-  // If the host has stopped, the other end is destroyed with the task, and the handler learns it.
+  // If the host has stopped, `far` is destroyed with the task, and the handler gets on_closed().
   host_.post([far = std::move(far), has_names](Host& host) mutable {
     if (has_names) far->set_principal({.names = {host.options().name}, .may_be_host = true});
     far->read_on(host.loop());

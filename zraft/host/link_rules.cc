@@ -23,7 +23,7 @@ void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, boo
   if (size) return link.send_object(std::move(reply), *size);
   Bytes body = net::encode(reply, version);
   if (body.size() > net::frame_body_max) {
-    // The empty data tells the client that a retry does not help.
+    // A reply with this error and an empty Data body tells the client not to retry.
     const Error why{Code::too_large, "the answer has " + std::to_string(body.size()) +
                                          " bytes, and a message can have at most " +
                                          std::to_string(net::frame_body_max) +

@@ -47,7 +47,7 @@ void Host::LinkWatches::at(std::size_t shard, Host::Task task) {
   host_.post_to(shard, std::move(task));
 }
 
-// Posted, because the group may be iterating over its watches, or may be about to add this one.
+// The removal is posted, because the group may be iterating over its watches, or may be about to add this watch.
 void Host::LinkWatches::unwatch_later(Host& host, Place place, session::WatchId watch) {
   host.post_to(place.shard, [group = std::move(place.group), watch](Shard& shard) { shard.unwatch(group, watch); });
 }

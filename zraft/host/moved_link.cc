@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See moved_link.h. The two loops share only a LinkLoad, and what never changes in the host. Tasks name their receiver
-// by the id of the connection, because it may be gone when they run.
+// See moved_link.h. The loops of the host and the shard share only a LinkLoad and the host's immutable state. A task
+// finds its receiver by the connection id, because the receiver may have been destroyed before the task runs.
 #include "zraft/host/moved_link.h"
 
 #include <optional>
@@ -13,7 +13,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration queue_interval = Duration::milliseconds(20);
-constexpr std::size_t posted_frame_bytes = 256;  // the memory of a task and a buffer, besides the body
+constexpr std::size_t posted_frame_bytes = 256;  // the overhead of a posted frame: its task and its buffer
 
 }  // namespace
 
@@ -34,7 +34,7 @@ class Host::MovedLink::StandIn final : public node::Link {
   StandIn(const StandIn&) = delete;
   StandIn& operator=(const StandIn&) = delete;
 
-  void set_handler(node::LinkHandler* /*handler*/) override {}  // it is always the Inbound with this id
+  void set_handler(node::LinkHandler* /*handler*/) override {}  // the handler is always the Inbound with this id
   void send(node::FrameKind kind, Pieces body) override {
     const std::size_t size = size_of(body);
     load_->bytes_to_shard += size;
@@ -149,7 +149,7 @@ bool Host::MovedLink::serve(net::Request& request) {
   return true;
 }
 
-// The host checks what is written to the group of the roles, and keeps the audit log.
+// False for requests that must go to the host's loop, such as audited requests and those for the group of the roles.
 bool Host::MovedLink::may_serve(const net::RequestBody& request) {
   if (!is_for_member(request) || known_.load->requests >= host_.options_.requests_per_link_max) return false;
   const std::string& group = roles::group_of(request);

@@ -14,7 +14,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration look_again = Duration::milliseconds(10);  // between checks whether a stopped member is still in use
-// A longer command fits into no message to another member, so it would never be committed.
+// The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
 
 }  // namespace
@@ -126,7 +126,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   by_name_[entry.group].push_back(peer->second.get());
 }
 
-// Stops a member. If it does not run, returns what remains of one that ran before.
+// Stops a member and returns its remains. For a retired member, returns the remains that were kept when it stopped.
 Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
   const auto found = peers_.find(key);
   if (found == peers_.end()) {
@@ -144,8 +144,8 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
   return ended;
 }
 
-// Removes the files as soon as no task of the state machine or of the snapshots uses them. The next start removes the
-// rest.
+// Removes a member's files as soon as no task of the state machine or of the snapshots uses them. If the process ends
+// first, its next start removes the files.
 void Shard::remove_files(const directories::CatalogueEntry& entry, EndedPeer ended) {
   if (!ended.machine.expired()) {
     seams_.loop.wake_at(seams_.loop.now() + look_again,
@@ -184,8 +184,8 @@ void Shard::on_pinned(const storage::Pinned& pinned) {
   relief_.set(std::move(wanted));
 }
 
-// A member that cannot write snapshots writes its entries to the log again. It must rewrite all of them, or the next
-// write would not continue from the last entry. If a write is in progress, this is tried again later.
+// Frees a member's old space in the log. A member that cannot write snapshots rewrites its entries instead: all of
+// them, or the next write would not continue from the last entry. During a write, the rewrite is left to a later call.
 void Shard::free_log(directories::PeerKey key, raft::Index to) {
   const auto found = peers_.find(key);
   if (found == peers_.end()) return quarantine_.free_log(key);
@@ -203,7 +203,7 @@ void Shard::free_log(directories::PeerKey key, raft::Index to) {
 
 // Called when a member's state machine fails, for example because the disk of its database is full. The log still
 // works. So the member is closed, and starts again when the failure has passed, as after a restart of the process. Each
-// step is posted, because the member itself makes these calls.
+// step is posted, because the caller is the member that will be destroyed.
 void Shard::start_again_later(directories::PeerKey key, const Error& why) {
   if (!Quarantine::may_pass(why.code)) return;
   seams_.loop.post([this, key, why, life = lifetime_.watch()] {
@@ -221,7 +221,7 @@ void Shard::start_again_later(directories::PeerKey key, const Error& why) {
 
 void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovered state) {
   const auto found = peers_.find(key);
-  if (found == peers_.end()) return;  // it was destroyed in the meantime
+  if (found == peers_.end()) return;  // the member was destroyed in the meantime
   const directories::CatalogueEntry entry = found->second->entry();
   static_cast<void>(end_peer(key));
   PreparedPeer stopped;
@@ -232,8 +232,8 @@ void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovere
 
 // --- changes of the catalogue ---
 
-// This member was removed from its group. It stops, and its data is kept until it is destroyed. The work is posted
-// because the member itself makes this call.
+// Called when a member was removed from its group. Stops the member, and keeps its data until a DestroyPeer. The work
+// is posted, because the caller is the member that will be stopped.
 void Shard::retire(directories::PeerKey key) {
   seams_.loop.post([this, key, life = lifetime_.watch()] {
     if (life.is_over() || !peers_.contains(key)) return;
@@ -248,7 +248,7 @@ void Shard::retire(directories::PeerKey key) {
     }
     retired_[key] = end_peer(key);
     save_catalogue(file, [this](const Result<>& saved) {
-      // If the member starts again after a restart, the group informs it again.
+      // A failed save is harmless: if the member runs again after a restart, the group repeats that it was removed.
       if (!saved) say(LogLevel::warning, "cannot write the catalogue: " + saved.error().text);
     });
   });
@@ -262,7 +262,7 @@ void Shard::remember_left(const directories::CatalogueEntry& entry, const raft::
   if (!others.empty()) left_[entry.group] = std::move(others);
 }
 
-// Runs one save at a time. Requests that arrive during a save share the next one. `file`: the one that has changed.
+// Saves the changed catalogue file `file`. One save runs at a time; requests that arrive meanwhile share the next save.
 void Shard::save_catalogue(std::uint32_t file, Saved done) {
   catalogue_changes_.note(file);
   savers_.push_back(std::move(done));

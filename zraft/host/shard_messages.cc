@@ -12,15 +12,15 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::int64_t beats_per_timeout = 3;  // a host is considered down if none arrived for an election timeout
+constexpr std::int64_t beats_per_timeout = 3;  // a host is down after an election timeout without a heartbeat
 constexpr std::size_t woken_at_once = 50;
 constexpr Duration wake_pause = Duration::milliseconds(10);
 constexpr std::int64_t rest_after_late = 4;
 constexpr Duration turn_away_pause = Duration::seconds(1);
 constexpr std::size_t turned_away_max = 1'000;
 
-// Checks that a host sends only the messages of its own members. The name matches if the host has moved, and the
-// address if it was renamed. With TLS, only the name counts, because the address is not proved.
+// True if the member `peer` runs on the sender's host. The name still matches if the host has moved, and the address if
+// the host was renamed. With TLS, only the name counts, because the certificate does not prove the address.
 bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
   const std::size_t at = peer.find('@');
   if (at == std::string_view::npos) return false;
@@ -30,7 +30,7 @@ bool is_host_of(const Shard::Sender& sender, std::string_view peer) {
 }  // namespace
 
 // Sends one heartbeat to each other host, on behalf of all groups. If another host is lost or has come back, wakes the
-// members that depend on it.
+// members that depend on that host.
 void Shard::beat() {
   const auto room = around_.room == nullptr ? std::nullopt : std::optional(around_.room->now());
   for (const directories::PeerKey& key : mesh_->beat(room)) to_wake_.insert(key);
@@ -39,9 +39,9 @@ void Shard::beat() {
       seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });
 }
 
-// Woken groups send heartbeats, and may elect a leader. If thousands of them did so at once, they would delay each
-// other's heartbeats, which causes more elections. If the timer is late, the loop is busy, and gets several times as
-// long for the groups that are awake.
+// Wakes the waiting members in batches. Woken groups send heartbeats and may elect a leader; thousands at once would
+// delay each other's heartbeats and cause more elections. A late timer means that the loop is busy, so the next batch
+// waits for a multiple of that delay.
 void Shard::wake_some() {
   wake_timer_ = {};
   for (std::size_t n = 0; n < woken_at_once && !to_wake_.empty(); ++n) {
@@ -96,8 +96,8 @@ void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& send
   hand_over(peer, std::move(frame.message), sender);
 }
 
-// A snapshot is fetched from the host that offered it. Its address in the membership is preferred: the one on which it
-// listens may be hidden behind another, or missing in its certificate.
+// Passes a message to the member. For a snapshot offer, first records where to fetch. The sender's address in the
+// membership is preferred to its listen address, which may be unreachable or missing from its certificate.
 void Shard::hand_over(Group& peer, raft::Message message, const Sender& sender) {
   if (std::holds_alternative<raft::OfferSnapshot>(message.body)) {
     std::string address = sender.bulk_address;
@@ -110,8 +110,8 @@ void Shard::hand_over(Group& peer, raft::Message message, const Sender& sender) 
   peer.node().receive(std::move(message));
 }
 
-// Tells another host, at most once a second, why its messages are not accepted. A member that is still loading or
-// starting is skipped.
+// Tells another host, at most once a second, why its messages are not accepted. Sends nothing while the addressed
+// member is still loading or starting.
 void Shard::turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why) {
   if (is_loading_) return;
   const Instant now = seams_.loop.now();

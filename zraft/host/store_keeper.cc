@@ -56,7 +56,7 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   const std::optional<std::uint64_t> named = node_.runner().usage().default_quota;
   if (!named) return std::nullopt;
   const auto own = static_cast<std::int64_t>(bytes_);
-  // The other members may not have said yet that the store has shrunk.
+  // Uses the recent peak size, because the other members' reports of their room may predate a shrinking of the store.
   const auto recent = static_cast<std::int64_t>(std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0));
   const raft::Membership& membership = node_.core().membership();
   node::Room room = room_ == nullptr ? node::Room{} : room_->now();
@@ -64,11 +64,11 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   for (const raft::Member& member : membership.members) {
     const std::optional<node::Room> there = transport_.room_of(member.id);
     is_complete = is_complete && there;
-    // A new member that is too small for the store fails by itself, and must not stop the others.
+    // Ignores a learner that is too small for the store: that member fails by itself, and must not stop the others.
     if (there && (membership.is_voter(member.id) || there->total >= own)) room = room.least(*there);
   }
   if (room.total == node::Room::unlimited && *named == 0) return std::nullopt;
-  // A member that is down or lags has less of this store than the leader, so it seems to have more left.
+  // `left` is clamped, because a member that is down or lags holds less of this store and so reports too much room.
   const std::int64_t total = std::clamp<std::int64_t>(room.total, 0, room_max);
   const auto quota = static_cast<std::uint64_t>(
       std::max<std::int64_t>((recent + std::clamp(room.left, -recent, total - recent)) / (share + 1) * share, 1));
@@ -114,7 +114,7 @@ void StoreKeeper::tend() {
   });
 }
 
-// Posted, because the node makes the call that leads here.
+// The proposal is posted, because this function may run inside a callback of the node.
 void StoreKeeper::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
   Bytes message = encode(command);
