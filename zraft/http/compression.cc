@@ -18,11 +18,11 @@ using Part = std::array<char, part_size>;
 using Hold = std::function<bool(std::size_t)>;
 
 std::optional<Bytes> inflate_all(BytesView body, const Hold& hold) {
-  constexpr int either_format = MAX_WBITS + 32;  // that of gzip, or that of zlib, which HTTP calls deflate
+  constexpr int either_format = MAX_WBITS + 32;  // accepts gzip and zlib, which HTTP calls deflate
   z_stream stream{};
   if (inflateInit2(&stream, either_format) != Z_OK) return std::nullopt;
   const std::unique_ptr<z_stream, decltype(&inflateEnd)> end(&stream, inflateEnd);
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));  // zlib changes nothing
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));  // zlib only reads the input
   stream.avail_in = static_cast<uInt>(body.size());
   Bytes out;
   Part part;
@@ -66,11 +66,11 @@ std::optional<Bytes> decompress(BytesView body, std::string_view coding, const H
 
 Bytes gzip(BytesView body) {
   constexpr int with_header = MAX_WBITS + 16;
-  constexpr int memory_level = 8;  // the default
+  constexpr int memory_level = 8;  // the default of zlib
   z_stream stream{};
   if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, with_header, memory_level, Z_DEFAULT_STRATEGY) != Z_OK) return {};
   Bytes out(deflateBound(&stream, body.size()), '\0');
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));  // zlib changes nothing
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(body.data()));  // zlib only reads the input
   stream.avail_in = static_cast<uInt>(body.size());
   stream.next_out = reinterpret_cast<Bytef*>(out.data());
   stream.avail_out = static_cast<uInt>(out.size());

@@ -14,7 +14,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // a backlog that each connection may have
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // every connection may have this much unread
 constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
 
 }  // namespace
@@ -27,7 +27,7 @@ Result<> Connection::take(BytesView input) {
   return fail(Code::bad_request, remote() + " sent something else than HTTP");
 }
 
-// Returns false if more bytes are needed.
+// Chooses HTTP/1.1 or HTTP/2 from the first bytes. Returns false if more bytes are needed.
 bool Connection::choose_protocol(BytesView& input) {
   constexpr BytesView http2 = "PRI ";  // no method of HTTP/1.1 begins like this
   const std::size_t taken = std::min(http2.size() - first_bytes_.size(), input.size());
@@ -72,7 +72,7 @@ bool Connection::can_hold(std::size_t size) const {
          unread_bytes_ + size <= small_backlog_bytes;
 }
 
-// RFC 9110, 5.6.7. The names are English, because the process never sets a locale.
+// Returns the current date in the format of RFC 9110, 5.6.7. The names are English: the process never sets a locale.
 std::string Connection::date() const {
   const std::time_t now = std::time(nullptr);
   std::tm parts{};

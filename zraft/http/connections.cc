@@ -14,7 +14,7 @@ namespace {
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // lets requests in transit arrive
 constexpr Duration look_pause = Duration::milliseconds(5);
 constexpr std::size_t spares_max = 256;
-constexpr std::size_t last_spares_max = 4;  // they take descriptors that are kept for the log and for other nodes
+constexpr std::size_t last_spares_max = 4;  // limit when descriptors are scarce: the log and other nodes need them
 constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
 constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
 
@@ -78,7 +78,7 @@ void Connections::remove(const Connection& connection) {
   connections_.pop_back();
 }
 
-// What a full socket does not take stays in the queue. With small writes, the queues of all connections fit the limit.
+// Bytes that a full socket refuses stay queued. Writes shrink when memory is short, so that all queues fit the limit.
 std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < application_->limits().memory_bytes / 4 ? large_write_bytes : small_write_bytes;
 }
@@ -109,7 +109,7 @@ void Connections::stop() {
   application_->on_stopped();
 }
 
-// Each check counts as one interval, so there must never be a second timer.
+// A connection counts each check as one elapsed interval, so a second timer would shorten its timeouts.
 void Connections::check_later() {
   if (timer_ != node::TimerId{}) return;
   timer_ = loop_.wake_at(loop_.now() + application_->limits().check_interval, [weak = weak_from_this()] {
@@ -120,7 +120,7 @@ void Connections::check_later() {
 void Connections::check() {
   timer_ = {};
   const Instant now = loop_.now();
-  // A connection that is closed is replaced by the last one, which was checked already.
+  // Iterates backwards: a closed connection is replaced by the last one in the list, which was checked already.
   for (std::size_t at = connections_.size(); at-- > 0;) {
     const std::shared_ptr<Connection> connection = connections_[at];
     connection->check(now);

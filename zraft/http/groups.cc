@@ -12,7 +12,7 @@
 namespace zraft::http {
 namespace {
 
-// Above this number, the client that was used least recently is closed.
+// With this many groups open, opening another closes the least recently used idle one.
 constexpr std::size_t groups_max = 100;
 constexpr Duration left_check_interval = Duration::milliseconds(500);
 

@@ -41,7 +41,7 @@ std::string_view trim(std::string_view text) {
   return text.substr(first, text.find_last_not_of(" \t") + 1 - first);
 }
 
-// Whether a list such as "keep-alive, Upgrade" has this word.
+// True if a list such as "keep-alive, Upgrade" contains the word, in any case.
 bool has_word(std::string_view list, std::string_view lower_case) {
   while (!list.empty()) {
     const std::size_t end = std::min(list.find(','), list.size());
@@ -92,7 +92,7 @@ Http1Reader::Taken Http1Reader::take_head(BytesView& input) {
   if (before == 0 && input[0] != '\r' && input[0] != '\n' && !is_token(input.substr(0, 1))) {
     return refuse(400, "this is not HTTP; if the client uses TLS, it must not");
   }
-  // Line by line, so that the requests that follow are not copied. One byte more than allowed shows that there is more.
+  // Takes one line, so pipelined requests are not copied. One byte beyond the limit reveals an oversized head.
   const std::size_t line = std::min(input.find('\n'), input.size() - 1) + 1;
   const std::size_t taken = std::min(line, head_bytes_max_ + 1 - before);
   text_ += input.substr(0, taken);
@@ -108,7 +108,7 @@ Http1Reader::Taken Http1Reader::take_head(BytesView& input) {
   return refuse(431, "the headers are too large");
 }
 
-// Each line ends in LF.
+// Requires: each line of `head` ends in LF.
 Http1Reader::Taken Http1Reader::parse_head(std::string_view head) {
   bool is_first = true;
   while (!head.empty()) {
@@ -228,7 +228,7 @@ void Http1Reader::take_body(BytesView& input) {
   if (missing_ == 0) state_ = state_ == State::body ? State::complete : State::chunk_end;
 }
 
-// The lines between the chunks: a size, the end of a chunk, and the trailers, which are ignored.
+// Reads a line of a chunked body: a chunk's size, the CRLF after a chunk, or a trailer. Trailers are ignored.
 Http1Reader::Taken Http1Reader::take_line(BytesView& input) {
   const std::size_t end = input.find('\n');
   const std::size_t taken = end == BytesView::npos ? input.size() : end + 1;

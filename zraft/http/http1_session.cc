@@ -14,7 +14,7 @@ namespace zraft::http {
 namespace {
 
 constexpr std::size_t waiting_share = 8;  // pipelined requests of a connection may use 1/8 of Limits::memory_bytes
-constexpr std::size_t output_max = std::size_t{1} << 20;  // above it, further requests wait
+constexpr std::size_t output_max = std::size_t{1} << 20;  // with this much unsent output, further requests wait
 
 }  // namespace
 
@@ -58,7 +58,7 @@ bool Http1Session::receive(BytesView input) {
   return waiting_.size() - taken_ <= application_.limits().memory_bytes / waiting_share;
 }
 
-// Takes requests until one is being answered.
+// Starts the requests in `input` in order, and stops at the first one that is not answered at once.
 void Http1Session::take(BytesView& input) {
   while (!input.empty() && exchange_ == nullptr && !is_last_ && output_.size() < output_max) {
     if (reader_.is_between_requests()) waited_ = {};  // not reset for each byte: the timeout is per request
@@ -107,7 +107,7 @@ void Http1Session::end_request() {
   reader_.next();
 }
 
-// Programs such as nc close their side after the request.
+// A request in progress may still be answered, because programs such as nc close their side after sending it.
 bool Http1Session::end_input() {
   is_input_over_ = true;
   if (exchange_ == nullptr) return !output_.is_empty();
@@ -118,7 +118,7 @@ std::optional<Duration> Http1Session::silence() const {
   return exchange_ == nullptr ? std::optional(waited_) : std::nullopt;
 }
 
-// Runs in a task of its own, so no function of the exchange is running.
+// produce() runs in its own task, so no function of the exchange is on the stack and the exchange may be destroyed.
 void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (exchange_ != nullptr && is_answered_) end_request();
   if (exchange_ == nullptr && !waiting_.empty()) take_waiting();
@@ -170,7 +170,7 @@ void Http1Session::respond(int status, HttpContent content) {
 
 void Http1Session::begin_parts() {
   if (std::exchange(has_parts_, true)) return;
-  // A body without a length ends with the connection.
+  // HTTP/1.0 has no chunks, so the end of the connection marks the end of the body.
   if (reader_.is_http_1_0()) is_last_ = true;
   begin_answer(200, exchange_->type_of_parts());
   if (!reader_.is_http_1_0()) output_.tail() += "Transfer-Encoding: chunked\r\n";

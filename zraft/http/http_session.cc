@@ -22,7 +22,7 @@ Result<Bytes> data_of(client::Repeated answer) {
     if (auto* data = std::get_if<net::Data>(&answer.reply.body)) return std::move(data->data);
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   }
-  // The refusal concerns only the last attempt. An earlier one may have applied the write.
+  // The error concerns only the last attempt. An earlier attempt may have applied the write.
   if (answer.is_in_doubt && error.code != Code::timeout_unknown_outcome) {
     return fail(Code::timeout_unknown_outcome, "the write may have been applied; the last answer was: " + error.text);
   }
@@ -58,8 +58,8 @@ void HttpSession::commit(const kv::Transaction& transaction, GroupRequests::Then
   });
 }
 
-// The group refuses a number as bad_request if another node has acknowledged a later number. That node's clock is then
-// ahead of this node's clock.
+// The group refuses a sequence number as bad_request if another node has acknowledged a later one. That node's clock is
+// then ahead of this node's clock, so the write is retried with a larger `ahead`.
 void HttpSession::write(Bytes command, Duration ahead, GroupRequests::Then<Result<client::Committed>> then,
                         const CallPtr& caller) const {
   const std::uint64_t number = numbers_->begin(ahead);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See json_body.h. The text is read twice: the first pass builds nothing, and refuses what the second cannot afford.
-// The callback of the library's parser could do both at once, but its time grows with the square of a list.
+// See json_body.h. The text is parsed twice: the first pass builds nothing, and only checks the limits below. The
+// library's parser callback could check and build in one pass, but its time is quadratic in the length of a list.
 #include "zraft/http/json_body.h"
 
 #include <algorithm>
@@ -18,7 +18,7 @@ using client::Json;
 
 constexpr std::size_t depth_max = 16;            // nesting limit; the library copies values recursively
 constexpr std::size_t fields_max = 64;           // per object; the library's name lookup is linear
-constexpr std::size_t values_max = 2'000'000;    // each takes up to 100 bytes of memory, besides its text
+constexpr std::size_t values_max = 2'000'000;    // a value takes up to 100 bytes of memory, besides its text
 constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
 constexpr std::size_t cause_max = 200;           // characters of the library's text in an error
 

@@ -12,7 +12,7 @@
 namespace zraft::http {
 namespace {
 
-constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a third of the shortest timeout
+constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a third of the shortest session timeout
 
 }  // namespace
 
@@ -59,7 +59,7 @@ void LockRequest::begin() {
   enter();
 }
 
-// If the session is in the queue already, it keeps its place.
+// Adds the session to the lock's queue. A session that is in the queue already keeps its place.
 void LockRequest::enter() {
   session_.commit(kv::Transaction().if_absent(key_).put(key_, call_->request().body),
                   [self = shared_from_this()](const Result<client::Committed>& entered) {
@@ -79,7 +79,7 @@ void LockRequest::look() {
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = queue.find(key_);
   if (own == queue.all().end()) {
-    if (made_ == 0 && !call_->is_left()) return enter();  // the request that made the place has given up
+    if (made_ == 0 && !call_->is_left()) return enter();  // another request had made the key, and has removed it
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
   if (own == queue.all().begin()) return end(response_of({{"done", true}, {"token", own->item.version}}));
@@ -88,7 +88,7 @@ void LockRequest::decide(const client::Candidates& queue) {
   own->item.version == made_ ? leave(queue.all().front().item, std::move(refusal)) : end(std::move(refusal));
 }
 
-// If the holder has gone meanwhile, another request of the session may have got the lock.
+// Leaves the queue only if the holder is unchanged. Otherwise another request of the session may have got the lock.
 void LockRequest::leave(const kv::KeyValue& holder, Response refusal) {
   session_.group().commit(
       kv::Transaction().if_version(holder.key, holder.version).if_version(key_, made_).remove(key_),

@@ -25,7 +25,7 @@ std::uint64_t count_open_files() {
   return count;
 }
 
-// Field 22 of /proc/self/stat is the start in clock ticks after boot, and btime of /proc/stat is the boot.
+// Field 22 of /proc/self/stat is the process's start in clock ticks since boot. btime in /proc/stat is the boot time.
 double process_start() {
   std::ifstream self("/proc/self/stat");
   std::string text((std::istreambuf_iterator<char>(self)), {});

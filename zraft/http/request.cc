@@ -9,7 +9,7 @@
 namespace zraft::http {
 namespace {
 
-// RFC 3986, 2.1. A `%` without two hexadecimal digits stands for itself.
+// Decodes percent escapes (RFC 3986, 2.1). A `%` without two hexadecimal digits stands for itself.
 std::string decoded(std::string_view text, bool is_plus_space) {
   std::string out;
   out.reserve(text.size());

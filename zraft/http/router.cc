@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 constexpr std::size_t shown_max = 100;  // characters of a name in an error
 
-// Returns the text for the part in capitals, or "" if the route has none.
+// Returns the part of the path that matches the route's placeholder in capitals ("" without one); nothing if no match.
 std::optional<std::string> match(std::string_view route, std::string_view path) {
   const std::size_t begin = route.find_first_of(capitals);
   if (begin == std::string_view::npos) return route == path ? std::optional<std::string>("") : std::nullopt;
@@ -26,7 +26,7 @@ std::optional<std::string> match(std::string_view route, std::string_view path) 
   return std::string(name);
 }
 
-// The number of letters to insert, remove or exchange, or of neighbours to swap (Damerau).
+// Returns the edit distance (Damerau): the number of insertions, deletions, replacements and swaps of adjacent letters.
 std::size_t distance(std::string_view from, std::string_view to) {
   std::vector<std::vector<std::size_t>> cost(from.size() + 1, std::vector<std::size_t>(to.size() + 1));
   for (std::size_t i = 0; i <= from.size(); ++i) {
