@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See inner_link.h. The mutex of a channel is held while a task is posted to the loop of its reader. So the reader can
-// leave, and its loop end, as soon as it has taken itself out of the channel.
+// See inner_link.h. A channel's mutex is held while a task is posted to the reader's loop. So once the reader has
+// removed itself from the channel, the reader and its loop may be destroyed.
 #include "zraft/net/inner_link.h"
 
 #include <mutex>
@@ -15,9 +15,9 @@ struct InnerLink::Frame {
   std::any object = {};
 };
 
-// One direction.
+// The frames and the state of one direction of a link.
 struct InnerLink::Channel {
-  InnerLink* reader = nullptr;  // used on its loop only
+  InnerLink* reader = nullptr;  // used only on the reader's loop
 
   std::mutex mutex;            // guards the members below
   node::Loop* loop = nullptr;  // the reader's loop; null: not set yet, suspended, or the reader has left
@@ -41,7 +41,7 @@ InnerLink::Pair InnerLink::pair() {
 
 InnerLink::~InnerLink() {
   in_->reader = nullptr;
-  std::vector<Frame> unread;  // destroyed without the lock
+  std::vector<Frame> unread;  // destroys the unread frames outside the lock
   {
     const std::lock_guard lock(in_->mutex);
     in_->loop = nullptr;
@@ -60,7 +60,7 @@ void InnerLink::wake(const std::shared_ptr<Channel>& channel) {
   channel->loop->post([channel, loop = channel->loop] { deliver(*channel, loop); });
 }
 
-// A task that still waits on the former loop delivers nothing.
+// Sets the reader's loop. A delivery task that is still queued on the former loop delivers nothing.
 void InnerLink::set_loop(node::Loop* loop) {
   const std::lock_guard lock(in_->mutex);
   in_->loop = loop;
@@ -109,7 +109,7 @@ std::size_t InnerLink::queued_bytes() const {
   return out_->bytes;
 }
 
-// Each callback may destroy the reader.
+// `reader` is checked before each callback, because the previous callback may have destroyed the reader.
 void InnerLink::deliver(Channel& channel, const node::Loop* loop) {
   std::vector<Frame> frames;
   bool has_opened = false;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See tcp_connection.h. All connections of a TcpConnections share one read buffer. A callback may close any of them, so
-// the state is checked after each one.
+// See tcp_connection.h. All connections of a TcpConnections share one read buffer. A callback may close any connection,
+// so the state is checked after each callback.
 #include "zraft/net/tcp_connection.h"
 
 #include <sys/socket.h>
@@ -20,10 +20,10 @@ namespace zraft::net {
 namespace {
 
 constexpr std::size_t small_max = std::size_t{64} << 10;
-// Limits for one turn of a connection, so that the others are served too.
+// Limits for one turn of a connection, so that other connections are served too.
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
 constexpr int fill_turn_max = 16;
-constexpr int read_turn_max = 4;  // in full buffers
+constexpr int read_turn_max = 4;  // reads of a full buffer per turn
 constexpr char handshake_record = 0x16;
 
 std::string host_in(const std::string& address) {
@@ -91,7 +91,7 @@ void TcpConnection::on_ready() {
   const bool can_write = std::exchange(is_waiting_to_write_, false);
   if (can_write) {
     shared_->loop.report_ready(socket_, wants_input(), false);
-    flush();  // reports an error of the socket
+    flush();  // also detects an error of the socket
   }
   if (is_open() && !(can_write && is_input_over_)) read_soon();
 }
@@ -128,15 +128,15 @@ void TcpConnection::flush_soon() {
   if (shared_->to_flush.size() == 1) shared_->loop.post([shared = shared_] { flush_together(*shared); });
 }
 
-// The loop may report the socket again before the posted task has run. Two reads of one connection at the same time
-// would mix up its bytes.
+// Queues at most one read per connection. The loop may report the socket again before the posted task has run, and two
+// reads of one connection in the same batch would mix up its bytes.
 void TcpConnection::read_soon() {
   if (std::exchange(is_read_wanted_, true)) return;
   shared_->to_read.push_back(weak_from_this());
   if (shared_->to_read.size() == 1) shared_->loop.post([shared = shared_] { read_together(*shared); });
 }
 
-// Returns the next connections that still exist and are open, as many as can share a system call.
+// Takes the next open connections from `waiting`, as many as can share one system call.
 std::vector<std::shared_ptr<TcpConnection>> TcpConnection::take_some(
     std::span<const std::weak_ptr<TcpConnection>>& waiting) {
   std::vector<std::shared_ptr<TcpConnection>> taken;
@@ -188,7 +188,7 @@ void TcpConnection::read_together(TcpConnections& shared) {
 
 // --- output ---
 
-// Adds a call that sends the next bytes. Returns false if there are none, or if only flush() can send them.
+// Adds a send of the next bytes to the shared batch. Returns false if there are none, or if only flush() can send them.
 bool TcpConnection::prepare_send() {
   if (is_waiting_to_write_ || (queue_.is_empty() && !fill() && tls_ == nullptr)) return false;
   if (tls_ != nullptr) {
@@ -229,12 +229,12 @@ void TcpConnection::flush() {
     if (tls_ == nullptr || tls_->is_ready()) flush_soon();
     return;
   }
-  // First read the data that the other side sent before it closed the connection.
+  // The write has failed. Before closing, reads the data that the other side has already sent.
   if (read()) close({Code::io, "the connection to " + remote_ + " failed: " + written.error().text});
 }
 
-// Closes the connection if the other machine does not answer. The receiver of a snapshot may read slowly, so the kernel
-// does not do this for inbound connections (set_short_timeout).
+// Closes an inbound connection if the other machine stops acknowledging data. The kernel's timeout is off for inbound
+// connections (set_short_timeout), because the receiver of a snapshot may read slowly.
 void TcpConnection::watch_delivery() {
   if (!is_inbound_ || !has_short_timeout_ || delivery_timer_ != node::TimerId{}) return;
   EventLoop& loop = shared_->loop;
@@ -287,14 +287,14 @@ std::string TcpConnection::end_text() const {
   return " closed the connection during the TLS handshake; check that TLS is on there";
 }
 
-// The first bytes are those of the handshake.
+// Passes input through TLS, including the handshake. Returns false if the connection is closed.
 bool TcpConnection::decrypt(BytesView input) {
   const bool was_ready = tls_->is_ready();
   for (std::array<char, TlsStream::record_max> plain;;) {
     const bool is_handshake = !tls_->is_ready();
     const auto size = tls_->read(input, plain);
     if (!size) {
-      static_cast<void>(write());  // informs the other side
+      static_cast<void>(write());  // sends the TLS alert to the other side
       close({size.error().code, remote_ + " " + size.error().text});
       return false;
     }
@@ -328,7 +328,7 @@ void TcpConnection::on_address_checked(bool is_good) {
   if (input.empty() || give(input)) count_memory();
 }
 
-// Returns false if the connection is closed.
+// Passes plain input to take(), or holds it during the address check. Returns false if the connection is closed.
 bool TcpConnection::give(BytesView input) {
   if (held_) {
     held_->append(input);
@@ -340,7 +340,7 @@ bool TcpConnection::give(BytesView input) {
 
 // --- memory ---
 
-// Only the largest connections are candidates for closing, so the set stays small with any number of them.
+// Above the total limit, closes the largest inbound connection. Only connections above small_max are candidates.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t bytes = queued_bytes() + memory();
@@ -357,7 +357,7 @@ void TcpConnection::count_memory() {
                                        std::to_string(largest->counted_bytes_) +
                                        " bytes, and all connections together may use " + std::to_string(bytes_max) +
                                        shared_->settings.advice});
-  largest->forget_memory();  // it will be closed, so do not close another one for the same bytes
+  largest->forget_memory();  // so that no second connection is closed for the same bytes
 }
 
 void TcpConnection::forget_memory() {

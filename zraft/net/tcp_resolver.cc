@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See tcp_resolver.h. A thread uses the loop only while the resolver exists, which `open` tells under the mutex.
+// See tcp_resolver.h. A lookup thread may outlive the resolver, so it checks `is_open` under the mutex before it posts.
 #include "zraft/net/tcp_resolver.h"
 
 #include <deque>
@@ -30,7 +30,7 @@ struct TcpResolver::State : std::enable_shared_from_this<State> {
   bool is_open = true;  // guarded by the mutex
 
   // The members below are used only on the loop.
-  std::map<std::string, std::vector<Done>> waiting;  // by address, for each lookup that was requested
+  std::map<std::string, std::vector<Done>> waiting;  // the callbacks of each pending lookup, by its name
   std::deque<Lookup> later;                          // lookups that wait until others have ended
   std::size_t in_progress = 0;
 };
@@ -67,7 +67,7 @@ void TcpResolver::State::end(const std::string& name, const Found& found) {
 
 TcpResolver::TcpResolver(EventLoop& loop, LookUp look_up) : state_(std::make_shared<State>(loop, std::move(look_up))) {}
 
-// The callbacks are destroyed here, because the last thread may end much later than the loop.
+// Destroys the callbacks now, because a lookup thread may keep the state alive much longer than the loop exists.
 TcpResolver::~TcpResolver() {
   {
     const std::lock_guard lock(state_->mutex);

@@ -36,7 +36,7 @@ std::string serial_of(const ASN1_INTEGER* number) {
           static_cast<std::size_t>(ASN1_STRING_length(number))};
 }
 
-// Returns false for null.
+// Adds the revoked serial numbers of `list` to `serials`, and frees `list`. Returns false if `list` is null.
 bool add_serials(X509_CRL* list, std::set<std::string>& serials) {
   const std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)> owned(list, X509_CRL_free);
   if (list == nullptr) return false;
