@@ -170,9 +170,10 @@ void Cluster::end_calm(Instant healed) {
     run_for(timeout * 20);
     return before == terms();
   };
-  // A log learns only at its next attempt that the disk has space again. Until then, its leaders hand over.
-  const bool may_seem_full =
-      nemesis_->counts().contains("full disks") && world_.now() < healed + storage::SegmentPool::Options{}.retry_max;
+  // A log learns only at its next attempt that it gets space or a descriptor again. Until then, its leaders hand over.
+  const auto& faults = nemesis_->counts();
+  const bool may_seem_full = (faults.contains("full disks") || faults.contains("hosts out of descriptors")) &&
+                             world_.now() < healed + storage::SegmentPool::Options{}.retry_max;
   const bool is_calm = stays_calm() || (may_seem_full && stays_calm());
   if (!broken_.empty()) return;
   for (const auto& group : groups_) {
