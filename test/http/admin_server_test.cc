@@ -4,6 +4,7 @@
 #include "zraft/http/admin_server.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <filesystem>
@@ -70,7 +71,8 @@ class AdminServerTest : public testing::Test {
     while (!ask("GET", address).contains(text)) std::this_thread::yield();
   }
 
-  const std::string place_ = std::filesystem::temp_directory_path() / "zraft_admin_server_test";
+  const std::string place_ =
+      std::filesystem::temp_directory_path() / ("zraft_admin_server_test." + std::to_string(::getpid()));
   const RecentLog log_;
   std::unique_ptr<host::EmbeddedHost> host_;
   std::unique_ptr<AdminServer> server_;
