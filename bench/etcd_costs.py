@@ -65,6 +65,10 @@ class Nodes(clusters.ZraftByEtcd):
 
 
 class CountedCopies(Nodes):
+    def start(self) -> None:
+        self.settings: list[str] = [*self.settings, "--max_log_count", "0"]  # a snapshot copies values too
+        super().start()
+
     def wrapper(self, port: int) -> list[str]:
         (self.data / "copies").write_bytes(bytes(8))
         return ["env", f"LD_PRELOAD={COUNTER}", f"COPY_COUNTER={self.data / 'copies'}"]
@@ -75,7 +79,7 @@ class CountedCopies(Nodes):
     def copies(self) -> float:
         self.run(COPIED, 0.1)
         before = self.copied()
-        puts = self.run(COPIED, 0.3)["operations"]  # too few for a snapshot
+        puts = self.run(COPIED, 0.2)["operations"]  # fewer than snapshot_bytes
         return float((self.copied() - before) / puts / COPIED.value_bytes)
 
     def watch(self, key_in_base64: str) -> http.client.HTTPConnection:
