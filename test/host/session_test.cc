@@ -54,6 +54,7 @@ class HostSessions : public ::testing::Test {
   }
   const Group& group() { return *world_.host().peers().begin()->second; }
   std::size_t sessions() { return group().sessions().size(); }
+  net::PeerStatus status() { return std::get<net::Status>(world_.told(net::GetStatus{"kv"}).body).peers.at(0); }
   std::uint64_t last() { return group().node().core().log().last().index.value; }
 
   HostWorld world_;
@@ -72,6 +73,32 @@ TEST_F(HostSessions, AreOpenedUsedKeptAliveAndClosed) {
   EXPECT_EQ(write(session, 2, put("late", "x")), Code::session_expired);
   EXPECT_EQ(keep_alive(session), Code::session_expired);
   EXPECT_FALSE(has_key("late"));
+}
+
+TEST_F(HostSessions, AreInTheStatusAsSoonAsTheyAreOpen) {
+  world_.run(Duration::seconds(1));
+  const node::SessionId session = open(1, 30'000);
+  EXPECT_EQ(status().sessions, 1u);
+  EXPECT_EQ(open(1, 30'000), session);
+  const net::PeerStatus repeated = status();
+  EXPECT_EQ(repeated.sessions, 1u);
+  ASSERT_EQ(repeated.first_sessions.size(), 1u);
+  EXPECT_EQ(repeated.first_sessions[0].id, session.value);
+  EXPECT_EQ(repeated.first_sessions[0].timeout_ms, 30'000u);
+
+  for (std::uint64_t more = 0; more < node::sessions_shown; ++more) open(2 + more, 30'000);
+  EXPECT_EQ(status().sessions, node::sessions_shown + 1);
+  EXPECT_EQ(status().first_sessions.size(), node::sessions_shown);
+}
+
+TEST_F(HostSessions, AreInTheFirstStatusOfANewLeader) {
+  open(1, 30'000);
+  EXPECT_EQ(world_.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  open(2, 30'000);
+  world_.restart();
+  EXPECT_EQ(world_.propose("kv", put("second", "2")).error.code, Code::ok);
+  EXPECT_EQ(status().sessions, 2u);
+  EXPECT_EQ(status().first_sessions.size(), 2u);
 }
 
 TEST_F(HostSessions, RefuseInvalidTimeouts) {

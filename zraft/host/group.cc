@@ -294,13 +294,13 @@ void Group::on_applied(const raft::Record& record, node::Outcome effects) {
     changed_ = record.index();
     if (!waiting_.empty()) answer_waiting();
   }
+  if (effects.opened.session != node::SessionId{}) keeper_.on_opened(effects.opened);
   if (effects.ended != node::SessionId{}) {
     watches_.on_session_ended(effects.ended);
     keeper_.on_ended(effects.ended);
   }
   if (effects.digest) comparison_.on_digest({record.index(), *effects.digest});
   if (record.type() != raft::EntryType::session) return;
-  if (session::is_open(record.payload())) keeper_.on_opened();
   const auto leaders = session::compare_of(record.payload());
   if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
     log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": " + difference());

@@ -15,6 +15,11 @@
 
 namespace zraft::node {
 
+struct OpenSession {
+  SessionId session;
+  Duration timeout;
+};
+
 // The result of applying one entry.
 struct Outcome {
   Bytes result;  // for the client that proposed the entry
@@ -25,6 +30,7 @@ struct Outcome {
   // Set at some entries: a digest of the state of this member. Members compare it at the same entry to detect
   // differences.
   std::optional<std::uint64_t> digest = {};
+  OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
 };
 
 // A session that seems to have expired. `seen` is the time of its last activity. The entry that ends the session
@@ -35,10 +41,6 @@ struct Overdue {
 };
 constexpr std::size_t sessions_shown = 100;  // in the status of a leader
 
-struct OpenSession {
-  SessionId session;
-  Duration timeout;
-};
 struct Sessions {
   std::vector<Overdue> overdue;
   std::optional<ClusterTime> next;  // when another session may expire; empty: there is no other

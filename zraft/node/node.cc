@@ -283,7 +283,8 @@ void Node::on_applied(const raft::Record& record, Outcome outcome) {
                                       .refusal = outcome.refusal,
                                       .changes = std::move(outcome.changes),
                                       .ended = outcome.ended,
-                                      .digest = outcome.digest});
+                                      .digest = outcome.digest,
+                                      .opened = outcome.opened});
   settle(record.index(), record.term(), std::move(outcome));
 }
 

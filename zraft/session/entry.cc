@@ -51,8 +51,6 @@ Sent split(BytesView bytes) {
   return client.empty() ? Sent{.client = {}, .entry = bytes} : Sent{.client = client, .entry = from.rest()};
 }
 
-bool is_open(BytesView bytes) { return split(bytes).entry.starts_with('\x01'); }
-
 std::optional<Compare> compare_of(BytesView bytes) {
   if (!bytes.starts_with('\x06')) return std::nullopt;
   const auto entry = decode_entry(bytes);

@@ -96,8 +96,6 @@ constexpr raft::Version version_of_clients = 4;
 [[nodiscard]] Bytes encode(const Entry& entry, BytesView client);
 [[nodiscard]] Sent split(BytesView bytes);
 
-// True if the entry is an Open.
-[[nodiscard]] bool is_open(BytesView bytes);
 // Returns nothing for other entries.
 [[nodiscard]] std::optional<Compare> compare_of(BytesView bytes);
 

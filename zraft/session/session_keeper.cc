@@ -74,13 +74,28 @@ void SessionKeeper::on_leadership(bool leads) {
   open_ = 0;
   first_.clear();
   loop_.cancel(std::exchange(look_timer_, {}));
-  if (leads) return arm(look_interval);
-  flush();  // the node refuses these, and names the leader
+  if (!leads) return flush();  // the node refuses these, and names the leader
+  arm(look_interval);
+  count_soon();
+}
+
+// Counts the sessions that a new leader inherits. The task is posted, because the node is in the middle of its turn.
+void SessionKeeper::count_soon() {
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    node_.look_at_sessions([this, life](ClusterTime, node::Sessions sessions) {
+      if (life.is_over() || !node_.core().is_leader()) return;
+      open_ = sessions.open;
+      first_ = std::move(sessions.first);
+    });
+  });
 }
 
 // The new session may expire before all others, so the next check must not be too late.
-void SessionKeeper::on_opened() {
+void SessionKeeper::on_opened(const node::OpenSession& session) {
   if (!node_.core().is_leader()) return;
+  ++open_;
+  if (first_.size() < node::sessions_shown) first_.push_back(session);
   if (look_timer_ == node::TimerId{} || loop_.now() + look_interval < look_at_) arm(look_interval);
 }
 

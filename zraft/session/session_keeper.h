@@ -32,13 +32,12 @@ class SessionKeeper {
   // `is_urgent`: something waits for the reply, so it does not wait for other sessions.
   void keep_alive(session::Alive alive, std::string client, Instant deadline, node::Done done, bool is_urgent = false);
 
-  // This member became the leader or stepped down; a session was opened, or may have been opened; a session has ended.
+  // This member became the leader or stepped down; a session was opened; a session has ended.
   void on_leadership(bool leads);
-  void on_opened();
+  void on_opened(const node::OpenSession& session);
   void on_ended(session::SessionId session);
 
-  // The number of open sessions at the last check, if this member is the leader. A check follows soon after each
-  // opening.
+  // The number of open sessions, if this member is the leader. A session counts before its client gets the answer.
   [[nodiscard]] std::size_t open() const { return open_; }
   // Some of these sessions.
   [[nodiscard]] const std::vector<node::OpenSession>& first() const { return first_; }
@@ -57,6 +56,7 @@ class SessionKeeper {
   void propose(const std::string& client, std::vector<Waiting> all, Instant deadline);
   void arm(Duration after);
   void look();
+  void count_soon();
   void judge(ClusterTime now, const node::Sessions& sessions);
 
   node::Loop& loop_;

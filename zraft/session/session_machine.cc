@@ -182,6 +182,8 @@ Result<node::Outcome> SessionMachine::on(const Open& open, BytesView client, con
   node::Outcome outcome;
   if (session) {
     Encoder(outcome.result).u64(session->value);
+    const bool is_new = session->value == record.index().value;
+    if (is_new) outcome.opened = {*session, Duration::milliseconds(open.timeout_ms)};
   } else {
     outcome.refusal = session.error();
   }
