@@ -248,7 +248,7 @@ void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
   // A late success is valid, even if the request was sent to another host meanwhile.
   if (found != requests_.end() && !found->second.is_pinned && !found->second.is_write &&
       reply.error.code == Code::ok) {
-    if (found->second.host != host) found->second.host = host;
+    found->second.host = host;
     found->second.is_local ? learn_members(host) : on_served(host);
     return end(id, std::move(reply));
   }
@@ -265,7 +265,7 @@ void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
 }
 
 void AsyncClient::on_served(const std::string& leader) {
-  if (leader != hosts_.leader()) hosts_.set_leader(leader);
+  hosts_.set_leader(leader);
   learn_members(leader);
 }
 
