@@ -27,9 +27,9 @@ std::vector<kv::MvccKeyValue> Lockers::candidates() const {
   return checker_.keys_at(etcd::keys_of_candidates(lock_name), checker_.revision());
 }
 
-void Lockers::on_held(const Bytes& key, kv::Revision created) {
+void Lockers::on_held(const Bytes& key, kv::Revision create_revision) {
   for (const kv::MvccKeyValue& other : candidates()) {
-    if (other.create_revision >= created) continue;
+    if (other.create_revision >= create_revision) continue;
     findings_.broken.push_back("I61: " + key + " gets the lock, but " + other.key + " came earlier");
   }
 }

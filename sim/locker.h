@@ -51,7 +51,7 @@ class Lockers {
   void call();
   void unlock();
   void act_with_session();
-  void on_held(const Bytes& key, kv::Revision created);
+  void on_held(const Bytes& key, kv::Revision create_revision);
   [[nodiscard]] std::vector<kv::MvccKeyValue> candidates() const;
 
   const RevisionChecker& checker_;

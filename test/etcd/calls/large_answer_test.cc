@@ -189,17 +189,17 @@ TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
   kv::Revision earlier = 0;
   for (int round = 0; round < 400; ++round) {
     const kv::Txn request = random_transaction(random, 2, earlier);
-    const auto light = std::get<kv::TxnResult>(apply(without_bulk(request)));
+    const auto trimmed = std::get<kv::TxnResult>(apply(without_bulk(request)));
     const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
     const auto told = std::make_shared<test::Told>(nullptr);
     LargeAnswers{*group_, *reads_, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
-        told, request, light, LargeAnswers::Shape::transaction);
+        told, request, trimmed, LargeAnswers::Shape::transaction);
     const auto rebuilt = answer_of<pb::TxnResponse>(*told);
     pb::TxnResponse expected;
     fill(expected, std::get<kv::TxnResult>(*kv::decode_revision_outcome(whole)));
     group_->complete(*expected.mutable_header());
     ASSERT_EQ(rebuilt.SerializeAsString(), expected.SerializeAsString()) << "round " << round;
-    if (round % 5 == 0) earlier = light.revision;
+    if (round % 5 == 0) earlier = trimmed.revision;
   }
 }
 

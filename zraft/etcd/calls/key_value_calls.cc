@@ -53,8 +53,8 @@ bool is_too_large(const std::expected<Outcome, Status>& outcome) {
 // Retries a request that the store refused for its large result, and so did not apply. The roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
-  kv::Txn light = without_bulk(request);
-  run(large.group, way, answers.get(), std::move(light),
+  kv::Txn trimmed = without_bulk(request);
+  run(large.group, way, answers.get(), std::move(trimmed),
       [&large, answers, request = std::move(request), shape](auto outcome) {
         auto* const result = result_or_end<kv::TxnResult>(*answers, outcome);
         if (result != nullptr) large.send(answers, request, std::move(*result), shape);
