@@ -88,6 +88,19 @@ TEST(Recovery, W51_AnIncompleteWriteOfAFewBytesIsCut) {
   }
 }
 
+// Otherwise a store would copy each value of the log, and need the memory twice until its next snapshot.
+TEST(Recovery, GivesEachEntryABufferOfItsOwn) {
+  MemoryDisk disk;
+  write_several_segments(disk);
+  const auto found = reopen(disk);
+  ASSERT_TRUE(found) << found.error().text;
+  ASSERT_EQ(found->at(group_a).entries.size(), 40U);
+  for (const raft::Record& record : found->at(group_a).entries) {
+    EXPECT_TRUE(record.is_alone());
+    EXPECT_TRUE(record.is_intact());
+  }
+}
+
 TEST(Recovery, ContinuesAfterACutAndReadsBothPartsLater) {
   MemoryDisk disk;
   {

@@ -74,9 +74,7 @@ Result<std::uint64_t> LogReader::read(const LoadedSegment& segment) {
 }
 
 Result<> LogReader::apply(const BatchHeader& header, BytesView body, bool starts_segment) {
-  // Copies the body, so that the remaining entries do not keep whole segments in memory.
-  auto owner = std::make_shared<const Bytes>(body);
-  auto items = decode_items(owner, *owner, header.item_count);
+  auto items = decode_items(nullptr, body, header.item_count);  // their records point into the segment
   if (!items) return fail(items);
   may_carry_ = starts_segment && segment_ > 1;
   carried_ = 0;
@@ -122,7 +120,8 @@ Result<> LogReader::apply(raft::GroupId group, const EntriesItem& item) {
     if (record.type() == raft::EntryType::membership) {
       if (auto membership = raft::decode_membership(record.payload()); !membership) return fail(membership);
     }
-    entries.push_back(record);
+    // In a buffer of its own, the entry keeps no segment in memory, and a state machine can share it instead of a copy.
+    entries.push_back(record.alone());
   }
   return {};
 }
