@@ -139,9 +139,13 @@ class Zraft(Cluster):
     # `zraft put` and the client libraries write in a session by default, and `zraft bench` only with this flag.
     bench_flags = ["--exactly-once"]
 
+    def program(self, port):
+        """The first words of the command that starts the node of this port."""
+        return [self.binaries / "zraftd"]
+
     def start(self):
         for i, port in enumerate(self.ports):
-            self.launch(port, [self.binaries / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
+            self.launch(port, [*self.program(port), "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
                                self.data / f"n{i}", *self.settings])
 
     def zraft(self, *words):
@@ -202,10 +206,8 @@ class ZraftByEtcd(Zraft):
     """zraft with the load generator of etcd, over the API of etcd."""
     offset = 50
 
-    def start(self):
-        for i, port in enumerate(self.ports):
-            self.launch(port, [self.binaries / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
-                               self.data / f"n{i}", "--etcd_listen", f"127.0.0.1:{port + 5}", *self.settings])
+    def program(self, port):
+        return [*super().program(port), "--etcd_listen", f"127.0.0.1:{port + 5}"]
 
     def endpoints(self):
         return ",".join(f"127.0.0.1:{port + 5}" for port in self.ports)
@@ -323,6 +325,7 @@ def programs_of(commit):
         output_of(["git", "checkout", "--quiet", commit], cwd=clone)
     programs = clone / "build/release/bin"
     if not all((programs / name).exists() for name in ("zraftd", "zraft")):
+        output_of([clone / "tools/install_deps.sh", "build"])
         output_of(["cmake", "--preset", "release", "-DZRAFT_TESTS=OFF"], cwd=clone)
         output_of(["cmake", "--build", "--preset", "release", "--target", "zraftd", "zraft-cli"], cwd=clone)
     return programs

@@ -43,15 +43,6 @@ class Nodes(clusters.ZraftByEtcd):
         self.binaries = programs
         self.ports: list[int] = self.ports[:members]
 
-    def wrapper(self, port: int) -> list[str]:
-        return []
-
-    def start(self) -> None:
-        for number, port in enumerate(self.ports):
-            self.launch(port, [*self.wrapper(port), self.binaries / "zraftd", "--name", f"n{number}", "--listen",
-                               f"127.0.0.1:{port}", "--data", self.data / f"n{number}", "--etcd_listen",
-                               f"127.0.0.1:{port + 5}", *self.settings])
-
     def leader(self) -> int:
         found = re.search(r'"leader": ?"n\d@127.0.0.1:(\d+)"', self.zraft("--output", "json", "status"))
         return int(found[1]) if found else sys.exit("bench: the group has no leader")
@@ -69,9 +60,9 @@ class CountedCopies(Nodes):
         self.settings: list[str] = [*self.settings, "--max_log_count", "0"]  # a snapshot copies values too
         super().start()
 
-    def wrapper(self, port: int) -> list[str]:
+    def program(self, port: int) -> list[object]:
         (self.data / "copies").write_bytes(bytes(8))
-        return ["env", f"LD_PRELOAD={COUNTER}", f"COPY_COUNTER={self.data / 'copies'}"]
+        return ["env", f"LD_PRELOAD={COUNTER}", f"COPY_COUNTER={self.data / 'copies'}", *super().program(port)]
 
     def copied(self) -> int:
         return int.from_bytes((self.data / "copies").read_bytes(), sys.byteorder)
@@ -94,8 +85,9 @@ class CountedInstructions(Nodes):
         self.settings: list[str] = [*self.settings, "--election_timeout", "3000"]  # callgrind is 50 times slower
         super().start()
 
-    def wrapper(self, port: int) -> list[str]:
-        return ["valgrind", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={self.data}/counts.%p"]
+    def program(self, port: int) -> list[object]:
+        return ["valgrind", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={self.data}/counts.%p",
+                *super().program(port)]
 
     def control(self, option: str) -> None:
         clusters.output_of(["callgrind_control", option, *self.pids()], stderr=subprocess.DEVNULL)

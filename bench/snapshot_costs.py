@@ -8,7 +8,6 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import json
 import pathlib
 import statistics
 import sys
@@ -31,22 +30,14 @@ class Nodes(clusters.Zraft):
 
     def __init__(self, data: pathlib.Path, server: pathlib.Path, client: pathlib.Path, backend: str = "memory") -> None:
         super().__init__("snapshot-costs", data)
-        self.server, self.client, self.backend = server, client, backend
+        self.server, self.binaries, self.backend = server, client, backend
 
-    def start(self) -> None:
-        for i, port in enumerate(self.ports):
-            self.launch(port, [self.server / "zraftd", "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
-                               self.data / f"n{i}", *self.settings])
-
-    def zraft(self, *words: object) -> str:
-        return str(clusters.output_of([self.client / "zraft", "--hosts", self.hosts(), "--timeout", "60", *words]))
+    def program(self, port: int) -> list[object]:
+        return [self.server / "zraftd"]
 
     def create(self, group: str) -> None:
         members = [f"n{i}@127.0.0.1:{port}" for i, port in enumerate(self.ports)]
         self.zraft("create", group, *members, "--backend", self.backend)
-
-    def run(self, load: Load, seconds: float) -> Figures:
-        return dict(json.loads(clusters.output_of([self.client / "zraft", *self.load_command(load, seconds)[1:]])))
 
     def take_snapshot(self) -> None:
         self.zraft("snapshot", "take", "kv")
