@@ -147,8 +147,11 @@ TEST(RevisionMessages, AReadOfOneKeyHasNoRangeAndNoOtherOperation) {
 }
 
 TEST(RevisionMessages, TheRangesOfChangesComeAfterThePosition) {
-  const RevisionQuery query = ReadChanges{.from = 2, .passed = 0, .among = {folder, {.key = "k"}}};
-  EXPECT_EQ(decode_revision_query(encode(query)).value(), query);
+  for (const bool wants : {false, true}) {
+    const RevisionQuery query =
+        ReadChanges{.from = 2, .passed = 0, .among = {folder, {.key = "k"}}, .wants_compacted = wants};
+    EXPECT_EQ(decode_revision_query(encode(query)).value(), query);
+  }
 }
 
 TEST(RevisionMessages, TheCorpusOfTheFuzzerMatchesTheSamples) {

@@ -38,6 +38,10 @@ class StoreWithQuota : public testing::Test {
     member_.time = member_.time + time;
     member_.apply(RevisionCommand(RenewLeases{}));
   }
+  RevisionAnswer changes_for_a_watch(Revision from) {
+    return member_.ask(ReadChanges{
+        .from = from, .keys = all, .wants_previous = true, .passed = 0, .among = {all}, .wants_compacted = true});
+  }
   [[nodiscard]] node::StateUsage usage() { return member_.machine.large_state()->usage(); }
 
   Member member_{Revisions::counted};
@@ -81,6 +85,34 @@ TEST_F(StoreWithQuota, KeepsItsHistoryUntilItOutgrowsItsShare) {
   }
   EXPECT_GE(member_.status().history_bytes, quota / 4 - 1'200);
   EXPECT_GT(member_.status().compacted, 70);
+}
+
+TEST_F(StoreWithQuota, ACompactionSparesTheNewestChangesForWatches) {
+  member_.version = version_of_sparing;
+  configure({.retention = Retention{.by = By::off}});
+  for (int i = 0; i < 700; ++i) ASSERT_TRUE(puts("a", 1));
+  const Revision last = member_.status().revision;
+  const Revision spared = last + 1 - static_cast<std::int64_t>(quota / 4 / (change_bytes + 2));
+  const RevisionAnswer before = changes_for_a_watch(spared);
+  member_.apply(RevisionCommand(Compact{last}));
+  EXPECT_EQ(changes_for_a_watch(spared), before);
+  EXPECT_FALSE(usage().upkeep_at);
+  EXPECT_EQ(std::get<Overview>(member_.ask(ReadOverview{})).changes, 1);
+
+  const RevisionAnswer compacted = Refusal{.why = Refusal::Why::compacted, .revision = last};
+  EXPECT_EQ(changes_for_a_watch(spared - 1), compacted);
+  EXPECT_EQ(member_.ask(ReadChanges{.from = last - 1, .keys = all}), compacted);
+  ASSERT_TRUE(test::restore(member_.machine, test::files_of(member_.machine)).has_value());
+  EXPECT_EQ(changes_for_a_watch(last - 1), compacted) << "a snapshot has no compacted changes";
+}
+
+TEST_F(StoreWithQuota, AWatchGetsNothingOfARevisionThatIsPartlyFreed) {
+  member_.version = version_of_sparing;
+  fill();
+  const Revision deleted = member_.run(erase(all)).revision;
+  puts("a");
+  member_.apply(RevisionCommand(Compact{deleted + 1}));
+  EXPECT_EQ(std::get<Refusal>(changes_for_a_watch(deleted)).why, Refusal::Why::compacted);
 }
 
 TEST_F(StoreWithQuota, KeepsALargeDeletionForAMinute) {
@@ -239,6 +271,7 @@ TEST(StoreSettings, MembersDecideAlikeWhicheverSnapshotsTheyRestored) {
     Member other(revisions);
     for (int step = 0; step < 400; ++step) {
       member.version = other.version = step < 50 ? version_of_settings - 1 : version_of_settings;
+      if (step >= 200 && seed > 10) member.version = other.version = version_of_sparing;
       if (random.below(30) == 0) member.time = other.time = member.time + Duration::seconds(random.between(1, 200));
       if (random.below(10) == 0) other.restore_from(member);
       const RevisionCommand command = draw_command(random, member.status());
@@ -247,6 +280,26 @@ TEST(StoreSettings, MembersDecideAlikeWhicheverSnapshotsTheyRestored) {
     }
     EXPECT_EQ(files_of(other.machine), files_of(member.machine));
   }
+}
+
+TEST(StoreSettings, TheSizeOfTheHistoryDoesNotDependOnWhatAMemberHasFreed) {
+  const auto bytes_after_freeing = [](std::size_t changes, bool counts_unfreed) {
+    VersionedMap values;
+    values.begin_history();
+    values.begin_change(2);
+    values.put("key", "", 0);
+    values.begin_change(3);
+    values.erase("key");
+    values.begin_change(4);
+    values.put("other", "", 0);
+    values.compact(4);
+    values.free_compacted(changes);
+    values.begin_change(5, counts_unfreed);
+    values.put("key", "", 0);
+    return values.numbers().bytes;
+  };
+  EXPECT_EQ(bytes_after_freeing(0, false), bytes_after_freeing(2, false));
+  EXPECT_EQ(bytes_after_freeing(0, true), bytes_after_freeing(2, true) + 3) << "as members of earlier builds count";
 }
 
 }  // namespace

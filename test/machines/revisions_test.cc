@@ -366,6 +366,8 @@ TEST(Revisions, ARestoreCompactsAllThatTheFormerGroupCanHaveShown) {
   const auto restored = kv::revision_of_version(member.index);
   EXPECT_EQ(std::get<Refusal>(member.ask(ReadChanges{.from = before + 9, .keys = all})),
             (Refusal{.why = Refusal::Why::compacted, .revision = restored}));
+  const ReadChanges of_a_watch{.from = before, .keys = all, .passed = 0, .among = {all}, .wants_compacted = true};
+  EXPECT_EQ(std::get<Refusal>(member.ask(of_a_watch)).revision, restored);
   EXPECT_EQ(member.read({.keys = all}).revision, restored);
   member.run(put("later", "1"));
   EXPECT_EQ(std::get<Changes>(member.ask(ReadChanges{.from = restored + 1, .keys = all})).changes.size(), 1U);

@@ -358,10 +358,14 @@ struct ReadChanges {
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
   // `passed` is set. Builds before group version 10 refuse `among`.
   std::vector<KeyRange> among = {};
+  // For a watch that began before a compaction: compacted changes are reported too, if the asked member has not freed
+  // them yet. Requires: `among` is not empty.
+  bool wants_compacted = false;
   static void list(auto& self, auto& fields) {
     fields(self.from, self.keys, self.wants_previous, self.page_bytes);
     fields.ending(self.passed, [](const auto& passed) { return passed.has_value(); });
     fields.ending(self.among, [](const auto& among) { return !among.empty(); });
+    fields.ending(self.wants_compacted, [](bool wants) { return wants; });
   }
   friend bool operator==(const ReadChanges&, const ReadChanges&) = default;
 };

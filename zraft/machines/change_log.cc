@@ -34,6 +34,16 @@ std::size_t ChangeLog::chunk_of(std::uint64_t version) const {
   return static_cast<std::size_t>(std::ranges::partition_point(chunks_, is_earlier) - chunks_.begin());
 }
 
+std::size_t ChangeLog::count_before(std::uint64_t version) const {
+  const std::size_t last = chunk_of(version);
+  if (last == chunks_.size()) return size_;
+  const std::span changes(chunks_[last]->changes, chunks_[last]->count);
+  auto count =
+      static_cast<std::size_t>(std::ranges::lower_bound(changes, version, {}, &Change::version) - changes.begin());
+  for (std::size_t at = 0; at < last; ++at) count += chunks_[at]->count;
+  return count - std::min<std::size_t>(count, first_);
+}
+
 void ChangeLog::add(const Change& change) {
   if (is_shared_ || chunks_.empty() || chunks_.back()->count == chunk_changes) {
     chunks_.push_back(new Chunk);

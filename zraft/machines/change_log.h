@@ -44,6 +44,7 @@ class ChangeLog {
   // this version.
   template <class Visit>
   void visit_from(std::uint64_t version, Visit visit, std::uint64_t passed) const;
+  [[nodiscard]] std::size_t count_before(std::uint64_t version) const;
   // Returns an upper bound for the number of changes from `version` on.
   [[nodiscard]] std::size_t count_from(std::uint64_t version) const {
     return (chunks_.size() - chunk_of(version)) * chunk_changes;

@@ -100,7 +100,7 @@ void MemoryStore::begin_history(raft::Index entry) {
 
 std::uint64_t MemoryStore::begin_change(raft::Index entry) {
   const std::uint64_t version = is_counted_ ? kv::version_of(revision() + 1) : entry.value;
-  values_.begin_change(version);
+  values_.begin_change(version, entry_.version < version_of_sparing);
   return version;
 }
 
@@ -108,11 +108,15 @@ std::uint64_t MemoryStore::version_after(raft::Index entry) const {
   return is_counted_ ? kv::version_of(revision()) : entry.value;
 }
 
+std::uint64_t MemoryStore::spared_bytes() const {
+  return entry_.version < version_of_sparing ? 0 : quota_.spared_bytes();
+}
+
 void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
   last_command_ = time;
   tokens_.end_until(time);
   quota_.forget(values_, time);
-  values_.free_compacted(changes_max);
+  free_compacted(changes_max);
 }
 
 node::StateUsage MemoryStore::usage() const {
@@ -127,8 +131,8 @@ node::StateUsage MemoryStore::usage() const {
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
   if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (is_counted_) usage.revision = kv::version_of(revision());
-  usage.upkeep_at = values_.has_compacted_changes() ? ClusterTime{last_command_.ns + free_interval.ns}
-                                                    : quota_.next_forget(values_, last_command_);
+  usage.upkeep_at = values_.can_free_compacted(spared_bytes()) ? ClusterTime{last_command_.ns + free_interval.ns}
+                                                               : quota_.next_forget(values_, last_command_);
   if (const std::optional<ClusterTime> end = tokens_.first_end()) {
     const ClusterTime due = std::max(*end, ClusterTime{last_command_.ns + free_interval.ns});
     usage.upkeep_at = std::min(usage.upkeep_at.value_or(due), due);

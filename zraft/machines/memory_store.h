@@ -59,6 +59,7 @@ class MemoryStore final : public KvStore {
   void begin_entry(const node::LogEntry& entry);
   // Ends old tokens, compacts the history as the retention says, and frees at most so many old versions.
   void forget(ClusterTime time, std::size_t changes_max);
+  void free_compacted(std::size_t changes_max) { values_.free_compacted(changes_max, spared_bytes()); }
   void begin_history(raft::Index entry);  // does nothing if there is one
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
   [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
@@ -94,6 +95,7 @@ class MemoryStore final : public KvStore {
 
  private:
   [[nodiscard]] bool has_parts() const;  // in its snapshots
+  [[nodiscard]] std::uint64_t spared_bytes() const;
   void compact_if_restored(std::uint64_t entry);
   [[nodiscard]] Result<> read_accounts_file(node::SnapshotReader& reader);
   void gain(std::uint64_t owner, BytesView key);

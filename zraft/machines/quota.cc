@@ -94,6 +94,12 @@ std::uint64_t Quota::share() const {
   return settings_.quota() == 0 ? history_bytes_max : settings_.quota() / kv::history_share;
 }
 
+std::uint64_t Quota::retained_share() const {
+  return settings_.retention.by == By::size ? std::min(settings_.retention.amount, share()) : share();
+}
+
+std::uint64_t Quota::spared_bytes() const { return std::min(spared_bytes_max, retained_share()); }
+
 std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const {
   const kv::Retention& retention = settings_.retention;
   const std::uint64_t room = share() + std::max(peak, retention.by == By::quota ? 0 : settings_.quota()) - data;
@@ -129,7 +135,7 @@ void Quota::compact(VersionedMap& values, kv::Revision revision) {
 void Quota::forget(VersionedMap& values, ClusterTime time) {
   if (!values.has_history()) return;
   const kv::Retention& retention = settings_.retention;
-  add_moment(values, time, retention.by == By::size ? std::min(retention.amount, share()) : share());
+  add_moment(values, time, retained_share());
   if (!has_begun_) return forget_by_constants(values, time);
   note_data(values.data_bytes(), time);
   compact(values, values.compacted());

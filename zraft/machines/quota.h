@@ -23,6 +23,10 @@ namespace zraft::machines {
 // Age and size limits of the history before group version 7. The size limit also applies to a store without a quota.
 constexpr Duration history_age = Duration::seconds(600);
 constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
+// A member that lags applies writes and their compaction together, before its watches have read the changes. So the
+// newest changes stay in memory after a compaction, up to this size.
+constexpr std::uint64_t spared_bytes_max = std::uint64_t{8} << 20;
+constexpr std::uint16_t version_of_sparing = 10;  // of the group
 
 class Quota {
  public:
@@ -40,6 +44,8 @@ class Quota {
   [[nodiscard]] std::uint64_t counted_bytes(const VersionedMap& values) const;
   // Returns the size of the history. It overestimates by at most the changes between two moments.
   [[nodiscard]] std::uint64_t history_bytes(const VersionedMap& values) const;
+  // Returns `spared_bytes_max`, or less if the settings allow only a smaller history.
+  [[nodiscard]] std::uint64_t spared_bytes() const;
   // Compacts the history that is too old or too large. Call forget() before each command and after a compaction.
   void forget(VersionedMap& values, ClusterTime time);
   // When forget() should be called if no command comes. `last`: the time of the last command.
@@ -54,6 +60,7 @@ class Quota {
 
  private:
   [[nodiscard]] std::uint64_t share() const;  // the bytes that the history may take in addition to the quota
+  [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
   // Returns the history bytes that a compaction kept only because watches may start at the compacted revision.

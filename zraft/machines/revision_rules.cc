@@ -99,12 +99,12 @@ RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
   values.compact(compact.revision);
   // Before version 7, a moment is noted only at the start of a command.
   if (entry.store.quota().has_begun()) entry.store.forget(entry.command.time, 0);
-  values.free_compacted(freed_at_once);
+  entry.store.free_compacted(freed_at_once);
   return kv::Applied{values.revision()};
 }
 
 RevisionOutcome carry_out(Entry& entry, const KeepHistory&) {
-  entry.store.values().free_compacted(freed_at_once);
+  entry.store.free_compacted(freed_at_once);
   return kv::Applied{entry.store.values().revision()};
 }
 
@@ -170,7 +170,8 @@ bool is_asked_for(const ReadChanges& query, BytesView key) {
 
 RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
   const VersionedMap& values = store.values();
-  if (query.from < values.compacted()) return refusal_of(Refusal::Why::compacted, values);
+  const Revision oldest = query.wants_compacted ? values.first_unfreed() : values.compacted();
+  if (query.from < oldest) return refusal_of(Refusal::Why::compacted, values);
   Changes result{.revision = values.revision(), .next = std::max(values.revision() + 1, query.from)};
   result.account_changes = store.account_changes();
   const std::size_t bytes_max = query.page_bytes == 0 ? page_bytes_usual : query.page_bytes;
@@ -243,7 +244,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadOverview&) {
   return Overview{.revision = values.revision(),
                   .compacted = values.compacted(),
                   .keys = static_cast<std::int64_t>(values.now().size()),
-                  .changes = static_cast<std::int64_t>(values.changes()),
+                  .changes = static_cast<std::int64_t>(values.changes() - values.compacted_changes()),
                   .digest = values.digest(),
                   .has_history = values.has_history()};
 }

@@ -16,6 +16,10 @@ std::uint64_t count_in(const CowMap& map, Keys keys) {
   return before_end - std::min(before_end, map.count_before(keys.key));
 }
 
+std::uint64_t bytes_of(const ChangeLog::Change& change) {
+  return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value().size());
+}
+
 }  // namespace
 
 VersionedMap VersionedMap::copy() {
@@ -25,7 +29,9 @@ VersionedMap VersionedMap::copy() {
                                   .log = ChangeLog(history_->log),
                                   .leases = history_->leases,
                                   .numbers = history_->numbers,
-                                  .moments = history_->moments});
+                                  .moments = history_->moments,
+                                  .first_unfreed = history_->first_unfreed,
+                                  .unfreed_bytes = history_->unfreed_bytes});
   return copy;
 }
 
@@ -75,21 +81,37 @@ std::optional<std::uint64_t> VersionedMap::erase(BytesView key) {
 }
 
 void VersionedMap::add_change(const Item* now, const Item* before) {
-  history_->log.add({.version = version_, .now = now, .before = before});
+  const ChangeLog::Change change{.version = version_, .now = now, .before = before};
+  history_->log.add(change);
   history_->numbers.revision = kv::revision_of_version(version_);
-  history_->numbers.bytes += change_bytes + (before == nullptr ? 0 : before->key().size() + before->value().size());
+  // Another member may have freed a compacted deletion, and all members must count the same bytes.
+  const bool may_be_freed =
+      before != nullptr && before->is_deletion() && kv::revision_of_version(before->version()) < compacted();
+  history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
+  history_->unfreed_bytes += bytes_of(change);
 }
 
 // The change at the compacted revision itself stays, because a watch may begin there.
 void VersionedMap::compact(kv::Revision revision) { history_->numbers.compacted = revision; }
 
-bool VersionedMap::has_compacted_changes() const {
-  return changes() != 0 && kv::revision_of_version(history_->log.front().version) < compacted();
+void VersionedMap::skip_to(kv::Revision revision) {
+  history_->numbers.revision = history_->numbers.compacted = history_->first_unfreed = revision;
 }
 
-void VersionedMap::free_compacted(std::size_t changes_max) {
-  for (; changes_max > 0 && has_compacted_changes(); --changes_max) {
+std::size_t VersionedMap::compacted_changes() const {
+  return compacted() <= 0 ? 0 : history_->log.count_before(kv::version_of(compacted()));
+}
+
+bool VersionedMap::can_free_compacted(std::uint64_t spared_bytes) const {
+  return changes() != 0 && history_->unfreed_bytes > spared_bytes &&
+         kv::revision_of_version(history_->log.front().version) < compacted();
+}
+
+void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_bytes) {
+  for (; changes_max > 0 && can_free_compacted(spared_bytes); --changes_max) {
     const ChangeLog::Change change = history_->log.front();
+    history_->unfreed_bytes -= bytes_of(change);
+    history_->first_unfreed = std::max(history_->first_unfreed, kv::revision_of_version(change.version) + 1);
     if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
       Item::drop(history_->deleted.take(change.now->key()));
     }
@@ -103,6 +125,7 @@ void VersionedMap::add_first(const CowMap::NewItem& item) {
 
 void VersionedMap::set_numbers(const Numbers& numbers, std::deque<Moment> moments) {
   history_->numbers = numbers;
+  history_->first_unfreed = numbers.compacted;
   history_->moments = std::move(moments);
 }
 

@@ -15,8 +15,8 @@
 // a second map, of deleted keys. So a write costs about the same with and without a history.
 //
 // After a compaction, memory is freed in small steps with the next entries. Laws:
-//   1. Revisions from compacted() on can be read. Nothing outside this class depends on older ones, or on how much of
-//      them is freed already.
+//   1. Revisions from compacted() on can be read. No command, digest or snapshot depends on older revisions, or on how
+//      many of them are freed already. Only watches read older changes, from first_unfreed() on.
 //   2. Members with the same entries have the same digest, whichever snapshots they have restored.
 //
 // A copy shares the keys and their history, and can be read on another thread.
@@ -57,8 +57,13 @@ class VersionedMap {
   // Returns a copy that serves only range reads: it has no leases or moments, and its changes() is 0.
   [[nodiscard]] VersionedMap frozen();
 
-  // All changes until the next call have this version.
-  void begin_change(std::uint64_t version) { version_ = version; }
+  // All changes until the next call have this version. With `counts_unfreed`, a put adds the key of a compacted
+  // deletion to Numbers::bytes until that deletion is freed. This breaks law 1, but members before group version 10
+  // count so.
+  void begin_change(std::uint64_t version, bool counts_unfreed = false) {
+    version_ = version;
+    counts_unfreed_ = counts_unfreed;
+  }
   void begin_history();  // does nothing if the map already has a history
   [[nodiscard]] bool has_history() const { return history_ != nullptr; }
 
@@ -90,16 +95,20 @@ class VersionedMap {
   void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
     if (history_ != nullptr) history_->log.visit_from(kv::version_of(std::max<kv::Revision>(from, 0)), visit, passed);
   }
+  // The oldest revision whose changes are all in memory. It is not after compacted(), and differs between members.
+  [[nodiscard]] kv::Revision first_unfreed() const { return history_ == nullptr ? -1 : history_->first_unfreed; }
+  // The number of changes in memory, and how many of them are before compacted().
   [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
+  [[nodiscard]] std::size_t compacted_changes() const;
   // Requires: compacted() < revision <= revision().
   void compact(kv::Revision revision);
   // Jumps to a later revision, which becomes both the current and the oldest readable revision.
-  void skip_to(kv::Revision revision) { history_->numbers.revision = history_->numbers.compacted = revision; }
+  void skip_to(kv::Revision revision);
   // Returns an upper bound for the items that a read of the range at this revision visits but does not return.
   [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
-  [[nodiscard]] bool has_compacted_changes() const;
-  // Frees at most `changes_max` compacted versions.
-  void free_compacted(std::size_t changes_max);
+  // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history.
+  void free_compacted(std::size_t changes_max, std::uint64_t spared_bytes = 0);
+  [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
 
   // Requires: has_history().
   [[nodiscard]] LeaseTable& leases() { return history_->leases; }
@@ -131,6 +140,8 @@ class VersionedMap {
     LeaseTable leases;
     Numbers numbers;
     std::deque<Moment> moments;
+    kv::Revision first_unfreed = -1;
+    std::uint64_t unfreed_bytes = 0;  // total size of the changes in `log`
   };
 
   void add_change(const Item* now, const Item* before);
@@ -139,6 +150,7 @@ class VersionedMap {
   CowMap now_;
   std::unique_ptr<History> history_;
   std::uint64_t version_ = 0;
+  bool counts_unfreed_ = false;
 };
 
 template <class Visit>

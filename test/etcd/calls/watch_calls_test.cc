@@ -6,6 +6,7 @@
 #include "test/etcd/calls/one_node.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/machines/quota.h"
 
 namespace zraft::etcd {
 namespace {
@@ -248,6 +249,29 @@ TEST_F(WatchCalls, AnUnfinishedRevisionIsNeitherToldNorPassed) {
   EXPECT_EQ(events(stream), std::vector{100});
   EXPECT_EQ(events(joining), std::vector{100});
   EXPECT_EQ(stream.heard->last<WatchResponse>().watch_id(), -1);
+}
+
+TEST_F(WatchCalls, OutliveACompactionThatIsAppliedTogetherWithItsWrites) {
+  version_ = machines::version_of_sparing;
+  const Running quiet = watch({"quiet"});
+  const Running busy = watch({"busy"});
+  put("busy");
+  put("busy");
+  apply(kv::Compact{put("other")});
+  put("quiet");
+  serve_for(200);
+  EXPECT_EQ(changed_keys(busy), (std::vector<Bytes>{"busy", "busy"}));
+  EXPECT_EQ(changed_keys(quiet), std::vector<Bytes>{"quiet"});
+}
+
+TEST_F(WatchCalls, ANewOneCannotBeginBeforeTheCompactedRevision) {
+  version_ = machines::version_of_sparing;
+  const kv::Revision first = put("a");
+  const kv::Revision last = put("a");
+  apply(kv::Compact{last});
+  const Running stream = watch({"a"}, first);
+  EXPECT_TRUE(events(stream).empty());
+  EXPECT_EQ(stream.heard->last<WatchResponse>().compact_revision(), last);
 }
 
 TEST_F(WatchCalls, AWatchThatIsCompactedInsideARevisionGetsNoneOfIt) {

@@ -356,8 +356,9 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   watch->share = std::move(share);
   watch->compacted_at_start = compacted_;
   watch->first = request.start_revision() == 0 ? revision + 1 : request.start_revision();
-  watch->number = hub_.add({.keys = keys, .next = watch->first, .wants_previous = request.prev_kv()}, *watch);
   watches_.emplace(id, watch);
+  if (watch->first < compacted_) return watch->on_compacted(compacted_);
+  watch->number = hub_.add({.keys = keys, .next = watch->first, .wants_previous = request.prev_kv()}, *watch);
 }
 
 void WatchCall::refuse(const std::string& why, kv::Revision revision) {

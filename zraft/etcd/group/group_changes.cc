@@ -15,8 +15,8 @@ constexpr Duration wait_for_change = Duration::seconds(4);
 // True for errors that are specific to one node, so that another node may succeed.
 bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
 
-// Older builds cannot decode ReadChanges::among, and the oldest not even `passed`. So `read` is retried without these
-// fields where possible. Without `among`, the answer has more changes.
+// Older builds cannot decode ReadChanges::among and `wants_compacted`, and the oldest not even `passed`. So `read` is
+// retried without these fields where possible. Without `among`, the answer has more changes.
 template <class Read>
 void read_at_any_build(kv::ReadChanges query, GroupClient::Then<kv::RevisionAnswer> then, Read read) {
   const kv::RevisionQuery first = query;
@@ -25,6 +25,7 @@ void read_at_any_build(kv::ReadChanges query, GroupClient::Then<kv::RevisionAnsw
                                         answer.error().code == Status::Code::unimplemented);
     if (is_refused && !query.among.empty()) {
       query.among.clear();
+      query.wants_compacted = false;
       return read_at_any_build(std::move(query), std::move(then), read);
     }
     if (!is_refused || query.passed != 0U) return then(std::move(answer));

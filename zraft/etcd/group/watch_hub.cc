@@ -237,7 +237,9 @@ void WatchHub::start_reads() {
                          .keys = reader->wanted.keys,
                          .wants_previous = reader->wanted.wants_previous,
                          .page_bytes = options_.page_bytes,
-                         .passed = reader->cursor.passed},
+                         .passed = reader->cursor.passed,
+                         .among = {all_keys},
+                         .wants_compacted = true},
                         [this, reader, life = lifetime_.watch()](Answer answer) {
                           if (life.is_over()) return;
                           --reads_;
@@ -384,7 +386,8 @@ void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
        .wants_previous = with_previous,
        .page_bytes = options_.page_bytes,
        .passed = feed_->passed,
-       .among = of_all_keys ? std::vector<kv::KeyRange>() : cover_.ranges()},
+       .among = of_all_keys || cover_.ranges().empty() ? std::vector{all_keys} : cover_.ranges(),
+       .wants_compacted = true},
       [this, life = lifetime_.watch(), generation = generation_, with_previous, of_all_keys](Answer answer) {
         if (life.is_over()) return;
         end_watches_of_former_group();
@@ -397,7 +400,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   const auto read_again = [this, generation = generation_, has_previous] {
     if (generation == generation_) read_feed(has_previous);
   };
-  // The history may have been compacted beyond the feed while this node was behind.
+  // The history may have been compacted and freed beyond the feed while this node was behind.
   if (const kv::Refusal* compaction = compaction_in(answer)) {
     Numbers lost = all_fed();
     std::erase_if(lost, [&](std::uint64_t number) { return watches_.at(number).wanted.next >= compaction->revision; });

@@ -84,7 +84,8 @@ class WatchHub {
   explicit WatchHub(GroupClient& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
 
   // Returns the number that identifies the watch. The watcher must exist until remove(), or until the watch has ended.
-  // The watcher gets no callback before add() has returned.
+  // The watcher gets no callback before add() has returned. A compaction ends the watch only if the member has freed
+  // changes that the watch has not read.
   std::uint64_t add(Subscription wanted, Watcher& watcher);
   void remove(std::uint64_t watch);
   void resume(std::uint64_t watch);
