@@ -48,7 +48,8 @@ def main():
         cpu, start = nodes.cpu(), time.monotonic()
         time.sleep(arguments.seconds / 3)
         share = (nodes.cpu() - cpu) / (time.monotonic() - start)
-        grown = sum(idle_groups.resident_bytes(pid) for pid in nodes.pids()) - before
+        # The difference is not the size of the sessions: they first use memory that the nodes have freed.
+        after = sum(idle_groups.resident_bytes(pid) for pid in nodes.pids())
         opened = end(load)
     with idle_groups.Nodes("watchers", arguments.data) as nodes:
         nodes.settle()
@@ -63,11 +64,11 @@ def main():
              f"| lost or suspended sessions | {opened['errors']} |\n"
              f"| CPU of all three nodes for them | {100 * share:.1f} % of a core, "
              f"{1e6 * share / (n / 3.333):.1f} us for each heartbeat |\n"
-             f"| memory of all three nodes for them | {grown / n:.0f} bytes each |\n"
+             f"| memory of all three nodes, without and with them | {before >> 20} MiB, {after >> 20} MiB |\n"
              f"| from a write to the event of the only watch | p50 {one['p50_ms']:.2f} ms |\n"
              f"| from a write to the last event of {arguments.watchers} watches | p50 {many['p50_ms']:.1f} ms, "
              f"p99 {many['p99_ms']:.1f} ms |\n")
-    summary = (f"{1e6 * share / (n / 3.333):.1f} us a heartbeat, {grown / n:.0f} bytes a session, "
+    summary = (f"{1e6 * share / (n / 3.333):.1f} us a heartbeat, "
                f"p99 of the last watch {many['p99_ms']:.1f} ms")
     results.report(f"bench/sessions.py --sessions {n} --watchers {arguments.watchers}", summary, table,
                    arguments.write)
