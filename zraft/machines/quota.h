@@ -59,7 +59,7 @@ class Quota {
   }
 
  private:
-  [[nodiscard]] std::uint64_t share() const;  // the bytes that the history may take in addition to the quota
+  [[nodiscard]] std::uint64_t share() const;           // the bytes that the history may take in addition to the quota
   [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
   [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
