@@ -36,7 +36,7 @@ constexpr std::uint64_t indexes_skipped_min = std::uint64_t{1} << 32;
 // Versions of the formats of entries and messages (net/wire.h). All members of a group use the version of the group. It
 // only rises, by an entry of its own, when all members support the later version (docs/versions.md).
 using Version = std::uint16_t;
-constexpr Version version_newest = 10;  // that this build supports
+constexpr Version version_newest = 11;  // that this build supports
 constexpr Version version_first = 3;   // of a group without such an entry; older builds cannot read one
 constexpr Version version_of_notes = 8;  // Membership::notes
 [[nodiscard]] Bytes encode_version(Version version);
