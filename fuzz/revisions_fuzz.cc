@@ -69,10 +69,12 @@ void expect_same_after_a_snapshot(machines::MemoryKv& store) {
 void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t version) {
   machines::MemoryKv store({}, revisions);
   machines::MemoryKv other({}, revisions);
+  const bool is_of_etcd = version >= kv::version_of_etcd_rules;
+  const kv::Configure wanted{.chosen_quota = is_of_etcd ? 400 : 800, .is_of_etcd = is_of_etcd};
   for (machines::MemoryKv* each : {&store, &other}) {
     each->begin_entry({.index = {1}, .time = {}, .version = version});
     feed_history(*each, version);
-    feed(*each, version, 6, kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = 800})));
+    feed(*each, version, 6, kv::encode(kv::RevisionCommand(wanted)));
     // Whoever lets an invalid command into the log, all members do the same with it.
     static_cast<void>(each->admit(input));
     feed(*each, version, 7, input);
@@ -134,6 +136,7 @@ void run(BytesView input) {
   run_stores(input, machines::Revisions::index, kv::version_of_restores);
   run_stores(input, machines::Revisions::index, kv::version_of_settings);
   run_stores(input, machines::Revisions::counted, kv::version_of_accounts);
+  run_stores(input, machines::Revisions::counted, kv::version_of_etcd_rules);
   run_with_users(input);
 }
 

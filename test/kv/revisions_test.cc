@@ -71,6 +71,7 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"alarms", ReadAlarms{}},
           {"accounts", ReadAccounts{ReadAccounts::Part::user, "alice"}},
           {"needs", Needs{.rank = Needs::Rank::user, .keys = {{.keys = folder}}, .leases = {{7, true}}}},
+          {"hold", Hold{.id = 7, .step = Hold::Step::read, .operations = {.then = {{RangeOperation{.keys = folder}}}}}},
           {"store_status", ReadStoreStatus{}}};
 }
 

@@ -196,6 +196,107 @@ TEST_F(StoreWithQuota, TakesATransactionThatDeletesAsMuchAsItPuts) {
   EXPECT_TRUE(std::holds_alternative<Done>(member_.apply(kv::Command(Transaction().remove("key1").put("a", value)))));
 }
 
+class StoreWithEtcdRules : public StoreWithQuota {
+ protected:
+  StoreWithEtcdRules() { set(quota, {.by = By::off}); }
+
+  void set(std::uint64_t chosen, Retention retention) {
+    configure({.chosen_quota = chosen, .retention = retention, .is_of_etcd = true});
+  }
+  void compact_all() { member_.apply(RevisionCommand(Compact{member_.status().revision})); }
+};
+
+TEST_F(StoreWithEtcdRules, CountsEachVersionAndDeletionUntilACompaction) {
+  member_.apply(RevisionCommand(GrantLease{.lease = 7}));
+  member_.run(put("a", "1234", 7));
+  member_.run(put("a", "12"));
+  member_.run(put("bb", "1"));
+  member_.run(erase({.key = "bb"}));
+  EXPECT_EQ(usage().counted_bytes, 26U + 41 + 39 + 39 + 38);
+  member_.apply(RevisionCommand(Compact{3}));
+  EXPECT_EQ(usage().counted_bytes, 26U + 39 + 39 + 38);
+  Member restored;
+  restored.restore_from(member_);
+  EXPECT_EQ(restored.status(), member_.status());
+  compact_all();
+  EXPECT_EQ(usage().counted_bytes, 26U + 39);
+  EXPECT_EQ(usage().quota_bytes, quota);
+}
+
+TEST_F(StoreWithEtcdRules, TakesAsManySmallKeysWithLeasesAsEtcdCould) {
+  member_.apply(RevisionCommand(GrantLease{.lease = 7}));
+  int keys = 0;
+  const auto next = [&] { return member_.apply(RevisionCommand(put(std::to_string(1'000 + keys), "", 7))); };
+  while (keys < 9'000 && std::holds_alternative<TxnResult>(next())) ++keys;
+  EXPECT_EQ(keys, (quota - 26) / 40);
+  EXPECT_EQ(why(member_.apply(RevisionCommand(GrantLease{.lease = 8}))), Refusal::Why::no_space);
+  member_.run(erase(all));
+  EXPECT_FALSE(puts("new", 0)) << "the history counts";
+  compact_all();
+  EXPECT_TRUE(puts("new", quota / 2));
+}
+
+TEST_F(StoreWithEtcdRules, TheMemoryIsASecondLimitThatTheReportedQuotaShows) {
+  configure({.default_quota = quota / 2});
+  EXPECT_EQ(fill(), 44);
+  EXPECT_LT(usage().quota_bytes - usage().counted_bytes, 1'200U);
+  set(0, {.by = By::off});
+  EXPECT_FALSE(puts("new"));
+  configure({.default_quota = quota * 2});
+  EXPECT_TRUE(puts("new", quota));
+}
+
+TEST_F(StoreWithEtcdRules, WithoutAnySettingKeepsTheHistoryUntilTheMemoryIsFull) {
+  configure({.default_quota = quota});
+  set(0, {.by = By::off});
+  for (int round = 0; round < 100; ++round) ASSERT_TRUE(puts("key"));
+  EXPECT_EQ(member_.status().compacted, -1);
+  for (int round = 0; round < 100; ++round) ASSERT_TRUE(puts("key"));
+  EXPECT_LE(usage().data_bytes + usage().history_bytes, quota + quota / 4 + 2'000);
+}
+
+TEST_F(StoreWithEtcdRules, AQuotaOfAnOperatorHasItsOwnMeaningAgain) {
+  configure({.chosen_quota = quota, .retention = Retention()});
+  EXPECT_EQ(fill(), 89);
+}
+
+TEST_F(StoreWithEtcdRules, KeepsARevisionForFiveMinutesBeyondItsNumber) {
+  set(0, {.by = By::revisions, .amount = 10});
+  for (int round = 0; round < 50; ++round) puts("key", 1);
+  wait(Duration::seconds(1));
+  wait(Duration::seconds(290));
+  EXPECT_EQ(member_.status().compacted, -1);
+  for (int upkeeps = 0; upkeeps < 10 && usage().upkeep_at; ++upkeeps) {
+    wait(Duration::nanoseconds(usage().upkeep_at->ns - member_.time.ns));
+  }
+  EXPECT_EQ(member_.status().compacted, 41);
+  EXPECT_FALSE(usage().upkeep_at);
+}
+
+// etcd compacts at intervals of the age, or hourly, to a revision that is a tenth of the interval older than the age.
+TEST_F(StoreWithEtcdRules, KeepsARevisionAsLongAsEtcdDoesAtMost) {
+  for (const auto& [age, kept] : {std::pair(100U, 210), std::pair(8 * 3'600U, 9 * 3'600 + 360)}) {
+    set(0, {.by = By::age, .amount = age});
+    wait(Duration::seconds(1));
+    puts("key");
+    wait(Duration::seconds(1));
+    wait(Duration::seconds(kept - 1));
+    EXPECT_LT(member_.status().compacted, member_.status().revision);
+    wait(Duration::seconds(2));
+    EXPECT_EQ(member_.status().compacted, member_.status().revision);
+  }
+}
+
+TEST(StoreSettings, EtcdRulesWaitForVersionEleven) {
+  Member member(Revisions::counted);
+  member.version = version_of_etcd_rules - 1;
+  const RevisionCommand wanted = Configure{.chosen_quota = 1'000, .is_of_etcd = true};
+  EXPECT_EQ(member.machine.version_needed(encode(wanted)), version_of_etcd_rules);
+  EXPECT_EQ(member.machine.version_needed(signed_by({Caller::Kind::node}, encode(wanted))), version_of_etcd_rules);
+  EXPECT_EQ(why(member.apply(wanted)), Refusal::Why::no_revisions);
+  EXPECT_EQ(files_of(member.machine)[settings_file_name][0], 1);
+}
+
 TEST(StoreSettings, BeginNoHistoryAndSurviveASnapshot) {
   Member member;
   member.apply(RevisionCommand(Configure{.chosen_quota = 1'000}));
@@ -245,17 +346,18 @@ TEST(StoreSettings, ADamagedFileIsRefused) {
   auto files = files_of(member.machine);
   files[settings_file_name].pop_back();
   EXPECT_EQ(restore(member.machine, files).error().code, Code::corrupt);
-  files[settings_file_name][0] = 2;
+  files[settings_file_name][0] = 3;
   EXPECT_EQ(restore(member.machine, files).error().code, Code::unsupported);
 }
 
 RevisionCommand draw_command(Random& random, const StoreStatus& status) {
   const Bytes key = "key" + std::to_string(random.below(20));
   switch (random.below(40)) {
-    case 0: return Configure{.chosen_quota = random.below(20'000)};
+    case 0: return Configure{.chosen_quota = random.below(20'000), .is_of_etcd = random.below(2) == 0};
     case 1: {
       const auto by = static_cast<By>(random.below(5));
-      return Configure{.retention = Retention{.by = by, .amount = random.below(by == By::size ? 9'000 : 30)}};
+      return Configure{.retention = Retention{.by = by, .amount = random.below(by == By::size ? 9'000 : 30)},
+                       .is_of_etcd = random.below(2) == 0};
     }
     case 2: return Compact{status.revision - random.between(0, 9)};
     case 3: return erase({.key = key, .end = Bytes(no_end)});
@@ -272,6 +374,7 @@ TEST(StoreSettings, MembersDecideAlikeWhicheverSnapshotsTheyRestored) {
     for (int step = 0; step < 400; ++step) {
       member.version = other.version = step < 50 ? version_of_settings - 1 : version_of_settings;
       if (step >= 200 && seed > 10) member.version = other.version = version_of_sparing;
+      if (step >= 250 && seed > 10) member.version = other.version = version_of_etcd_rules;
       if (random.below(30) == 0) member.time = other.time = member.time + Duration::seconds(random.between(1, 200));
       if (random.below(10) == 0) other.restore_from(member);
       const RevisionCommand command = draw_command(random, member.status());

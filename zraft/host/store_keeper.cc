@@ -89,7 +89,9 @@ void StoreKeeper::warn(const node::StateUsage& usage) {
                            std::to_string(usage.counted_bytes * 100 / std::max<std::uint64_t>(usage.quota_bytes, 1)) +
                            " % of its quota of " + std::to_string(usage.quota_bytes >> 20) + " MiB";
   if (!is_nearly_full) return say_(LogLevel::info, "the store has room again");
-  say_(LogLevel::warning, used + ". At 100 % it refuses writes that add data: delete keys, or see `zraft store`");
+  say_(LogLevel::warning, used +
+                              ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
+                              "raise the quota as far as a quarter of the memory of each node allows");
 }
 
 void StoreKeeper::tend() {

@@ -14,7 +14,7 @@ bool is_of_all_keys(const RevisionCommand& command, const Needs& needs) {
 }
 bool is_of_all_keys(const RevisionQuery& query, const Needs& needs) {
   const auto* accounts = std::get_if<ReadAccounts>(&query);
-  if (accounts == nullptr) return !needs.leases.empty();
+  if (accounts == nullptr) return !needs.leases.empty() || std::holds_alternative<Hold>(query);
   return accounts->part == ReadAccounts::Part::all || accounts->part == ReadAccounts::Part::password;
 }
 bool is_of_all_keys(const Command&, const Needs&) { return false; }

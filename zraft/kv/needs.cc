@@ -97,7 +97,7 @@ Needs needs_of(const RevisionQuery& query) {
     if (lease->wants_keys) add_lease(needs, lease->lease, false);
   }
   if (std::holds_alternative<ReadLeases>(query) || std::holds_alternative<ReadAlarms>(query)) needs.rank = Rank::user;
-  if (std::holds_alternative<ReadAccounts>(query)) needs.rank = Rank::root;
+  if (std::holds_alternative<ReadAccounts>(query) || std::holds_alternative<Hold>(query)) needs.rank = Rank::root;
   return needs;
 }
 

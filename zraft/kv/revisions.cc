@@ -149,6 +149,12 @@ bool is_account_command(BytesView bytes) {
   return is_revision_command(bytes) && bytes.size() > 1 && bytes[1] >= first_number && bytes[1] <= first_number + 2;
 }
 
+bool is_hold(BytesView bytes) {
+  constexpr char hold_number = 11;
+  static_assert(is_alternative<hold_number, RevisionQuery, Hold>);
+  return is_revision_query(bytes) && bytes.substr(1).starts_with(hold_number);
+}
+
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 

@@ -55,10 +55,11 @@ using Renewal = std::int64_t;
 
 // The group versions that introduced each feature.
 constexpr std::uint16_t version_of_revisions = 5;
-constexpr std::uint16_t version_of_own_leases = 6;  // leases whose ids differ only in the sign bit own separate keys
-constexpr std::uint16_t version_of_restores = 6;    // a restore compacts the history
-constexpr std::uint16_t version_of_settings = 7;    // the store has a quota and a retention
-constexpr std::uint16_t version_of_alarms = 8;      // the store accepts SetAlarm
+constexpr std::uint16_t version_of_own_leases = 6;   // leases whose ids differ only in the sign bit own separate keys
+constexpr std::uint16_t version_of_restores = 6;     // a restore compacts the history
+constexpr std::uint16_t version_of_settings = 7;     // the store has a quota and a retention
+constexpr std::uint16_t version_of_alarms = 8;       // the store accepts SetAlarm
+constexpr std::uint16_t version_of_etcd_rules = 11;  // the store accepts Configure::is_of_etcd
 
 // A key as it was at some revision.
 struct MvccKeyValue {
@@ -269,7 +270,11 @@ struct Configure {
   std::optional<std::uint64_t> chosen_quota = {};
   std::optional<std::uint64_t> default_quota = {};
   std::optional<Retention> retention = {};
-  static void list(auto& self, auto& fields) { fields(self.chosen_quota, self.default_quota, self.retention); }
+  bool is_of_etcd = false;  // `chosen_quota` and `retention` follow etcd's rules (EtcdRules)
+  static void list(auto& self, auto& fields) {
+    fields(self.chosen_quota, self.default_quota, self.retention);
+    fields.ending(self.is_of_etcd, [](bool is_set) { return is_set; });
+  }
   friend bool operator==(const Configure&, const Configure&) = default;
 };
 
@@ -401,9 +406,25 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
+// A step of a long read, for which the asked member holds one state (machines/held_states.h). A hold is no part of the
+// replicated state, so it needs no version of the group. Builds before group version 11 refuse this query.
+struct Hold {
+  enum class Step : std::uint8_t {
+    keep,     // for some seconds, the member frees no revision that is readable now. Answer: Overview
+    freeze,   // holds the current state, and all revisions that are not freed. Answer: Overview, of the held state
+    read,     // runs `operations` on the held state. Answer: TxnResult, or Refusal
+    release,  // Answer: Overview
+    last = release,
+  };
+  std::uint64_t id = 0;  // chosen by the reader
+  Step step = Step::keep;
+  Txn operations = {};
+  static void list(auto& self, auto& fields) { fields(self.id, self.step, self.operations); }
+  friend bool operator==(const Hold&, const Hold&) = default;
+};
 // A Txn must not write.
 using RevisionQuery = std::variant<Txn, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
-                                   ReadStoreStatus, ReadAlarms, ReadAccounts, Needs>;
+                                   ReadStoreStatus, ReadAlarms, ReadAccounts, Needs, Hold>;
 
 struct ChangeOfKey {
   MvccKeyValue now = {};  // the key after the change; a deletion sets only `key` and `mod_revision`
@@ -501,6 +522,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_configure(BytesView bytes);
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
 [[nodiscard]] bool is_account_command(BytesView bytes);
+[[nodiscard]] bool is_hold(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

@@ -44,13 +44,26 @@ std::size_t ChangeLog::count_before(std::uint64_t version) const {
   return count - std::min<std::size_t>(count, first_);
 }
 
+std::uint64_t ChangeLog::database_bytes_from(std::uint64_t version) const {
+  const std::size_t first = chunk_of(version);
+  if (first == chunks_.size()) return 0;
+  const Chunk& chunk = *chunks_[first];
+  std::uint64_t bytes = chunks_.back()->database_bytes - chunk.database_bytes;
+  for (std::uint32_t at = chunk.count; at > 0 && chunk.changes[at - 1].version >= version; --at) {
+    bytes += chunk.changes[at - 1].database_bytes();
+  }
+  return bytes;
+}
+
 void ChangeLog::add(const Change& change) {
+  const std::uint64_t earlier_bytes = chunks_.empty() ? 0 : chunks_.back()->database_bytes;
   if (is_shared_ || chunks_.empty() || chunks_.back()->count == chunk_changes) {
     chunks_.push_back(new Chunk);
     is_shared_ = false;
   }
   Chunk& last = *chunks_.back();
   last.changes[last.count++] = change;
+  last.database_bytes = earlier_bytes + change.database_bytes();
   ++size_;
 }
 

@@ -23,6 +23,12 @@ class ChangeLog {
     std::uint64_t version = 0;
     const CowMap::Item* now = nullptr;     // in a map, or the `before` of a later change; valid as long as this change
     const CowMap::Item* before = nullptr;  // owned; null: the key is new
+
+    // What etcd's database keeps for this change until a compaction: the replaced version, and a deletion.
+    [[nodiscard]] std::uint64_t database_bytes() const {
+      return (before == nullptr || before->is_deletion() ? 0 : before->database_bytes()) +
+             (now->is_deletion() ? now->database_bytes() : 0);
+    }
   };
 
   ChangeLog() = default;
@@ -45,6 +51,9 @@ class ChangeLog {
   template <class Visit>
   void visit_from(std::uint64_t version, Visit visit, std::uint64_t passed) const;
   [[nodiscard]] std::size_t count_before(std::uint64_t version) const;
+  // Adds up Change::database_bytes() from `version` on, and reads one chunk for that. Requires: pop_front() has removed
+  // none of these changes.
+  [[nodiscard]] std::uint64_t database_bytes_from(std::uint64_t version) const;
   // Returns an upper bound for the number of changes from `version` on.
   [[nodiscard]] std::size_t count_from(std::uint64_t version) const {
     return (chunks_.size() - chunk_of(version)) * chunk_changes;
@@ -55,6 +64,7 @@ class ChangeLog {
   struct Chunk {
     std::atomic<std::uint32_t> holders = 1;
     std::uint32_t count = 0;
+    std::uint64_t database_bytes = 0;  // of all changes ever added, up to the last one of this chunk
     Change changes[chunk_changes];
   };
   static void drop(Chunk* chunk);

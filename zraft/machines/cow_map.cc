@@ -388,7 +388,11 @@ void CowMap::Node::mend(std::size_t at) {
 // --- the map ---
 
 CowMap::CowMap(const CowMap& other)
-    : root_(other.root_), size_(other.size_), digest_(other.digest_), quota_bytes_(other.quota_bytes_) {
+    : root_(other.root_),
+      size_(other.size_),
+      digest_(other.digest_),
+      quota_bytes_(other.quota_bytes_),
+      database_bytes_(other.database_bytes_) {
   if (root_ != nullptr) root_->holders.fetch_add(1, std::memory_order_relaxed);
 }
 
@@ -396,13 +400,15 @@ CowMap::CowMap(CowMap&& other) noexcept
     : root_(std::exchange(other.root_, nullptr)),
       size_(std::exchange(other.size_, 0)),
       digest_(std::exchange(other.digest_, 0)),
-      quota_bytes_(std::exchange(other.quota_bytes_, 0)) {}
+      quota_bytes_(std::exchange(other.quota_bytes_, 0)),
+      database_bytes_(std::exchange(other.database_bytes_, 0)) {}
 
 CowMap& CowMap::operator=(CowMap other) noexcept {
   std::swap(root_, other.root_);
   std::swap(size_, other.size_);
   std::swap(digest_, other.digest_);
   std::swap(quota_bytes_, other.quota_bytes_);
+  std::swap(database_bytes_, other.database_bytes_);
   return *this;
 }
 
@@ -414,6 +420,7 @@ void CowMap::clear() {
   size_ = 0;
   digest_ = 0;
   quota_bytes_ = 0;
+  database_bytes_ = 0;
 }
 
 const CowMap::Item* CowMap::find(BytesView key) const {
@@ -455,11 +462,13 @@ CowMap::Exchanged CowMap::exchange(const NewItem& fresh, const Item* below) {
   }
   digest_ += placed.now->digest();
   quota_bytes_ += quota_bytes_of(*placed.now);
+  database_bytes_ += placed.now->database_bytes();
   if (placed.before == nullptr) {
     ++size_;
   } else {
     digest_ -= placed.before->digest();
     quota_bytes_ -= quota_bytes_of(*placed.before);
+    database_bytes_ -= placed.before->database_bytes();
   }
   return {.now = placed.now, .before = placed.before};
 }
@@ -510,6 +519,7 @@ const CowMap::Item* CowMap::take(BytesView key) {
   const Item* item = remove(root_, key);
   digest_ -= item->digest();
   quota_bytes_ -= quota_bytes_of(*item);
+  database_bytes_ -= item->database_bytes();
   --size_;
   while (root_ != nullptr && root_->count <= 1 && !(root_->is_leaf() && root_->count == 1)) {
     Node* below = root_->count == 1 ? root_->children()[0] : nullptr;

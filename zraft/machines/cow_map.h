@@ -70,6 +70,7 @@ class CowMap {
     }
     // Covers the lengths and the first bytes, so the time does not depend on the size.
     [[nodiscard]] std::uint64_t digest() const;
+    [[nodiscard]] std::uint64_t database_bytes() const { return machines::database_bytes(key_size_, value().size()); }
 
     [[nodiscard]] static const Item* make(const NewItem& fresh, const Item* before);
     static void hold(const Item* item);
@@ -123,6 +124,7 @@ class CowMap {
 
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] std::uint64_t quota_bytes() const { return quota_bytes_; }  // of all items
+  [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
   // The sum of the digests of all items, so the order of insertion does not matter.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
@@ -192,6 +194,7 @@ class CowMap {
   std::size_t size_ = 0;
   std::uint64_t digest_ = 0;
   std::uint64_t quota_bytes_ = 0;
+  std::uint64_t database_bytes_ = 0;
 };
 
 }  // namespace zraft::machines

@@ -177,7 +177,12 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
 // Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
   std::int64_t growth = 0;
-  for (const KvItem& item : puts) growth += quota_bytes_of(item);
+  std::uint64_t records = 0;
+  for (const KvItem& item : puts) {
+    growth += quota_bytes_of(item);
+    records += database_bytes(item.key.size(), item.value.size());
+  }
+  if (!store_.has_room_in_database(records)) return false;
   if (store_.has_room(growth)) return true;
   for (const KvItem& item : puts) {
     if (const std::optional<KvItem> before = find(item.key)) growth -= quota_bytes_of(*before);

@@ -48,6 +48,10 @@ struct Keys {
   return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
 }
 
+// The bytes that a version of a key, or its deletion, takes at least in etcd's database: the element of a leaf page
+// (16), the revision as its key (17), and the fields of the record.
+[[nodiscard]] constexpr std::uint64_t database_bytes(std::size_t key, std::size_t value) { return 36 + key + value; }
+
 class KvStore {
  public:
   using Visit = std::function<bool(const KvItem&)>;
@@ -77,6 +81,8 @@ class KvStore {
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
   // True if the quota allows the data to grow by `growth` bytes. `growth` may be negative.
   [[nodiscard]] virtual bool has_room(std::int64_t /*growth*/) const { return true; }
+  // True if a quota of etcd allows this many further database_bytes().
+  [[nodiscard]] virtual bool has_room_in_database(std::uint64_t /*bytes*/) const { return true; }
 };
 
 }  // namespace zraft::machines

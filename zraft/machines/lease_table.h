@@ -18,7 +18,8 @@ namespace zraft::machines {
 
 // This limit must be equal at all members, or their answers would differ.
 constexpr std::size_t leases_max = 1'000'000;
-constexpr std::int64_t lease_bytes = 128;  // what one lease counts for the quota
+constexpr std::int64_t lease_bytes = 128;           // what one lease counts for the quota
+constexpr std::uint64_t lease_database_bytes = 26;  // and at least in etcd's database: element, id and record
 
 class LeaseTable {
  public:

@@ -18,19 +18,15 @@ namespace {
 
 constexpr std::uint64_t steps_of_change = 8;  // the cost of a change, or of a search in the tree
 
-}  // namespace
-
-std::uint64_t LongWork::keys_in(Keys keys) const {
-  return keys.is_one_key() ? 1 : static_cast<std::uint64_t>(store_.values().count(keys, store_.revision()));
+std::uint64_t keys_in(const MemoryStore& store, Keys keys) {
+  return keys.is_one_key() ? 1 : static_cast<std::uint64_t>(store.values().count(keys, store.revision()));
 }
 
-std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
-
-std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_write) const {
-  const bool is_old = range.revision > 0 && range.revision >= store_.compacted();
-  const std::uint64_t detours = is_old ? store_.values().detours(range.keys, range.revision) : 0;
+std::uint64_t steps_of(const MemoryStore& store, const kv::RangeOperation& range, bool is_after_write) {
+  const bool is_old = range.revision > 0 && range.revision >= store.compacted();
+  const std::uint64_t detours = is_old ? store.values().detours(range.keys, range.revision) : 0;
   if (range.only_count) return detours;
-  std::uint64_t keys = keys_in(range.keys);
+  std::uint64_t keys = keys_in(store, range.keys);
   const bool has_filter = range.min_mod_revision != 0 || range.max_mod_revision != 0 ||
                           range.min_create_revision != 0 || range.max_create_revision != 0;
   if (is_in_key_order(range) && !has_filter && !is_after_write) {
@@ -40,21 +36,25 @@ std::uint64_t LongWork::steps_of(const kv::RangeOperation& range, bool is_after_
   return detours + keys;
 }
 
+}  // namespace
+
+std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
+
 // A range after a write costs all its keys, because result_size() visits them all.
-void LongWork::add_steps(const kv::Txn& operations, std::uint64_t& steps) const {
+void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, std::uint64_t& steps) const {
   for (const kv::Comparison& one : operations.comparisons) {
-    if (steps <= steps_max_) steps += steps_of_change + keys_in(one.keys);
+    if (steps <= steps_max_) steps += steps_of_change + keys_in(store, one.keys);
   }
   const bool may_write = !kv::is_read_only(operations);
   for (const auto* branch : {&operations.then, &operations.otherwise}) {
     for (const kv::Operation& one : *branch) {
       if (steps > steps_max_) return;
       steps += steps_of_change;
-      if (const auto* range = std::get_if<kv::RangeOperation>(&one.what)) steps += steps_of(*range, may_write);
+      if (const auto* range = std::get_if<kv::RangeOperation>(&one.what)) steps += steps_of(store, *range, may_write);
       if (const auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) {
-        steps += steps_of_change * keys_in(erase->keys);
+        steps += steps_of_change * keys_in(store, erase->keys);
       }
-      if (const auto* inner = std::get_if<kv::Txn>(&one.what)) add_steps(*inner, steps);
+      if (const auto* inner = std::get_if<kv::Txn>(&one.what)) add_steps(store, *inner, steps);
     }
   }
 }
@@ -74,7 +74,7 @@ bool LongWork::is_long_command(BytesView command) const {
   const auto decoded = kv::decode_revision_command_without_values(command);
   if (!decoded) return false;
   std::uint64_t steps = 0;
-  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(*operations, steps);
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(store_, *operations, steps);
   if (const auto* revoke = std::get_if<kv::RevokeLease>(&*decoded)) steps = steps_of_change * keys_of(revoke->lease);
   if (const auto* ends = std::get_if<kv::EndLeases>(&*decoded)) {
     for (const kv::EndLeases::Overdue& one : ends->leases) steps += steps_of_change * (1 + keys_of(one.lease));
@@ -92,12 +92,31 @@ bool LongWork::is_long_query(BytesView query) const {
   const auto decoded = kv::decode_revision_query(query);
   if (!decoded) return false;
   std::uint64_t steps = 0;
-  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(*operations, steps);
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(store_, *operations, steps);
+  if (const auto* hold = std::get_if<kv::Hold>(&*decoded)) {
+    const MemoryStore* state = holds_.find(hold->id);
+    if (state != nullptr && hold->step == kv::Hold::Step::read) add_steps(*state, hold->operations, steps);
+    if (hold->step == kv::Hold::Step::release) steps = steps_of_change * holds_.changes_since(hold->id);
+  }
   const auto* lease = std::get_if<kv::ReadLease>(&*decoded);
   if (lease != nullptr && lease->wants_keys) steps = keys_of(lease->lease);
   const auto* accounts = std::get_if<kv::ReadAccounts>(&*decoded);
   if (accounts != nullptr && accounts->name.empty()) steps = store_.accounts().accounts().users.size();
   return steps > steps_max_;
+}
+
+// Each task drops its state on the worker, so that the loop need not free the memory that only this state holds.
+node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
+  if (hold.step == kv::Hold::Step::release) {
+    return [state = holds_.release(hold.id)]() mutable -> Result<node::Queried> {
+      state.reset();
+      return node::Queried{encode(kv::RevisionAnswer(kv::Overview{}))};
+    };
+  }
+  if (hold.step != kv::Hold::Step::read) return nullptr;
+  return [state = holds_.use(hold.id), operations = hold.operations]() mutable -> Result<node::Queried> {
+    return node::Queried{encode(read_held(std::exchange(state, nullptr).get(), operations))};
+  };
 }
 
 // The frozen copy has no accounts, so the caller's rights are checked here.
@@ -106,6 +125,7 @@ node::FrozenQuery LongWork::freeze(BytesView query) {
   if (!check_query(store_, parts)) return nullptr;
   query = parts.message;
   const auto decoded = kv::decode_revision_query(query);
+  if (const auto* hold = decoded ? std::get_if<kv::Hold>(&*decoded) : nullptr) return freeze_hold(*hold);
   if (!decoded || !std::holds_alternative<kv::Txn>(*decoded)) return nullptr;
   return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
     // Destroys the copy on the worker, so that the loop need not free the memory that only this copy holds.

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "zraft/machines/held_states.h"
 #include "zraft/machines/memory_store.h"
 #include "zraft/node/large_state.h"
 
@@ -15,8 +16,9 @@ namespace zraft::machines {
 
 class LongWork final : public node::LargeState {
  public:
-  // Requires: the store outlives this object.
-  LongWork(MemoryStore& store, std::size_t steps_max) : store_(store), steps_max_(steps_max) {}
+  // Requires: the store and its holds outlive this object.
+  LongWork(MemoryStore& store, HeldStates& holds, std::size_t steps_max)
+      : store_(store), holds_(holds), steps_max_(steps_max) {}
 
   [[nodiscard]] bool is_long_command(BytesView command) const override;
   [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;
@@ -26,13 +28,13 @@ class LongWork final : public node::LargeState {
 
  private:
   [[nodiscard]] bool is_long_native(BytesView command) const;
-  [[nodiscard]] std::uint64_t keys_in(Keys keys) const;
   [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
   // Adds the estimated cost of the operations to `steps`. Stops early once `steps` exceeds the limit.
-  void add_steps(const kv::Txn& operations, std::uint64_t& steps) const;
-  [[nodiscard]] std::uint64_t steps_of(const kv::RangeOperation& range, bool is_after_write) const;
+  void add_steps(const MemoryStore& store, const kv::Txn& operations, std::uint64_t& steps) const;
+  [[nodiscard]] node::FrozenQuery freeze_hold(const kv::Hold& hold);
 
   MemoryStore& store_;
+  HeldStates& holds_;
   const std::size_t steps_max_;
 };
 

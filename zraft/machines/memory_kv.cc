@@ -9,6 +9,7 @@
 #include "zraft/base/digest.h"
 #include "zraft/kv/key_finder.h"
 #include "zraft/machines/account_rules.h"
+#include "zraft/machines/held_states.h"
 #include "zraft/machines/kv_rules.h"
 #include "zraft/machines/long_work.h"
 #include "zraft/machines/memory_store.h"
@@ -26,7 +27,8 @@ constexpr std::size_t bytes_of_freed_change = 64;
 MemoryKv::MemoryKv(KvLimits limits, Revisions revisions)
     : limits_(limits),
       store_(std::make_unique<MemoryStore>(revisions == Revisions::counted)),
-      work_(std::make_unique<LongWork>(*store_, limits.steps_on_loop_max)) {}
+      holds_(std::make_unique<HeldStates>(*store_)),
+      work_(std::make_unique<LongWork>(*store_, *holds_, limits.steps_on_loop_max)) {}
 MemoryKv::~MemoryKv() = default;
 
 KeyFinder MemoryKv::key_finder() const noexcept { return kv::key_finder(); }
@@ -36,6 +38,7 @@ Result<> MemoryKv::admit(BytesView command) const { return admit_command(kv::spl
 void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
 
 node::Applied MemoryKv::apply(const node::Command& command) {
+  holds_->on_command(command.time);
   store_->forget(command.time, freed_by_command + command.data.size() / bytes_of_freed_change);
   const kv::Signed parts = kv::split_signed(command.data);
   const Admission may = check_command(*store_, parts);
@@ -59,6 +62,11 @@ Result<node::Queried> MemoryKv::query(BytesView query) const {
   const kv::Signed parts = kv::split_signed(query);
   const Admission user = check_query(*store_, parts);
   if (!user) return denied_query(*store_, parts.message, user.error());
+  if (kv::is_hold(parts.message)) {
+    const auto hold = kv::decode_revision_query(parts.message);
+    if (!hold) return fail(hold);
+    return node::Queried{encode(holds_->answer(std::get<kv::Hold>(*hold)))};
+  }
   return kv::is_revision_query(parts.message) ? answer_revision_query(*store_, parts.message, *user)
                                               : answer_query(*store_, parts.message, limits_);
 }
@@ -69,10 +77,15 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
   Result<MemoryStore> store = MemoryStore::restored(reader);
   if (!store) return fail(store);
   *store_ = std::move(*store);
+  holds_->on_restored();
   return {};
 }
 
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
+  if (const BytesView message = kv::split_signed(command).message; kv::is_configure(message)) {
+    const auto wanted = kv::decode_revision_command(message);
+    if (wanted && std::get<kv::Configure>(*wanted).is_of_etcd) return kv::version_of_etcd_rules;
+  }
   if (kv::is_signed(command) || kv::is_account_command(command)) return kv::version_of_accounts;
   if (kv::is_set_alarm(command)) return kv::version_of_alarms;
   if (kv::is_configure(command)) return kv::version_of_settings;

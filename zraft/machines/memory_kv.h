@@ -17,6 +17,7 @@
 
 namespace zraft::machines {
 
+class HeldStates;
 class MemoryStore;
 
 // How a store numbers the versions of its keys. All members of a group must do it alike.
@@ -55,6 +56,7 @@ class MemoryKv : public node::StateMachine {
  private:
   const KvLimits limits_;
   const std::unique_ptr<MemoryStore> store_;
+  const std::unique_ptr<HeldStates> holds_;
   const std::unique_ptr<node::LargeState> work_;
 };
 

@@ -17,6 +17,7 @@ namespace zraft::machines {
 namespace {
 
 constexpr std::uint16_t settings_file_version = 1;
+constexpr std::uint16_t settings_file_version_of_etcd = 2;
 constexpr std::size_t settings_file_bytes_max = 1024;
 constexpr std::uint16_t accounts_file_version = 1;
 constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;  // above the limits of accounts and tokens
@@ -112,6 +113,11 @@ std::uint64_t MemoryStore::spared_bytes() const {
   return entry_.version < version_of_sparing ? 0 : quota_.spared_bytes();
 }
 
+// Before that version, what a member has freed changes what it counts (VersionedMap::begin_change).
+void MemoryStore::keep_changes_from(kv::Revision revision) {
+  kept_ = entry_.version < version_of_sparing ? kv::Revision(INT64_MAX) : revision;
+}
+
 void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
   last_command_ = time;
   tokens_.end_until(time);
@@ -120,14 +126,15 @@ void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
 }
 
 node::StateUsage MemoryStore::usage() const {
+  const Quota::Level level = quota_.level(values_);
   node::StateUsage usage{.data_bytes = values_.data_bytes(),
                          .history_bytes = quota_.history_bytes(values_),
-                         .quota_bytes = quota_.settings().quota(),
+                         .quota_bytes = level.limit,
                          .is_slow_to_copy = values_.has_history() && values_.leases().size() > leases_copied_quickly};
   usage.keys = values_.now().size();
   usage.puts = puts_;
   usage.deletions = deletions_;
-  usage.counted_bytes = quota_.counted_bytes(values_);
+  usage.counted_bytes = level.used;
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
   if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (is_counted_) usage.revision = kv::version_of(revision());
@@ -235,12 +242,22 @@ MemoryStore MemoryStore::frozen() {
   return copy;
 }
 
+MemoryStore MemoryStore::frozen_with_unfreed() {
+  MemoryStore copy;
+  copy.values_ = values_.frozen_with_unfreed();
+  return copy;
+}
+
 bool MemoryStore::has_parts() const { return is_restored_from_parts_ || entry_.version >= version_of_parts; }
 
 // An import needs the files in the order of their names.
 node::SnapshotTask MemoryStore::snapshot(std::size_t part_bytes) {
   Bytes settings;
-  if (quota_.has_begun()) settings = encode_fields<OwnFields>(settings_file_version, is_counted_, entry_.index, quota_);
+  if (const kv::EtcdRules& rules = quota_.etcd_rules(); rules != kv::EtcdRules()) {
+    settings = encode_fields<OwnFields>(settings_file_version_of_etcd, rules, is_counted_, entry_.index, quota_);
+  } else if (quota_.has_begun()) {
+    settings = encode_fields<OwnFields>(settings_file_version, is_counted_, entry_.index, quota_);
+  }
   Bytes accounts;
   if (accounts_.accounts().changes != 0) {
     accounts = encode_fields<OwnFields>(accounts_file_version, accounts_.accounts(), tokens_.all());
@@ -294,10 +311,13 @@ Result<MemoryStore> MemoryStore::restored(node::SnapshotReader& reader) {
   if (std::erase(files, settings_file_name) != 0) {
     const Result<Bytes> bytes = reader.read(settings_file_name, 0, settings_file_bytes_max);
     if (!bytes) return fail(bytes);
-    std::uint16_t version = 0;
+    std::uint16_t version = Decoder(*bytes).u16();
+    const auto decode = [&](auto&... first) {
+      return decode_fields<OwnFields>(*bytes, first..., store.is_counted_, store.entry_.index, store.quota_);
+    };
     const bool is_valid =
-        decode_fields<OwnFields>(*bytes, version, store.is_counted_, store.entry_.index, store.quota_);
-    if (version > settings_file_version) {
+        version == settings_file_version_of_etcd ? decode(version, store.quota_.etcd_rules()) : decode(version);
+    if (version > settings_file_version_of_etcd) {
       return fail(Code::unsupported, "the file settings of the snapshot has version " + std::to_string(version) +
                                          ": run a newer build");
     }

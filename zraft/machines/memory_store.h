@@ -8,6 +8,8 @@
 //
 //   u16 1 (the format's version), boolean: revisions are counted, u64 index of the last entry, the fields of Quota
 //
+// If a setting follows etcd's rules, the format's version is 2, and the fields of kv::EtcdRules follow that number.
+//
 // Once it has had a user or a role, it also has the file `accounts`:
 //
 //   u16 1 (the format's version), the fields of kv::Accounts, a list of TokenTable::Token
@@ -54,12 +56,18 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] kv::Revision compacted() const override { return values_.compacted(); }
   [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
   [[nodiscard]] bool has_room(std::int64_t growth) const override { return quota_.has_room(values_, growth); }
+  [[nodiscard]] bool has_room_in_database(std::uint64_t bytes) const override {
+    return quota_.has_room_in_database(values_, bytes);
+  }
 
   // See node::StateMachine::begin_entry().
   void begin_entry(const node::LogEntry& entry);
   // Ends old tokens, compacts the history as the retention says, and frees at most so many old versions.
   void forget(ClusterTime time, std::size_t changes_max);
-  void free_compacted(std::size_t changes_max) { values_.free_compacted(changes_max, spared_bytes()); }
+  void free_compacted(std::size_t changes_max) { values_.free_compacted(changes_max, spared_bytes(), kept_); }
+  // Until the next call, no change from this revision on is freed.
+  void keep_changes_from(kv::Revision revision);
+  [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
   void begin_history(raft::Index entry);  // does nothing if there is one
   [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
   [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
@@ -88,6 +96,7 @@ class MemoryStore final : public KvStore {
 
   // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
   [[nodiscard]] MemoryStore frozen();
+  [[nodiscard]] MemoryStore frozen_with_unfreed();  // see VersionedMap
   // `part_bytes`: see KvLimits::snapshot_part_bytes.
   [[nodiscard]] node::SnapshotTask snapshot(std::size_t part_bytes = KvLimits().snapshot_part_bytes);
   // Errors: corrupt, unsupported, those of the reader.
@@ -110,6 +119,7 @@ class MemoryStore final : public KvStore {
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;
+  kv::Revision kept_ = INT64_MAX;
   std::uint64_t puts_ = 0;  // for metrics; not part of the state
   std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.

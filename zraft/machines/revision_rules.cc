@@ -58,7 +58,9 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
     while (lease == 0 || leases.find(lease)) lease = (lease + 1) & INT64_MAX;
   }
   if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
-  if (!entry.store.has_room(lease_bytes)) return refusal_of(Refusal::Why::no_space, values);
+  if (!entry.store.has_room(lease_bytes) || !entry.store.has_room_in_database(lease_database_bytes)) {
+    return refusal_of(Refusal::Why::no_space, values);
+  }
   const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
   leases.grant({.lease = lease, .seconds = seconds, .renewed = entry.renewal()}, entry.store.entry().time);
   return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
@@ -109,7 +111,9 @@ RevisionOutcome carry_out(Entry& entry, const KeepHistory&) {
 }
 
 RevisionOutcome carry_out(Entry& entry, const Configure& wanted) {
-  if (!entry.store.quota().has_begun()) return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  if (!entry.store.quota().has_begun() || (wanted.is_of_etcd && entry.store.entry().version < version_of_etcd_rules)) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
   entry.store.quota().configure(wanted);
   entry.store.forget(entry.command.time, 0);
   return kv::Applied{entry.store.revision()};
@@ -256,7 +260,7 @@ RevisionAnswer answer(const MemoryStore& store, const ReadStoreStatus&) {
                      .has_settings = store.quota().has_begun(),
                      .has_history = store.values().has_history(),
                      .keys = store.values().now().size(),
-                     .data_bytes = store.quota().counted_bytes(store.values()),
+                     .data_bytes = store.quota().level(store.values()).used,
                      .history_bytes = store.quota().history_bytes(store.values()),
                      .settings = store.quota().settings()};
 }
@@ -266,6 +270,11 @@ RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
 }
 
 RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
+
+// Only HeldStates can answer.
+RevisionAnswer answer(const MemoryStore& store, const Hold&) {
+  return refusal_of(Refusal::Why::no_revisions, store.values());
+}
 
 }  // namespace
 

@@ -166,7 +166,7 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
   const std::uint64_t wanted = history + history / 4;
   if (wanted > (quota == 0 ? history_bytes_max : quota / kv::history_share)) {
     settings.retention = {.by = kv::Retention::By::size, .amount = wanted};
-    summary += ". To keep this history, the retention is " + mebibytes_of(wanted) + "; see `zraft store`";
+    summary += ". Until a retention is set, the store keeps " + mebibytes_of(wanted) + " of history";
   }
   store->quota().configure(settings);
   return {.index = index_, .write = store->snapshot(), .write_again = store->snapshot(), .summary = std::move(summary)};

@@ -31,7 +31,8 @@ VersionedMap VersionedMap::copy() {
                                   .numbers = history_->numbers,
                                   .moments = history_->moments,
                                   .first_unfreed = history_->first_unfreed,
-                                  .unfreed_bytes = history_->unfreed_bytes});
+                                  .unfreed_bytes = history_->unfreed_bytes,
+                                  .database_bytes = history_->database_bytes});
   return copy;
 }
 
@@ -43,6 +44,12 @@ VersionedMap VersionedMap::frozen() {
                                   .leases = {},
                                   .numbers = history_->numbers,
                                   .moments = {}});
+  return copy;
+}
+
+VersionedMap VersionedMap::frozen_with_unfreed() {
+  VersionedMap copy = frozen();
+  if (history_ != nullptr) copy.history_->numbers.compacted = history_->first_unfreed;
   return copy;
 }
 
@@ -89,13 +96,19 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
       before != nullptr && before->is_deletion() && kv::revision_of_version(before->version()) < compacted();
   history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
   history_->unfreed_bytes += bytes_of(change);
+  if (history_->numbers.revision > compacted()) history_->database_bytes += change.database_bytes();
 }
 
 // The change at the compacted revision itself stays, because a watch may begin there.
-void VersionedMap::compact(kv::Revision revision) { history_->numbers.compacted = revision; }
+void VersionedMap::compact(kv::Revision revision) {
+  history_->numbers.compacted = revision;
+  const std::uint64_t last_dropped = kv::version_of(std::max<kv::Revision>(revision, 0));
+  history_->database_bytes = history_->log.database_bytes_from(last_dropped + 1);
+}
 
 void VersionedMap::skip_to(kv::Revision revision) {
-  history_->numbers.revision = history_->numbers.compacted = history_->first_unfreed = revision;
+  history_->numbers.revision = history_->first_unfreed = revision;
+  compact(revision);
 }
 
 std::size_t VersionedMap::compacted_changes() const {
@@ -107,9 +120,11 @@ bool VersionedMap::can_free_compacted(std::uint64_t spared_bytes) const {
          kv::revision_of_version(history_->log.front().version) < compacted();
 }
 
-void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_bytes) {
+void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_bytes, kv::Revision kept) {
   for (; changes_max > 0 && can_free_compacted(spared_bytes); --changes_max) {
     const ChangeLog::Change change = history_->log.front();
+    if (kv::revision_of_version(change.version) >= kept) return;
+    history_->freed_bytes += bytes_of(change);
     history_->unfreed_bytes -= bytes_of(change);
     history_->first_unfreed = std::max(history_->first_unfreed, kv::revision_of_version(change.version) + 1);
     if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
@@ -127,6 +142,7 @@ void VersionedMap::set_numbers(const Numbers& numbers, std::deque<Moment> moment
   history_->numbers = numbers;
   history_->first_unfreed = numbers.compacted;
   history_->moments = std::move(moments);
+  compact(numbers.compacted);
 }
 
 // --- reading ---
@@ -150,6 +166,11 @@ const CowMap::Item* VersionedMap::find(BytesView key, kv::Revision revision) con
 
 std::uint64_t VersionedMap::data_bytes() const {
   return now_.quota_bytes() + (history_ == nullptr ? 0 : history_->leases.size() * std::uint64_t{lease_bytes});
+}
+
+std::uint64_t VersionedMap::database_bytes() const {
+  if (history_ == nullptr) return now_.database_bytes();
+  return now_.database_bytes() + history_->database_bytes + history_->leases.size() * lease_database_bytes;
 }
 
 // Counts the current keys, minus those created after the revision, plus those deleted after it.

@@ -16,7 +16,7 @@
 //
 // After a compaction, memory is freed in small steps with the next entries. Laws:
 //   1. Revisions from compacted() on can be read. No command, digest or snapshot depends on older revisions, or on how
-//      many of them are freed already. Only watches read older changes, from first_unfreed() on.
+//      many of them are freed already. Only watches and held states read older ones, from first_unfreed() on.
 //   2. Members with the same entries have the same digest, whichever snapshots they have restored.
 //
 // A copy shares the keys and their history, and can be read on another thread.
@@ -56,6 +56,8 @@ class VersionedMap {
   [[nodiscard]] VersionedMap copy();
   // Returns a copy that serves only range reads: it has no leases or moments, and its changes() is 0.
   [[nodiscard]] VersionedMap frozen();
+  // Like frozen(), but the copy can read all revisions from first_unfreed() on.
+  [[nodiscard]] VersionedMap frozen_with_unfreed();
 
   // All changes until the next call have this version. With `counts_unfreed`, a put adds the key of a compacted
   // deletion to Numbers::bytes until that deletion is freed. This breaks law 1, but members before group version 10
@@ -76,6 +78,8 @@ class VersionedMap {
   [[nodiscard]] const CowMap& now() const { return now_; }
   // Returns the size of the keys and leases, as the quota counts it.
   [[nodiscard]] std::uint64_t data_bytes() const;
+  // Returns the least size of a database of etcd with these keys and leases, and the history since compacted().
+  [[nodiscard]] std::uint64_t database_bytes() const;
   // Returns a checksum of the whole state, in constant time.
   [[nodiscard]] std::uint64_t digest() const;
 
@@ -106,8 +110,12 @@ class VersionedMap {
   void skip_to(kv::Revision revision);
   // Returns an upper bound for the items that a read of the range at this revision visits but does not return.
   [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
-  // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history.
-  void free_compacted(std::size_t changes_max, std::uint64_t spared_bytes = 0);
+  // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history, and
+  // none from the revision `kept` on.
+  void free_compacted(std::size_t changes_max, std::uint64_t spared_bytes = 0, kv::Revision kept = INT64_MAX);
+  // The sizes of the changes that are in memory, and of those that were freed since the start or restore.
+  [[nodiscard]] std::uint64_t unfreed_bytes() const { return history_ == nullptr ? 0 : history_->unfreed_bytes; }
+  [[nodiscard]] std::uint64_t freed_bytes() const { return history_ == nullptr ? 0 : history_->freed_bytes; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
 
   // Requires: has_history().
@@ -141,7 +149,9 @@ class VersionedMap {
     Numbers numbers;
     std::deque<Moment> moments;
     kv::Revision first_unfreed = -1;
-    std::uint64_t unfreed_bytes = 0;  // total size of the changes in `log`
+    std::uint64_t unfreed_bytes = 0;   // total size of the changes in `log`
+    std::uint64_t freed_bytes = 0;     // and of those that have left it
+    std::uint64_t database_bytes = 0;  // of the changes after the compacted revision
   };
 
   void add_change(const Item* now, const Item* before);

@@ -30,6 +30,8 @@ Result<MemoryStore> imported(const Bytes& file, std::uint64_t quota = 0) {
   const std::uint64_t used = restored.value().usage().data_bytes + restored->usage().history_bytes;
   EXPECT_GE(database->store_bytes().value(), used);
   EXPECT_LE(database->store_bytes().value(), used + used / 10 + 256);
+  EXPECT_GE(database->database_bytes().value(), restored->values().database_bytes());
+  EXPECT_LT(database->database_bytes().value(), file.size());
   return restored;
 }
 

@@ -153,6 +153,22 @@ Result<std::uint64_t> Database::store_bytes() const {
   return bytes;
 }
 
+Result<std::uint64_t> Database::database_bytes() const {
+  std::uint64_t bytes = 0;
+  Result<> read = visit_changes([this, &bytes](const kv::ChangeOfKey& change) {
+    const bool is_dropped = change.is_deletion && change.now.mod_revision <= compacted_;
+    if (!is_dropped) bytes += machines::database_bytes(change.now.key.size(), change.now.value.size());
+    return true;
+  });
+  if (!read) return fail(read);
+  read = bolt_.visit("lease", [&bytes](BytesView, BytesView) -> Result<> {
+    bytes += machines::lease_database_bytes;
+    return {};
+  });
+  if (!read) return fail(read);
+  return bytes;
+}
+
 Result<machines::StoreImport> Database::load() const {
   machines::StoreImport store(compacted_);
   Result<> read = visit_changes([&store](const kv::ChangeOfKey& change) { return store.add(change); });

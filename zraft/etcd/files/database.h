@@ -49,6 +49,9 @@ class Database {
 
   // Returns an upper bound for the memory that load() needs, as the quota counts it. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> store_bytes() const;
+  // Returns what the loaded store counts against a quota of etcd. It is less than the pages in use of this file. The
+  // result is too large while etcd has not finished a compaction. This call needs little memory.
+  [[nodiscard]] Result<std::uint64_t> database_bytes() const;
   [[nodiscard]] Result<machines::StoreImport> load() const;
 
  private:
