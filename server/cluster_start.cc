@@ -154,19 +154,22 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
 }
 
 // With a chosen quota, the retention is off by default: as in etcd, the history counts until a client compacts it.
-kv::Configure store_settings_of(const Settings& settings, const LogSink& log) {
-  kv::Configure wanted{.retention = settings.cluster.retention};
+etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, const LogSink& log) {
   const std::uint64_t room = settings.host.host.quota_bytes;
   const std::uint64_t chosen = settings.cluster.quota_bytes;
-  if (chosen == 0) return wanted;
-  wanted.chosen_quota = room == 0 ? chosen : std::min(chosen, room);
-  if (!wanted.retention) wanted.retention = {.by = kv::Retention::By::off};
-  if (wanted.chosen_quota != chosen) {
-    log(LogLevel::warning, "the quota is reduced to " + megabytes_of(room) +
-                               ", because zraft keeps its data in memory; " + "the chosen one needs " +
-                               megabytes_of(memory_for_store(chosen)) + " of memory");
+  kv::Configure wanted{.retention = settings.cluster.retention, .is_of_etcd = true};
+  if (chosen != 0 || settings.cluster.is_quota_off) wanted.chosen_quota = chosen;
+  if (chosen != 0 && !wanted.retention) wanted.retention = {.by = kv::Retention::By::off};
+  // Earlier groups have one quota, for the memory, and nothing turns their settings off.
+  kv::Configure earlier{.retention = wanted.retention};
+  if (chosen != 0) earlier.chosen_quota = room == 0 ? chosen : std::min(chosen, room);
+  if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();
+  if (room != 0 && chosen > room) {
+    log(LogLevel::warning, "the store is full at " + megabytes_of(room) + " or earlier, because zraft keeps its data " +
+                               "in memory; the chosen quota needs at least " + megabytes_of(memory_for_store(chosen)) +
+                               " of memory");
   }
-  return wanted;
+  return {.now = wanted, .before_etcd_rules = earlier};
 }
 
 }  // namespace

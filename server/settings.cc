@@ -274,6 +274,9 @@ Settings with_room_for_etcd(Settings settings) {
   const std::size_t request = settings.etcd.request_bytes;
   const etcd::PortLimits usual;
   if (request <= usual.request_bytes && settings.etcd.operations <= usual.operations) return settings;
+  // A key that may fill a usual request may fill a larger one too.
+  std::size_t& key = settings.kv.key_bytes_max;
+  if (key == usual.request_bytes) key = std::max(key, request);
   // A limit below the default is meant for clients of etcd too.
   if (request > usual.request_bytes && settings.kv.value_bytes_max >= machines::KvLimits().value_bytes_max) {
     settings.kv.value_bytes_max = std::max(settings.kv.value_bytes_max, request);

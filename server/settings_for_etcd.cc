@@ -21,10 +21,11 @@ Result<std::optional<kv::Retention>> parse_retention(std::string_view value) {
   constexpr std::int64_t second_ms = 1'000;
   constexpr std::int64_t amount_max = 1'000'000'000'000;
   if (value.empty()) return std::nullopt;
+  if (value == "off") return kv::Retention{.by = By::off};
   const auto amount = parse_time(value, second_ms, 1, amount_max);
   if (!amount) {
     return fail(Code::bad_request, "invalid value \"" + std::string(value) +
-                                       "\": use a number of revisions, or an age such as 90s, 30m or 8h");
+                                       "\": use a number of revisions, an age such as 90s, 30m or 8h, or off");
   }
   const bool has_unit = value.find_first_not_of("0123456789") != std::string_view::npos;
   return kv::Retention{.by = has_unit ? By::age : By::revisions, .amount = static_cast<std::uint64_t>(*amount)};
@@ -40,7 +41,20 @@ Setting retention(const Words& words) {
   };
   made.show = [](const Settings& settings) {
     const std::optional<kv::Retention>& chosen = settings.cluster.retention;
+    if (chosen && chosen->by == By::off) return toml_string("off");
     return toml_string(chosen ? std::to_string(chosen->amount) + (chosen->by == By::age ? "s" : "") : "");
+  };
+  return made;
+}
+
+Setting quota(const Words& words) {
+  Setting made = bytes(words, [](Settings& s) -> auto& { return s.cluster.quota_bytes; });
+  made.set = [set = made.set](Settings& settings, std::string_view value) {
+    settings.cluster.is_quota_off = value == "off";
+    return set(settings, value == "off" ? "0" : value);
+  };
+  made.show = [show = made.show](const Settings& settings) {
+    return settings.cluster.is_quota_off ? toml_string("off") : show(settings);
   };
   return made;
 }
@@ -109,11 +123,10 @@ std::vector<Setting> settings_for_etcd() {
               [](Settings& s) -> auto& { return s.cluster.has_strict_changes; }),
       whole({"learners_max", "N", "Maximum number of learners that clients of etcd can add.", ""}, 1'000,
             [](Settings& s) -> auto& { return s.cluster.learners_max; }),
-      bytes({"quota", "BYTES", "Quota of the group kv. Above it, the alarm NOSPACE of etcd is raised.",
-             "It needs initial_cluster. 0: the quota stays as it is."},
-            [](Settings& s) -> auto& { return s.cluster.quota_bytes; }),
+      quota({"quota", "BYTES", "Quota of the group kv. Above it, the alarm NOSPACE of etcd is raised.",
+             "It needs initial_cluster. 0: the quota stays as it is. \"off\": only the memory limits the store."}),
       retention({"retention", "AMOUNT", "History that the group kv keeps: a number of revisions, or an age such as 8h.",
-                 "It needs initial_cluster. Empty: the retention stays as it is."}),
+                 "It needs initial_cluster. Empty: the retention stays as it is. \"off\": all that fits the memory."}),
       boolean({"etcd_log_headers", "", "Write the header fields of HTTP/2 on the etcd port to stderr, without secrets.",
                ""},
               [](Settings& s) -> auto& { return s.logs_etcd_headers; }),

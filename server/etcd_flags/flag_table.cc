@@ -49,7 +49,7 @@ std::vector<FlagGroup> flags_of_member() {
       becomes("heartbeat_interval", {amount("heartbeat-interval", "100")}),
       becomes("max_log_count", {amount("snapshot-count")}),
       becomes("log_sync_mode", {toggle("unsafe-no-fsync")}),
-      becomes("etcd_request_bytes_max", {amount("max-request-bytes")}),
+      becomes("etcd_request_bytes_max key_bytes_max", {amount("max-request-bytes")}),
       becomes("etcd_operations_max", {amount("max-txn-ops")}),
       becomes("etcd_streams_max etcd_calls_max", {amount("max-concurrent-streams")}),
       becomes("etcd_progress_interval", {once_experimental(period("watch-progress-notify-interval"))}),

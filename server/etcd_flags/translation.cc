@@ -51,14 +51,14 @@ void translate_retention(Translator& to) {
   if (mode != "periodic" && mode != "revision" && !mode.empty()) {
     return to.refuse("unknown auto-compaction-mode \"" + mode + "\"; use periodic or revision");
   }
-  if (text.empty()) return;
+  if (text.empty()) return to.set("retention", "off");
   const bool is_number = text.find_first_not_of("0123456789") == std::string::npos;
   const auto amount = parse_duration(is_number ? text + "ns" : text);
   if (!amount || amount->ns < 0) {
     return to.refuse("--auto-compaction-retention: invalid value \"" + text +
                      "\": use a number, or a time such as 30m");
   }
-  if (amount->ns == 0) return;
+  if (amount->ns == 0) return to.set("retention", "off");
   if (mode == "revision") return to.set("retention", std::to_string(std::min(amount->ns, amount_max)));
   if (is_number) return to.set("retention", std::to_string(std::min(amount->ns, hours_max)) + "h");
   to.set("retention", std::to_string((amount->ns - 1) / Duration::seconds(1).ns + 1) + "s");
@@ -70,7 +70,8 @@ void translate_cluster(Translator& to) {
   to.copy("force-new-cluster", "force_new_cluster");
   to.copy("strict-reconfig-check", "strict_reconfig_check");
   to.copy("max-learners", "learners_max");
-  to.set("quota", std::to_string(std::max<std::int64_t>(to.given().number("quota-backend-bytes"), 0)));
+  const std::int64_t quota = to.given().number("quota-backend-bytes");
+  to.set("quota", quota > 0 ? std::to_string(quota) : "off");
   translate_retention(to);
 }
 
@@ -110,6 +111,7 @@ void translate_limits(Translator& to) {
   constexpr std::int64_t calls_max = 1'000'000'000;
   set_within(to, "snapshot-count", "max_log_count", {1, 1'000'000'000'000});
   set_within(to, "max-request-bytes", "etcd_request_bytes_max", {1 << 10, 32 << 20});
+  to.set("key_bytes_max", std::to_string(etcd::PortLimits().request_bytes));  // with_room_for_etcd() may raise it
   set_within(to, "max-txn-ops", "etcd_operations_max", {1, 100'000});
   set_within(to, "watch-progress-notify-interval", "etcd_progress_interval", {100, hour_ms});
   set_within(to, "warning-unary-request-duration", "slow_request", {1, hour_ms});

@@ -111,6 +111,17 @@ class EtcdClusterTest(SystemTest):
         node.ask("alarm", "disarm")
         node.ask("put", "b", "1")
 
+    def test_a_flag_that_is_removed_takes_effect_and_only_the_request_limits_a_key(self):
+        (node,) = self.cluster(1)
+        node.start("--quota-backend-bytes=50000")
+        node.says(READY)
+        self.assertIn("database space exceeded", node.run("put", "k" * 100000, "v").stderr)
+        node.stop()
+        self.start_all([node])
+        node.ask("alarm", "disarm")
+        node.ask("put", "k" * 100000, "v")
+        self.assertEqual(node.ask("endpoint", "status")[0]["Status"]["dbSize"], 100037)
+
     def test_plain_zraftd_does_not_start_empty_on_a_directory_of_etcd(self):
         (self.place / "member/snap").mkdir(parents=True)
         (self.place / "member/snap/db").touch()

@@ -32,6 +32,7 @@ struct ClusterSettings {
   bool has_strict_changes = true;               // refuses changes of members after which no majority would run
   std::size_t learners_max = 1;                 // limit for learners that clients of etcd add
   std::uint64_t quota_bytes = 0;                // the store's quota, with an alarm above it; 0: not chosen
+  bool is_quota_off = false;                    // removes the quota that was chosen before
   std::optional<kv::Retention> retention = {};  // the store's retention; no value: not chosen
 };
 

@@ -190,7 +190,7 @@ void ClusterKeeper::start(net::StartPeer peer) {
 void ClusterKeeper::keep(const net::PeerStatus& member) {
   if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
   if (member.leader.empty()) return look_for_rivals(member);
-  if (member.role == "leader" && configured_ != member.term) return configure_store(member);
+  if (member.role == "leader" && configured_ != std::pair(member.term, member.version)) return configure_store(member);
   if (is_ready_) return loop_.now() - compared_at_ < reminder_pause ? look_later(keeping_pause) : compare(member);
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
@@ -251,14 +251,17 @@ void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::
 }
 
 void ClusterKeeper::configure_store(const net::PeerStatus& member) {
-  if (options_.store == kv::Configure{}) {
-    configured_ = member.term;
+  const kv::Configure& wanted =
+      member.version >= kv::version_of_etcd_rules ? options_.store.now : options_.store.before_etcd_rules;
+  const std::pair state(member.term, member.version);
+  if (!wanted.chosen_quota && !wanted.retention) {
+    configured_ = state;
     return look_later({});
   }
-  Bytes command = encode(kv::RevisionCommand(options_.store));
+  Bytes command = encode(kv::RevisionCommand(wanted));
   if (member.version >= kv::version_of_accounts) command = kv::signed_by({kv::Caller::Kind::node}, command);
   client_.ask(options_.own_address, net::Propose{options_.group, std::move(command)}, loop_.now() + answer_time * 3,
-              [this, term = member.term](const net::Reply& reply) {
+              [this, state](const net::Reply& reply) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
@@ -266,7 +269,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
                 const auto* data = std::get_if<net::Data>(&reply.body);
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);
-                if ((code == Code::ok && !is_denied) || is_final) configured_ = term;
+                if ((code == Code::ok && !is_denied) || is_final) configured_ = state;
                 look_later(quick_pause);
               });
 }

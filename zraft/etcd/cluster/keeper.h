@@ -22,12 +22,17 @@ namespace zraft::etcd {
 class ClusterKeeper {
  public:
   using Callers = host::Host::Callers;
+  // What the leader sets, by the version of the group.
+  struct StoreSettings {
+    kv::Configure now = {};
+    kv::Configure before_etcd_rules = {};
+  };
   struct Options {
     std::string own_address = {};  // this node's "host:port"
     std::string group = "kv";
     // If the node's directory has a member, only `node` and the name and client URLs of `self` are needed.
     Candidacy own = {};
-    kv::Configure store = {};
+    StoreSettings store = {};
 
     // Calls Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
     std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
@@ -80,7 +85,8 @@ class ClusterKeeper {
   bool is_announced_ = true;          // starts true, because the owner of this object may have announced
   bool is_introduced_ = false;
   bool is_ready_ = false;
-  raft::Term configured_;  // the term in which this member, as the leader, configured the store
+  // The term in which this member, as the leader, configured the store, and the version of the group then.
+  std::pair<raft::Term, std::uint16_t> configured_;
 };
 
 }  // namespace zraft::etcd
