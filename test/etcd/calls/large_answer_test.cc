@@ -63,10 +63,46 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
   EXPECT_EQ(answer.kvs(20).value().size(), 100'000U);
 }
 
+TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
+  version_ = raft::version_newest;
+  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
+  fill_store(33, mebibyte, {.kept_bytes = 0});
+  before_each_read_ = [this] {
+    for (const char* key : {"a", "b"}) apply(etcd::only(kv::PutOperation{.key = key}));
+    apply(kv::Compact{kv::revision_of_version(index_)});
+  };
+  const Running list = begin_call("/etcdserverpb.KV/Range", list_);
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*list.heard).kvs_size(), 33);
+  pb::DeleteRangeRequest erase;
+  erase.set_key("key");
+  erase.set_range_end("kez");
+  erase.set_prev_kv(true);
+  const Running erased = begin_call("/etcdserverpb.KV/DeleteRange", erase);
+  EXPECT_EQ(answer_of<pb::DeleteRangeResponse>(*erased.heard).prev_kvs_size(), 33);
+}
+
+TEST_F(LargeAnswerTest, AClientThatStallsHoldsItsStateForTwoMinutes) {
+  fill_store(30, 100'000, {.kept_bytes = 0});
+  for (const std::int64_t seconds : {110, 130}) {
+    const Running list = begin_call("/etcdserverpb.KV/Range", list_);
+    list.heard->unread = 100 * mebibyte;
+    settle(*list.heard);
+    apply(kv::Compact{std::get<kv::TxnResult>(apply(etcd::only(kv::PutOperation{.key = "a"}))).revision});
+    serve_for(seconds * 1'000);
+    list.heard->unread = 0;
+    settle(*list.heard);
+    EXPECT_EQ(list.heard->end.value().code, seconds < 120 ? Status::Code::ok : Status::Code::out_of_range);
+  }
+}
+
 TEST_F(LargeAnswerTest, AListThatFitsIntoMemoryIsReadOnce) {
   fill_store(30, 100'000);
   int ranges = 0;
-  before_each_read_ = [&] { ranges += std::holds_alternative<kv::Txn>(*kv::decode_revision_query(query_)); };
+  before_each_read_ = [&] {
+    const kv::RevisionQuery query = *kv::decode_revision_query(query_);
+    const auto* hold = std::get_if<kv::Hold>(&query);
+    ranges += hold == nullptr ? std::holds_alternative<kv::Txn>(query) : hold->step == kv::Hold::Step::read;
+  };
   list_.set_limit(25);
   const Running list = begin_call("/etcdserverpb.KV/Range", list_);
   const auto answer = answer_of<pb::RangeResponse>(*list.heard);
@@ -94,9 +130,10 @@ TEST_F(LargeAnswerTest, NoPageIsReadForAClientThatHasLeft) {
   list.heard->unread = 100 * mebibyte;
   settle(*list.heard);
   list.call.reset();
-  query_.clear();
+  bytes_read_ = 0;
   serve_for(100);
-  EXPECT_EQ(query_, "");
+  EXPECT_LT(bytes_read_, 100U);
+  EXPECT_EQ(std::get<kv::Hold>(*kv::decode_revision_query(query_)).step, kv::Hold::Step::release);
   EXPECT_EQ(list.heard.use_count(), 1);
 }
 
@@ -132,8 +169,8 @@ TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {
   const auto result = std::get<kv::TxnResult>(apply(without_bulk(request)));
   apply(kv::Compact{result.revision});
   const auto told = std::make_shared<test::Told>(nullptr);
-  LargeAnswers{*group_, *reads_, Allowance(0), Allowance(0)}.send(told, request, result,
-                                                                  LargeAnswers::Shape::only_operation);
+  LargeAnswers{*group_, *reads_, Allowance(0), Allowance(0)}.send(told, std::make_shared<HeldState>(*group_), request,
+                                                                  result, LargeAnswers::Shape::only_operation);
   settle(*told);
   EXPECT_TRUE(told->end.value_or(Status{}).text.starts_with("the request was applied at revision"));
 }
@@ -193,7 +230,7 @@ TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
     const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
     const auto told = std::make_shared<test::Told>(nullptr);
     LargeAnswers{*group_, *reads_, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
-        told, request, trimmed, LargeAnswers::Shape::transaction);
+        told, std::make_shared<HeldState>(*group_), request, trimmed, LargeAnswers::Shape::transaction);
     const auto rebuilt = answer_of<pb::TxnResponse>(*told);
     pb::TxnResponse expected;
     fill(expected, std::get<kv::TxnResult>(*kv::decode_revision_outcome(whole)));

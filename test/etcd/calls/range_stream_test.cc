@@ -62,6 +62,7 @@ TEST_F(RangeStream, PartsAreOfOneRevisionAndWaitForTheClient) {
   EXPECT_EQ(heard_->answers.size(), 1U);
   put("key150", "new");
   put("key1500", "new");
+  apply(kv::Compact{kv::revision_of_version(index_)});
   heard_->unread = 0;
   call_->on_drained();
   settle();

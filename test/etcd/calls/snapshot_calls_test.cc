@@ -147,6 +147,7 @@ TEST_F(SnapshotCalls, TheFileHasAllKeysAtOneRevision) {
   for (const bolt::Item& item : buckets.at("key")) {
     EXPECT_LT(before, item.key);
     before = item.key;
+    if (item.key.ends_with('t') && item.value.empty()) continue;
     mvccpb::KeyValue record;
     ASSERT_TRUE(record.ParseFromString(item.value));
     found[record.key()] = record.value();
@@ -284,7 +285,29 @@ TEST_F(SnapshotCalls, AClientThatHasStoppedGivesUpItsPlace) {
   EXPECT_EQ(heard->end->code, Status::Code::deadline_exceeded);
 }
 
-TEST_F(SnapshotCalls, ItEndsWithAReasonIfTheHistoryIsTooShort) {
+TEST_F(SnapshotCalls, OutlastsWritesAndCompactions) {
+  version_ = raft::version_newest;
+  for (int number = 0; number < 30; ++number) put({{"key" + std::to_string(number), Bytes(100'000, 'x')}});
+  before_each_read_ = [this] { apply(kv::Compact{put({{"key9", "new"}})}); };
+  const auto [heard, call] = begin();
+  settle();
+  EXPECT_EQ(BoltReader(file_of(*heard)).buckets().at("key").size(), 30U);
+}
+
+TEST_F(SnapshotCalls, TheLastRecordHasTheRevisionOfTheStoreAlsoAfterADeletion) {
+  put({{"kept", "1"}, {"lock", "1"}});
+  const auto erased = std::get<kv::TxnResult>(apply(etcd::only(kv::DeleteOperation{.keys = {.key = "lock"}})));
+  const auto [heard, call] = begin();
+  settle();
+  const Items keys = BoltReader(file_of(*heard)).buckets().at("key");
+  ASSERT_EQ(keys.size(), 2U);
+  EXPECT_EQ(keys[1].key, Bytes(7, '\0') + static_cast<char>(erased.revision.value) + '_' + Bytes(8, '\0') + 't');
+}
+
+TEST_F(SnapshotCalls, ItEndsWithAReasonIfNoStateIsHeldAndTheHistoryIsTooShort) {
+  refuse_read_ = [](const kv::RevisionQuery& query) {
+    return std::holds_alternative<kv::Hold>(query) ? Error{Code::not_found, "no member"} : Error();
+  };
   for (int number = 0; number < 100; ++number) put({{"key" + std::to_string(number), Bytes(100'000, 'x')}});
   const auto [heard, call] = begin();
   heard->unread = std::size_t{100} << 20;
@@ -296,7 +319,7 @@ TEST_F(SnapshotCalls, ItEndsWithAReasonIfTheHistoryIsTooShort) {
   settle();
   ASSERT_TRUE(heard->end);
   EXPECT_EQ(heard->end->code, Status::Code::out_of_range);
-  EXPECT_TRUE(heard->end->text.starts_with("the keys changed too fast for this snapshot; ")) << heard->end->text;
+  EXPECT_TRUE(heard->end->text.starts_with("this node could not hold the state")) << heard->end->text;
 }
 
 TEST_F(SnapshotCalls, TheNumberOfSnapshotsAtATimeIsLimited) {

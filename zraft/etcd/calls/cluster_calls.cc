@@ -66,7 +66,7 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   const raft::Member* self = member.membership.find(member.self);
   answer.set_islearner(self == nullptr || member_of(member.membership, *self).is_learner);
   // The size is at least 1, because etcdctl divides by it.
-  answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.snapshot_bytes + member.log_bytes), 1));
+  answer.set_dbsize(std::max<std::int64_t>(static_cast<std::int64_t>(member.data_bytes), 1));
   answer.set_dbsizeinuse(answer.dbsize());
   answer.set_dbsizequota(static_cast<std::int64_t>(member.quota_bytes));
   reply(answer);
@@ -147,38 +147,48 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
               });
 }
 
+template <class Answer>
+void hash_held(GroupClient& group, PagedReads& reads, std::shared_ptr<HeldState> held, const kv::Overview& overview,
+               kv::Revision revision, const Reply<Answer>& reply) {
+  const kv::Revision at = revision > 0 ? revision : overview.revision;
+  const auto checksum = std::make_shared<std::uint32_t>(0);
+  const auto take = [checksum](const kv::RangeResult& page) {
+    for (const kv::MvccKeyValue& item : page.items) {
+      const Bytes numbers = std::to_string(item.create_revision.value) + "," + std::to_string(item.mod_revision.value) +
+                            "," + std::to_string(item.writes) + "," + std::to_string(item.owner) + ",";
+      *checksum = crc32c(item.value, crc32c(item.key, crc32c(numbers, *checksum)));
+    }
+  };
+  reads.read_held(reply.answers(), std::move(held), {.keys = hashed_keys, .revision = at}, take,
+                  [&group, reply, checksum, told = revision == 0 ? at : revision, overview](auto done) {
+                    if (!done) return reply.refuse(done.error());
+                    Answer answer;
+                    answer.mutable_header()->set_revision(overview.revision.value);
+                    group.complete(*answer.mutable_header());
+                    answer.set_hash(*checksum != 0 ? *checksum : hash_of_no_keys);
+                    if constexpr (requires { answer.set_hash_revision(told.value); }) {
+                      answer.set_compact_revision(overview.compacted.value);
+                      answer.set_hash_revision(told.value);
+                    } else {
+                      static_cast<void>(told);
+                    }
+                    reply(answer);
+                  });
+}
+
 // A checksum of all keys at a revision, with which members can be compared.
 template <class Answer>
 void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Reply<Answer>& reply) {
-  group.read_here(reply.caller(), kv::ReadOverview{}, [&group, &reads, revision, reply](auto read) {
-    if (!read) return reply.refuse(read.error());
-    const auto overview = std::get<kv::Overview>(*read);
-    if (revision > 0 && revision < overview.compacted) return reply.refuse(statuses::compacted);
-    const kv::Revision at = revision > 0 ? revision : overview.revision;
-    const auto checksum = std::make_shared<std::uint32_t>(0);
-    const auto take = [checksum](const kv::RangeResult& page) {
-      for (const kv::MvccKeyValue& item : page.items) {
-        const Bytes numbers = std::to_string(item.create_revision.value) + "," +
-                              std::to_string(item.mod_revision.value) + "," + std::to_string(item.writes) + "," +
-                              std::to_string(item.owner) + ",";
-        *checksum = crc32c(item.value, crc32c(item.key, crc32c(numbers, *checksum)));
-      }
-    };
-    reads.read(reply.answers(), {.keys = hashed_keys, .revision = at}, /*is_stale=*/true, take,
-               [&group, reply, checksum, told = revision == 0 ? at : revision, overview](auto done) {
-                 if (!done) return reply.refuse(done.error());
-                 Answer answer;
-                 answer.mutable_header()->set_revision(overview.revision.value);
-                 group.complete(*answer.mutable_header());
-                 answer.set_hash(*checksum != 0 ? *checksum : hash_of_no_keys);
-                 if constexpr (requires { answer.set_hash_revision(told.value); }) {
-                   answer.set_compact_revision(overview.compacted.value);
-                   answer.set_hash_revision(told.value);
-                 } else {
-                   static_cast<void>(told);
-                 }
-                 reply(answer);
-               });
+  const auto held = std::make_shared<HeldState>(group);
+  held->keep([&group, &reads, held, revision, reply] {
+    group.read_here(reply.caller(), kv::ReadOverview{}, [&group, &reads, held, revision, reply](auto read) {
+      if (!read) return reply.refuse(read.error());
+      const auto overview = std::get<kv::Overview>(*read);
+      if (revision > 0 && revision < overview.compacted) return reply.refuse(statuses::compacted);
+      held->freeze_for(*reply.caller(), [&group, &reads, held, overview, revision, reply](const auto& allowed) {
+        allowed ? hash_held(group, reads, held, overview, revision, reply) : reply.refuse(allowed.error());
+      });
+    });
   });
 }
 

@@ -53,12 +53,29 @@ bool is_too_large(const std::expected<Outcome, Status>& outcome) {
 // Retries a request that the store refused for its large result, and so did not apply. The roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
-  kv::Txn trimmed = without_bulk(request);
-  run(large.group, way, answers.get(), std::move(trimmed),
-      [&large, answers, request = std::move(request), shape](auto outcome) {
-        auto* const result = result_or_end<kv::TxnResult>(*answers, outcome);
-        if (result != nullptr) large.send(answers, request, std::move(*result), shape);
-      });
+  const auto held = std::make_shared<HeldState>(large.group);
+  held->keep([&large, way, answers, held, request = std::move(request), shape]() mutable {
+    kv::Txn trimmed = without_bulk(request);
+    run(large.group, way, answers.get(), std::move(trimmed),
+        [&large, answers, held, request = std::move(request), shape](auto outcome) mutable {
+          auto* const result = result_or_end<kv::TxnResult>(*answers, outcome);
+          if (result == nullptr) return;
+          held->freeze([&large, answers, held, request = std::move(request), result = std::move(*result),
+                        shape]() mutable { large.send(answers, held, request, std::move(result), shape); });
+        });
+  });
+}
+
+// Most ranges fit into one page, so nothing is kept before the first. The range runs again if that was too late.
+void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
+                    const kv::RangeOperation& range, kv::TxnResult first) {
+  const auto held = std::make_shared<HeldState>(large.group);
+  held->freeze([&large, way, answers, held, range, first = std::move(first)]() mutable {
+    if (held->is_too_late_for(range.revision > 0 ? range.revision : first.revision)) {
+      return run_without_bulk(large, way, answers, only(range), Shape::only_operation);
+    }
+    large.send(answers, held, only(range), std::move(first), Shape::only_operation);
+  });
 }
 
 template <class Answer, class Result>
@@ -114,7 +131,7 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
           if (!can_wait) return answer_with(large.group, reply, std::move(page));
           page.items = {};  // the items are read again when there is room
         }
-        large.send(reply.answers(), only(range), std::move(*result), Shape::only_operation);
+        continue_range(large, way, reply.answers(), range, std::move(*result));
       });
 }
 

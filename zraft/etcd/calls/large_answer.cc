@@ -119,10 +119,11 @@ std::size_t size_of(const Layout& layout) {
 // One answer in progress. The callbacks of its reads own this object.
 class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
  public:
-  LargeAnswer(LargeAnswers shared, std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result,
-              LargeAnswers::Shape shape)
+  LargeAnswer(LargeAnswers shared, std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held,
+              const kv::Txn& request, kv::TxnResult result, LargeAnswers::Shape shape)
       : shared_(std::move(shared)),
         answers_(std::move(answers)),
+        held_(std::move(held)),
         result_(std::move(result)),
         shape_(shape),
         has_written_(!is_read_only(request)) {
@@ -146,6 +147,7 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
 
   const LargeAnswers shared_;
   const std::shared_ptr<Answers> answers_;
+  const std::shared_ptr<HeldState> held_;
   kv::TxnResult result_;
   const LargeAnswers::Shape shape_;
   const bool has_written_;
@@ -173,8 +175,8 @@ void LargeAnswer::measure_next() {
     measure({.items = std::exchange(first->items, {})});
   }
   const auto self = shared_from_this();
-  shared_.reads.read(
-      answers_, std::move(range), /*is_stale=*/true, [self](kv::RangeResult page) { self->measure(std::move(page)); },
+  shared_.reads.read_held(
+      answers_, held_, std::move(range), [self](kv::RangeResult page) { self->measure(std::move(page)); },
       [self](auto done) {
         if (!done) return self->fail(std::move(done.error()));
         if (self->has_failed_) return;
@@ -298,8 +300,8 @@ void LargeAnswer::send_next() {
     append_items(std::move(page.items), field, encoded);
     self->send_page(encoded);
   };
-  shared_.reads.read(
-      answers_, list.bulk.range, /*is_stale=*/true, take,
+  shared_.reads.read_held(
+      answers_, held_, list.bulk.range, take,
       [self](auto done) { done ? self->end_list() : self->fail(std::move(done.error())); }, Pace::of_client);
 }
 
@@ -327,7 +329,7 @@ void LargeAnswer::send_sorted() {
                            .without_count = true,
                            .page_bytes = range_page_bytes});
   }
-  shared_.reads.read_page(answers_, std::move(page), Pace::of_client, [self = shared_from_this()](auto&& read) {
+  shared_.reads.read_page(answers_, held_, std::move(page), Pace::of_client, [self = shared_from_this()](auto&& read) {
     if (!read) return self->fail(std::move(read.error()));
     Bytes encoded;
     for (kv::OperationResult& one : read->results) {
@@ -343,6 +345,7 @@ void LargeAnswer::send_page(BytesView encoded) {
   std::size_t& left = lists_[at_].size;
   if (encoded.size() > left) return fail({.code = Status::Code::aborted, .text = "the group was replaced"});
   left -= encoded.size();
+  held_->note_progress();
   answers_->send_part(encoded);
 }
 
@@ -367,10 +370,11 @@ void LargeAnswer::fail(Status why) {
 
 }  // namespace
 
-void LargeAnswers::send(std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result,
-                        Shape shape) const {
+void LargeAnswers::send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
+                        kv::TxnResult result, Shape shape) const {
   answers->set_drained([&paged = reads] { paged.resume(); });
-  std::make_shared<LargeAnswer>(*this, std::move(answers), request, std::move(result), shape)->measure_next();
+  std::make_shared<LargeAnswer>(*this, std::move(answers), std::move(held), request, std::move(result), shape)
+      ->measure_next();
 }
 
 }  // namespace zraft::etcd

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Answers that are made as their client reads them. A message of gRPC begins with its length, so the bulk (bulk.h) is
-// read twice, at a fixed revision: the first pass adds up its size, and the second one sends it. If memory allows, the
+// read twice, from one held state: the first pass adds up its size, and the second one sends it. If memory allows, the
 // first pass keeps the encoded pages, and the second one reads nothing.
 //
 // The store has pages only in the order of the keys. For another order, the first pass keeps the keys without their
@@ -22,7 +22,9 @@ struct LargeAnswers {
   enum class Shape : std::uint8_t { transaction, only_operation };  // the response type that the client gets
 
   // Sends the answer and ends the call. `result` comes from without_bulk(request); a range may hold its first page.
-  void send(std::shared_ptr<Answers> answers, const kv::Txn& request, kv::TxnResult result, Shape shape) const;
+  // Requires: `held` was frozen after the request had run.
+  void send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
+            kv::TxnResult result, Shape shape) const;
 
   GroupClient& group;
   PagedReads& reads;

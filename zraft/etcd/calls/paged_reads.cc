@@ -35,11 +35,31 @@ void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation 
                       GroupClient::Then<kv::Revision> then, Pace pace) {
   range.revision = std::max<kv::Revision>(range.revision, 0);
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  const auto held = std::make_shared<HeldState>(group_);
   auto read = std::make_unique<Read>(Read{.caller = std::move(caller),
+                                          .held = held,
                                           .range = std::move(range),
                                           .pace = pace,
                                           .take = std::move(take),
                                           .then = std::move(then)});
+  held->keep([this, life = lifetime_.watch(), read = std::move(read), is_stale]() mutable {
+    if (!life.is_over()) read_first(std::move(read), is_stale);
+  });
+}
+
+void PagedReads::read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held,
+                           kv::RangeOperation range, Take take, GroupClient::Then<kv::Revision> then, Pace pace) {
+  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  read_rest(std::make_unique<Read>(Read{.caller = std::move(caller),
+                                        .held = std::move(held),
+                                        .range = std::move(range),
+                                        .pace = pace,
+                                        .take = std::move(take),
+                                        .then = std::move(then),
+                                        .is_allowed = true}));
+}
+
+void PagedReads::read_first(std::unique_ptr<Read> read, bool is_stale) {
   if (is_stale) return read_rest(std::move(read));
   // The first page bypasses the queue, because it may wait for a leader and would block other reads.
   const Read& first = *read;
@@ -51,7 +71,7 @@ void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation 
 
 void PagedReads::read_rest(std::unique_ptr<Read> read) {
   const Read& rest = *read;
-  read_page(rest.caller, only(rest.range), rest.pace,
+  read_page(rest.caller, rest.is_allowed ? rest.held : nullptr, only(rest.range), rest.pace,
             [this, read = std::move(read)](auto result) mutable { take_page(std::move(read), std::move(result)); });
 }
 
@@ -62,17 +82,26 @@ void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::TxnResu
   const bool is_cut = page.is_cut;
   if (is_cut) continue_after(page, read->range);
   read->take(std::move(page));
-  is_cut ? read_rest(std::move(read)) : read->then(read->revision);
+  if (!is_cut) return read->then(read->revision);
+  if (std::exchange(read->is_allowed, true)) return read_rest(std::move(read));
+  HeldState& held = *read->held;
+  held.freeze([this, life = lifetime_.watch(), read = std::move(read)]() mutable {
+    if (!life.is_over()) read_rest(std::move(read));
+  });
 }
 
-void PagedReads::read_page(std::shared_ptr<const Answers> caller, kv::Txn page, Pace pace,
-                           GroupClient::Then<kv::TxnResult> then) {
-  waiting_.push_back({.caller = std::move(caller), .page = std::move(page), .pace = pace, .then = std::move(then)});
+void PagedReads::read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page,
+                           Pace pace, GroupClient::Then<kv::TxnResult> then) {
+  waiting_.push_back({.caller = std::move(caller),
+                      .held = std::move(held),
+                      .page = std::move(page),
+                      .pace = pace,
+                      .then = std::move(then)});
   resume();
 }
 
 void PagedReads::await_client(std::shared_ptr<const Answers> caller, node::Task then) {
-  read_page(std::move(caller), {}, Pace::of_client, [then = std::move(then)](const auto& turn) mutable {
+  read_page(std::move(caller), nullptr, {}, Pace::of_client, [then = std::move(then)](const auto& turn) mutable {
     if (turn) then();
   });
 }
@@ -108,6 +137,7 @@ void PagedReads::start(QueuedRead waiting) {
   };
   const bool has_ended = waiting.caller->has_call_ended();
   if (!has_ended && !waiting.page.then.empty()) {
+    if (waiting.held != nullptr) return waiting.held->read(std::move(waiting.page), std::move(then));
     return group_.read_here(waiting.caller.get(), std::move(waiting.page), std::move(then));
   }
   group_.loop().post([has_ended, then = std::move(then)]() mutable {

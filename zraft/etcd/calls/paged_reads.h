@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads ranges in pages, all of one revision, so that a long list never delays other requests of the group. The calls
+// Reads ranges in pages, all of one held state, so that a long list never delays other requests of the group. The calls
 // of a node take turns, and only a few pages are in flight at a time. A page that goes to a client waits until the
 // client has taken the earlier ones, and until the port has room (Answers::has_room).
 #pragma once
@@ -11,7 +11,7 @@
 #include <list>
 #include <memory>
 
-#include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/group/held_state.h"
 
 namespace zraft::etcd {
 
@@ -31,8 +31,13 @@ class PagedReads {
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
             GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
-  // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status.
-  void read_page(std::shared_ptr<const Answers> caller, kv::Txn page, Pace pace, GroupClient::Then<kv::TxnResult> then);
+  // Like read(), for a request whose rights are checked and whose revision is chosen.
+  void read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::RangeOperation range,
+                 Take take, GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
+  // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status. If `held` is
+  // null, the caller's rights are checked.
+  void read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page, Pace pace,
+                 GroupClient::Then<kv::TxnResult> then);
   // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.
   void await_client(std::shared_ptr<const Answers> caller, node::Task then);
   // Starts the page reads that need not wait any more. Call resume() when a client has read its answers.
@@ -41,19 +46,23 @@ class PagedReads {
  private:
   struct Read {
     std::shared_ptr<const Answers> caller;
+    std::shared_ptr<HeldState> held;
     kv::RangeOperation range;  // the part of the range that is still unread
     Pace pace = Pace::of_store;
     Take take;
     GroupClient::Then<kv::Revision> then;
     kv::Revision revision = 0;
+    bool is_allowed = false;  // the rights are checked, and the state is frozen
   };
   struct QueuedRead {
     std::shared_ptr<const Answers> caller;
+    std::shared_ptr<HeldState> held;
     kv::Txn page;  // an empty Txn only waits and reads nothing
     Pace pace = Pace::of_store;
     GroupClient::Then<kv::TxnResult> then;
   };
 
+  void read_first(std::unique_ptr<Read> read, bool is_stale);
   void read_rest(std::unique_ptr<Read> read);
   void take_page(std::unique_ptr<Read> read, std::expected<kv::TxnResult, Status> result);
   void start(QueuedRead waiting);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See snapshot_calls.h. etcd keeps the keys in the order of their revisions, and the first page of the file says how
-// long it is. So all keys are read twice, as they were at one revision: first only their sizes are kept, and then their
+// long it is. So all keys are read twice, from one held state: first only their sizes are kept, and then their
 // contents follow in the order of the file. The member on this node does that work, and not the leader.
 #include "zraft/etcd/calls/snapshot_calls.h"
 
@@ -19,6 +19,7 @@
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/group/held_state.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
@@ -35,7 +36,6 @@ constexpr std::size_t part_bytes = std::size_t{256} << 10;       // bytes of the
 constexpr std::size_t part_items_max = 1000;                     // items in one answer
 constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // the call pauses at this many unread bytes
 
-constexpr Duration silence_of_client_max = Duration::seconds(120);
 constexpr Duration time_for_leader = Duration::seconds(2);  // after this timeout, this member picks the revision
 // The time to live of a placeholder lease, which is in the file but not in the group. Nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
@@ -67,13 +67,16 @@ class SnapshotCall final : public Call {
     kv::Revision mod_revision;
     std::uint32_t number;  // position among the changes of this revision
     std::uint32_t size;    // size of the record
-    Bytes key;
+    Bytes key;             // empty: the record only marks the revision of the snapshot
+
+    [[nodiscard]] Bytes key_in_file() const { return key_of_change(mod_revision, number) + (key.empty() ? "t" : ""); }
   };
 
   void refuse(Status why);
   void ask_leader();
   void ask_member();
   void begin_at(kv::Revision revision);
+  void read_accounts();
   [[nodiscard]] Bytes record_of(kv::MvccKeyValue&& item);
   void read_leases(kv::Renewal after);
   void read_keys(Bytes from);
@@ -85,14 +88,15 @@ class SnapshotCall final : public Call {
   void send(Bytes part);
   void send_in_parts(BytesView pages);
   void send_end();
-  // Asks the member on this node. Calls `then` with the answer, or ends the call after an error.
+  // Returns the callback for a read. It calls `then` with the answer, or ends the call after an error.
   template <class Answer, class Then>
-  void read(const Answers* caller, const kv::RevisionQuery& query, Then then);
+  [[nodiscard]] GroupClient::Then<kv::RevisionAnswer> expect(Then then);
 
   GroupClient& group_;
   const std::shared_ptr<Answers> answers_;
   const Allowance snapshots_;
   Allowance::Share share_;
+  const std::shared_ptr<HeldState> held_ = std::make_shared<HeldState>(group_);
   kv::Revision revision_ = 0;  // the revision that the snapshot shows
   kv::Accounts accounts_;
   std::map<std::uint64_t, std::int64_t> leases_;    // the time to live of each lease, in seconds
@@ -108,21 +112,20 @@ class SnapshotCall final : public Call {
 };
 
 template <class Answer, class Then>
-void SnapshotCall::read(const Answers* caller, const kv::RevisionQuery& query, Then then) {
+GroupClient::Then<kv::RevisionAnswer> SnapshotCall::expect(Then then) {
   is_reading_ = true;
-  group_.read_here(caller, query, [this, life = lifetime_.watch(), then = std::move(then)](auto answer) mutable {
+  return [this, life = lifetime_.watch(), then = std::move(then)](auto answer) mutable {
     if (life.is_over()) return;
     is_reading_ = false;
     if (!answer) return answers_->finish(answer.error());
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return refuse(status_of(*refusal));
     then(std::get<Answer>(*std::move(answer)));
-  });
+  };
 }
 
 void SnapshotCall::refuse(Status why) {
   if (why.text == statuses::compacted.text) {
-    why.text =
-        "the keys changed too fast for this snapshot; try again when there are fewer writes, or use zraft backup";
+    why.text = "this node could not hold the state of the snapshot until its end; try again, or ask another node";
   }
   answers_->finish(std::move(why));
 }
@@ -134,7 +137,10 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
                              .text = "this node sends other snapshots now; try again later, or ask another node"});
   }
   group_.learn_member([this, life = lifetime_.watch()] {
-    if (!life.is_over()) group_.member().leader.empty() ? ask_member() : ask_leader();
+    if (life.is_over()) return;
+    held_->keep([this, life] {
+      if (!life.is_over()) group_.member().leader.empty() ? ask_member() : ask_leader();
+    });
   });
 }
 
@@ -153,11 +159,19 @@ void SnapshotCall::ask_leader() {
 }
 
 void SnapshotCall::ask_member() {
-  read<kv::Overview>(nullptr, kv::ReadOverview{}, [this](const kv::Overview& here) { begin_at(here.revision); });
+  group_.read_here(nullptr, kv::ReadOverview{},
+                   expect<kv::Overview>([this](const kv::Overview& here) { begin_at(here.revision); }));
 }
 
 void SnapshotCall::begin_at(kv::Revision revision) {
   revision_ = revision;
+  held_->freeze_for(*answers_, [this, life = lifetime_.watch()](const auto& allowed) {
+    if (!life.is_over()) allowed ? read_accounts() : answers_->finish(allowed.error());
+  });
+}
+
+// The rights of the caller are checked here for the last time.
+void SnapshotCall::read_accounts() {
   group_.read_here(answers_.get(), kv::ReadAccounts{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     if (!answer && !group_.lacks_accounts(answer.error())) return answers_->finish(answer.error());
@@ -187,10 +201,11 @@ Bytes SnapshotCall::record_of(kv::MvccKeyValue&& item) {
 }
 
 void SnapshotCall::read_leases(kv::Renewal after) {
-  read<kv::Leases>(answers_.get(), kv::ReadLeases{.after = after}, [this](const kv::Leases& page) {
+  auto take = expect<kv::Leases>([this](const kv::Leases& page) {
     for (const kv::LeaseState& lease : page.leases) leases_[static_cast<std::uint64_t>(lease.lease)] = lease.seconds;
     page.is_last_page() ? read_keys(Bytes(kv::no_end)) : read_leases(page.leases.back().renewed);
   });
+  group_.read_here(nullptr, kv::ReadLeases{.after = after}, std::move(take));
 }
 
 void SnapshotCall::read_keys(Bytes from) {
@@ -198,7 +213,7 @@ void SnapshotCall::read_keys(Bytes from) {
                                  .revision = revision_,
                                  .without_count = true,
                                  .page_bytes = read_bytes_max};
-  read<kv::TxnResult>(answers_.get(), only(range), [this](kv::TxnResult result) {
+  auto take = expect<kv::TxnResult>([this](kv::TxnResult result) {
     auto& page = std::get<kv::RangeResult>(result.results.at(0).what);
     for (kv::MvccKeyValue& item : page.items) {
       Place place{.mod_revision = item.mod_revision, .number = 0, .size = 0, .key = item.key};
@@ -207,6 +222,7 @@ void SnapshotCall::read_keys(Bytes from) {
     }
     page.is_cut ? read_keys(places_.back().key + '\0') : plan();
   });
+  held_->read(only(range), std::move(take));
 }
 
 // Plans the file, and sends the small buckets before the keys at once. Planning a million keys takes about 0.2 s, in
@@ -216,6 +232,11 @@ void SnapshotCall::plan() {
                     [](const Place& place) { return std::pair(place.mod_revision, BytesView(place.key)); });
   for (std::size_t at = 1; at < places_.size(); ++at) {
     if (places_[at].mod_revision == places_[at - 1].mod_revision) places_[at].number = places_[at - 1].number + 1;
+  }
+  // etcdutl takes the last record for the revision of the file. If a deletion made that revision, the file gets the
+  // deletion of the empty key, which no client can read or watch.
+  if (revision_ > (places_.empty() ? 1 : places_.back().mod_revision)) {
+    places_.push_back({.mod_revision = revision_, .number = 0, .size = 0, .key = {}});
   }
   bolt::Buckets small = records_of(accounts_);
   for (const auto& [lease, seconds] : leases_) {
@@ -239,8 +260,8 @@ void SnapshotCall::plan() {
   }
   keys_ = std::make_unique<bolt::Tree>(
       bolt::first_page + pages.size() / bolt::page_size, places_.size(),
-      [this](std::size_t at) { return key_of_change(places_[at].mod_revision, places_[at].number); },
-      [this](std::size_t at) { return change_key_size + places_[at].size; });
+      [this](std::size_t at) { return places_[at].key_in_file(); },
+      [this](std::size_t at) { return change_key_size + (places_[at].key.empty() ? 1 : places_[at].size); });
   left_ = keys_->end() * bolt::page_size;
   roots["key"] = keys_->root();
   send(bolt::head_pages(roots, keys_->end()));
@@ -250,11 +271,10 @@ void SnapshotCall::plan() {
 
 // on_drained() resumes the sending. The timeout keeps a stalled client from holding a snapshot slot for ever.
 void SnapshotCall::wait_for_client() {
-  group_.loop().wake_at(group_.loop().now() + silence_of_client_max,
-                        [this, life = lifetime_.watch(), leaf = next_leaf_] {
-                          if (life.is_over() || leaf != next_leaf_) return;
-                          answers_->finish({Status::Code::deadline_exceeded, "the client did not read the snapshot"});
-                        });
+  group_.loop().wake_at(group_.loop().now() + HeldState::patience, [this, life = lifetime_.watch(), leaf = next_leaf_] {
+    if (life.is_over() || leaf != next_leaf_) return;
+    answers_->finish({Status::Code::deadline_exceeded, "the client did not read the snapshot"});
+  });
 }
 
 void SnapshotCall::send_more() {
@@ -279,15 +299,14 @@ void SnapshotCall::send_leaves(std::size_t first, std::size_t end) {
     contents.then.emplace_back().what.emplace<kv::RangeOperation>().keys.key = places_[at].key;
     std::get<kv::RangeOperation>(contents.then.back().what).revision = revision_;
   }
-  // The client may read all keys: that was checked above.
-  read<kv::TxnResult>(nullptr, contents, [this, first, end, begin](kv::TxnResult found) {
+  auto take = expect<kv::TxnResult>([this, first, end, begin](kv::TxnResult found) {
     std::vector<bolt::Item> items;
     for (std::size_t at = begin; at < begin + found.results.size(); ++at) {
       auto& stored = std::get<kv::RangeResult>(found.results[at - begin].what).items;
       const Place& place = places_[at];
       Bytes record = stored.empty() ? Bytes() : record_of(std::move(stored.front()));
       if (record.size() != place.size) return refuse(statuses::compacted);
-      items.push_back({.key = key_of_change(place.mod_revision, place.number), .value = std::move(record)});
+      items.push_back({.key = place.key_in_file(), .value = std::move(record)});
     }
     Bytes part;
     for (const auto& leaf : std::span(keys_->leaves()).subspan(first, end - first)) {
@@ -296,6 +315,7 @@ void SnapshotCall::send_leaves(std::size_t first, std::size_t end) {
     send(std::move(part));
     send_more();
   });
+  held_->read(std::move(contents), std::move(take));
 }
 
 void SnapshotCall::send(Bytes part) {

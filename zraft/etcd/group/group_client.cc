@@ -278,6 +278,21 @@ void GroupClient::read_newest(const Answers* caller, const kv::RevisionQuery& qu
   check_and_ask(caller, query, &GroupClient::ask_newest_or_here, std::move(then));
 }
 
+void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) {
+  const auto send = [this](Bytes&& message, Then<kv::RevisionAnswer>&& done) {
+    net::Query request{.group = options_.name, .consistency = net::Consistency::stale, .data = std::move(message)};
+    client_.ask(options_.own_address, std::move(request), loop_.now() + (is_current_ ? request_time : time_to_catch_up),
+                [this, done = std::move(done)](const net::Reply& reply) mutable {
+                  const auto* data = std::get_if<net::Data>(&reply.body);
+                  if (reply.error.code != Code::ok) return done(std::unexpected(status_of(reply.error)));
+                  Answer answer = result_of(kv::decode_revision_answer(data == nullptr ? BytesView() : data->data));
+                  const auto* denied = answer ? std::get_if<kv::Denied>(&*answer) : nullptr;
+                  denied == nullptr ? done(std::move(answer)) : done(std::unexpected(take_denial(*denied)));
+                });
+  };
+  send_as<kv::RevisionAnswer>(identify(nullptr), encode(kv::RevisionQuery(hold)), send, std::move(then));
+}
+
 void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, Ask ask,
                                 Then<kv::RevisionAnswer> then) {
   Bytes data = encode(query);

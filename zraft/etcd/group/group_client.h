@@ -89,6 +89,8 @@ class GroupClient {
   // Like read_changes(), but waits some seconds for the first revision to be applied here. If this node's member lags,
   // the request waits at the leader.
   void await_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
+  // Asks this node's member, and nobody else. The revision of the answer does not count as told.
+  void ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then);
   // Checks whether the client may send this request. `caller`: see write().
   void check(const Answers* caller, net::RequestBody request, std::move_only_function<void(Result<Audited>)> then);
 
@@ -153,6 +155,7 @@ class GroupClient {
   // Increases when the group is replaced by another group with the same name.
   [[nodiscard]] std::uint64_t generation() const { return generation_; }
 
+  [[nodiscard]] node::Lifetime::Watch life() const { return lifetime_.watch(); }
   [[nodiscard]] node::Loop& loop() { return loop_; }
   [[nodiscard]] client::AsyncClient& client() { return client_; }
   [[nodiscard]] const Options& options() const { return options_; }
