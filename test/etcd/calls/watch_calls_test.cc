@@ -109,6 +109,28 @@ TEST_F(WatchCalls, OneThatBeginsAtTheCompactedRevisionGetsNoPreviousValueForIt) 
   EXPECT_TRUE(earlier.heard->last<WatchResponse>().events(0).has_prev_kv());
 }
 
+TEST_F(WatchCalls, IdsBeginAtZeroAndPassThoseThatTheClientChose) {
+  const Running stream = watch({"a"});
+  EXPECT_EQ(stream.heard->last<WatchResponse>().watch_id(), 0);
+  for (const auto& [chosen, id] : {std::pair(1, 1), std::pair(0, 2)}) {
+    WatchRequest request = creation({"a"});
+    request.mutable_create_request()->set_watch_id(chosen);
+    stream.call->on_message(request);
+    serve_for(100);
+    EXPECT_EQ(stream.heard->last<WatchResponse>().watch_id(), id);
+  }
+}
+
+TEST_F(WatchCalls, TheEventsOfAStreamComeInTheOrderOfTheirRevisions) {
+  const Running stream = watch({"a"});
+  for (const kv::KeyRange& keys : {kv::KeyRange{"b"}, kv::KeyRange{"b", "d"}}) stream.call->on_message(creation(keys));
+  serve_for(200);
+  for (const char* key : {"a", "a", "b", "c", "a", "b"}) put(key);
+  serve_for(200);
+  EXPECT_EQ(changed_keys(stream), (std::vector<Bytes>{"a", "a", "b", "b", "c", "a", "b", "b"}));
+  EXPECT_EQ(events(stream).front(), 2) << "neighbours of one watch share a response";
+}
+
 TEST_F(WatchCalls, EachWatchHearsOfItsKeysOnly) {
   const std::vector<Bytes> keys = {"a", "a/", "a/1", "a/1/x", "a/2", "a0", "a\xff", "a\xff\xff", "ab", "b", "b/1"};
   std::vector<std::pair<kv::KeyRange, Running>> all;
@@ -369,7 +391,7 @@ TEST_F(WatchCalls, AFailureThatRepeatsIsLoggedAndThenTold) {
   refuse_changes(Code::too_large, [](const kv::ReadChanges&) { return true; });
   const Running refused = watch({"a"});
   serve_for(31'000);
-  EXPECT_TRUE(refused.heard->last<WatchResponse>().cancel_reason().contains("as the test wants"));
+  EXPECT_TRUE(refused.heard->end.value().text.contains("as the test wants"));
 }
 
 TEST_F(WatchCalls, WatchesShareTheBytesOfAnEvent) {

@@ -12,6 +12,7 @@
 
 #include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/encoded_events.h"
+#include "zraft/etcd/calls/event_order.h"
 #include "zraft/etcd/calls/outbox.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
@@ -45,6 +46,10 @@ kv::KeyRange keys_of(const pb::WatchCreateRequest& request) {
 
 // Ends the stream. A client with a password then logs in, opens the stream again, and resumes its watches.
 const Status needs_user{Status::Code::unavailable, "authentication was turned on; log in, and watch again"};
+
+// Ends the stream too, because Go's client closes the channel of a cancelled watch without an error. The client opens
+// the stream again and resumes its other watches. This one is then refused, and that refusal reaches the program.
+const Status lost_right{Status::Code::unavailable, "etcdserver: permission denied for a watch of this stream"};
 
 // etcd formats a denial as Go prints a status. The Go client matches this text to decide to log in again.
 std::string reason_of(const Status& why) {
@@ -80,7 +85,9 @@ class OneWatch final : public WatchHub::Watcher {
   bool was_told = false;  // the watch has sent something since the last progress notification
 
  private:
+  void keep_wanted(const WatchHub::Page& page, WatchHub::Run run);
   void keep(const WatchHub::Page& page, WatchHub::Run run);
+  void pass_on(kv::Revision header);
 
   WatchCall& call_;
   const std::int64_t id_;
@@ -91,6 +98,7 @@ class OneWatch final : public WatchHub::Watcher {
   bool wants_previous_ = false;
   std::vector<Pieces> responses_;  // events held until the last revision is complete; all but the last are fragments
   std::size_t bytes_ = 0;          // size of the last response
+  kv::Revision first_kept_ = 0;    // revision of the first held event
   kv::Revision last_kept_ = 0;     // revision of the last held event
 };
 
@@ -126,20 +134,23 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
   }
 
   void send(pb::WatchResponse& response, kv::Revision revision) {
+    send_merged();
     complete(response, revision);
     outbox_.send(response);
   }
+  // With several watches, the events wait until the hub has given its page to all of them.
+  void send(EventOrder::Events events);
+  [[nodiscard]] bool wants_single_revisions() const { return watches_.size() > 1 && order_.can_split(); }
   // Returns false if the watch must pause.
-  bool send(pb::WatchResponse& response, kv::Revision revision, Pieces events) {
-    complete(response, revision);
-    events.insert(events.begin(), piece_of(response.SerializeAsString()));
-    outbox_.send(std::move(events));
-    if (stall_timer_ == node::TimerId{}) arm_stall_check();
-    if (!is_full()) return true;
-    was_full_ = true;
-    return false;
+  bool can_take_more() {
+    was_full_ = was_full_ || is_full();
+    return !is_full();
   }
-  void finish(const Status& why) { answers_->finish(why); }
+  void finish(const Status& why) {
+    for (const auto& [id, watch] : watches_) hub_.remove(watch->number);
+    send_merged();
+    answers_->finish(why);
+  }
   // Removes the watch, but destroys it in a later task, because one of the watch's functions may be the caller.
   void end(std::int64_t id) {
     const auto found = watches_.find(id);
@@ -160,8 +171,11 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
     group_.complete(*response.mutable_header());
   }
   [[nodiscard]] bool is_full() const {
-    return outbox_.unread_bytes() >= (hub_.is_short_of_memory() ? unread_bytes_few : unread_bytes_max);
+    const std::size_t unread = outbox_.unread_bytes() + order_.bytes();
+    return unread >= (hub_.is_short_of_memory() ? unread_bytes_few : unread_bytes_max);
   }
+  void send_now(EventOrder::Events events);
+  void send_merged();
   void arm_stall_check();
   void serve_waiting();
   [[nodiscard]] bool only_cancels() const;
@@ -186,6 +200,7 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
   const Allowances allowances_;
   const std::shared_ptr<Answers> answers_;
   Outbox outbox_{*answers_, hub_};
+  EventOrder order_;
   std::vector<QueuedRequest> waiting_;
   std::vector<QueuedRequest> batch_;   // the requests that are served now
   std::size_t unchecked_ = 0;          // requests of `batch_` whose rights are not checked yet
@@ -197,7 +212,7 @@ class WatchCall final : public Call, private GroupClient::AccountReader {
   std::optional<Bytes> user_;     // the user of the watches; no value: authentication was off
   kv::Revision compacted_ = 0;    // the compacted revision when the batch began
   std::optional<Status> denial_;  // if set, refuses the new watches of the batch
-  std::int64_t last_id_ = 0;
+  std::int64_t next_id_ = 0;
   node::Lifetime lifetime_;
 };
 
@@ -276,14 +291,8 @@ bool WatchCall::may_watch(const kv::KeyRange& keys) const {
 }
 
 void WatchCall::on_accounts_changed() {
-  std::vector<std::shared_ptr<OneWatch>> lost;
-  for (const auto& [id, watch] : watches_) {
-    if (!may_watch(watch->keys())) lost.push_back(watch);
-  }
-  for (const std::shared_ptr<OneWatch>& watch : lost) {
-    hub_.remove(watch->number);
-    watch->on_failed(user_ ? status_of(kv::Denial::no_permission) : needs_user);
-  }
+  const auto is_lost = [this](const auto& one) { return !may_watch(one.second->keys()); };
+  if (std::ranges::any_of(watches_, is_lost)) finish(user_ ? lost_right : needs_user);
 }
 
 void WatchCall::serve_batch_at(kv::Revision revision) {
@@ -324,8 +333,7 @@ void WatchCall::arm_check() {
         const auto found = watches_.find(id);
         if (may || may.error().code != Code::denied || found == watches_.end() || found->second->number != number)
           return;
-        hub_.remove(number);
-        found->second->on_failed(status_of(may.error()));
+        finish(lost_right);
       });
     }
     arm_check();
@@ -347,7 +355,10 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
       allowances_.watches.take(watch_overhead + copies_of_keys * (keys.key.size() + keys.end.size()));
   if (share == nullptr) return refuse("this node has too many watches; cancel some, or ask another node", revision);
   std::int64_t id = request.watch_id();
-  while (id == 0 || watches_.contains(id)) id = ++last_id_;
+  if (id == 0) {
+    while (watches_.contains(next_id_)) ++next_id_;
+    id = next_id_++;
+  }
   pb::WatchResponse response;
   response.set_watch_id(id);
   response.set_created(true);
@@ -439,6 +450,35 @@ void OneWatch::on_farewell(kv::Revision reached, kv::Revision compacted) {
 
 // --- events ---
 
+void WatchCall::send(EventOrder::Events events) {
+  if (order_.is_empty()) {
+    if (watches_.size() == 1) return send_now(std::move(events));
+    group_.loop().post([this, life = lifetime_.watch()] {
+      if (life.is_over()) return;
+      send_merged();
+      if (was_full_) on_drained();
+    });
+  }
+  order_.add(std::move(events));
+}
+
+void WatchCall::send_merged() {
+  if (order_.is_empty()) return;
+  for (EventOrder::Events& events : order_.take()) send_now(std::move(events));
+}
+
+void WatchCall::send_now(EventOrder::Events events) {
+  pb::WatchResponse response;
+  response.set_watch_id(events.watch);
+  complete(response, events.header);
+  for (Pieces& each : events.responses) {
+    response.set_fragment(&each != &events.responses.back());
+    each.insert(each.begin(), piece_of(response.SerializeAsString()));
+    outbox_.send(std::move(each));
+  }
+  if (stall_timer_ == node::TimerId{}) arm_stall_check();
+}
+
 // Ends the stream of a stalled client while memory is short, because it holds memory that other clients' events need.
 void WatchCall::arm_stall_check() {
   stall_timer_ = group_.loop().wake_at(group_.loop().now() + stall_time, [this] {
@@ -465,28 +505,38 @@ OneWatch::OneWatch(WatchCall& call, const pb::WatchCreateRequest& request, std::
 }
 
 bool OneWatch::on_changes(const WatchHub::Part& part) {
-  for (const WatchHub::Run& run : part.runs) {
-    const bool is_of_compacted = part.page.changes[run.begin].now.mod_revision == compacted_at_start;
-    if (!without_puts_ && !without_deletions_ && !is_fragmented_ && !is_of_compacted) {
-      keep(part.page, run);
-      continue;
-    }
-    for (std::size_t at = run.begin; at < run.end; ++at) {
-      if (part.page.changes[at].is_deletion ? !without_deletions_ : !without_puts_) keep(part.page, {at, at + 1});
+  const auto revision_at = [&part](std::size_t at) { return part.page.changes[at].now.mod_revision; };
+  for (WatchHub::Run run : part.runs) {
+    while (run.begin < run.end) {
+      std::size_t end = run.end;
+      if (call_.wants_single_revisions()) {
+        if (!responses_.empty() && last_kept_ != revision_at(run.begin)) pass_on(last_kept_);
+        for (end = run.begin + 1; end < run.end && revision_at(end) == revision_at(run.begin);) ++end;
+      }
+      keep_wanted(part.page, {std::exchange(run.begin, end), end});
     }
   }
-  if (part.is_unfinished || responses_.empty()) return true;
+  if (part.is_unfinished) return true;
+  if (!responses_.empty()) pass_on(call_.wants_single_revisions() ? last_kept_ : part.next - 1);
+  return call_.can_take_more();
+}
+
+void OneWatch::pass_on(kv::Revision header) {
   told = last_kept_;
   was_told = true;
-  pb::WatchResponse response;
-  response.set_watch_id(id_);
-  bool can_take_more = true;
-  std::vector<Pieces> responses = std::exchange(responses_, {});
-  for (Pieces& each : responses) {
-    response.set_fragment(&each != &responses.back());
-    can_take_more = call_.send(response, part.next - 1, std::move(each));
+  call_.send({.watch = id_,
+              .first = first_kept_,
+              .header = header,
+              .responses = std::exchange(responses_, {}),
+              .wants_fragments = is_fragmented_});
+}
+
+void OneWatch::keep_wanted(const WatchHub::Page& page, WatchHub::Run run) {
+  const bool is_of_compacted = page.changes[run.begin].now.mod_revision == compacted_at_start;
+  if (!without_puts_ && !without_deletions_ && !is_fragmented_ && !is_of_compacted) return keep(page, run);
+  for (std::size_t at = run.begin; at < run.end; ++at) {
+    if (page.changes[at].is_deletion ? !without_deletions_ : !without_puts_) keep(page, {at, at + 1});
   }
-  return can_take_more;
 }
 
 // Adds the events to the last response, or begins the next fragment with them.
@@ -495,17 +545,13 @@ void OneWatch::keep(const WatchHub::Page& page, WatchHub::Run run) {
   const auto events = EncodedEvents::of(page, has_previous);
   const BytesView bytes = events->bytes(run);
   last_kept_ = page.changes[run.end - 1].now.mod_revision;
+  if (responses_.empty()) first_kept_ = page.changes[run.begin].now.mod_revision;
   if (responses_.empty() || (is_fragmented_ && bytes_ + bytes.size() > fragment_bytes_max)) {
     responses_.emplace_back();
     bytes_ = 0;
   }
   bytes_ += bytes.size();
-  Pieces& pieces = responses_.back();
-  if (!pieces.empty() && pieces.back().owner == events && pieces.back().bytes.end() == bytes.begin()) {
-    pieces.back().bytes = {pieces.back().bytes.begin(), bytes.end()};
-  } else {
-    pieces.push_back({events, bytes});
-  }
+  append_events(responses_.back(), {events, bytes});
 }
 
 void OneWatch::on_compacted(kv::Revision compacted) {
@@ -517,16 +563,8 @@ void OneWatch::on_compacted(kv::Revision compacted) {
   call_.end(id_);
 }
 
-// `unavailable` ends the whole stream, because clients retry a stream but take the end of a watch as final.
-void OneWatch::on_failed(const Status& why) {
-  if (why.code == Status::Code::unavailable) return call_.finish(why);
-  pb::WatchResponse response;
-  response.set_watch_id(id_);
-  response.set_canceled(true);
-  response.set_cancel_reason(reason_of(why));
-  call_.send(response, 0);
-  call_.end(id_);
-}
+// The whole stream ends, because clients take the end of a watch as final, and Go's client reports no error for it.
+void OneWatch::on_failed(const Status& why) { call_.finish(why); }
 
 }  // namespace
 

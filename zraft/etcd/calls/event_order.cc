@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See event_order.h.
+#include "zraft/etcd/calls/event_order.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace zraft::etcd {
+
+void append_events(Pieces& pieces, Piece more) {
+  if (!pieces.empty() && pieces.back().owner == more.owner && pieces.back().bytes.end() == more.bytes.begin()) {
+    pieces.back().bytes = {pieces.back().bytes.begin(), more.bytes.end()};
+  } else {
+    pieces.push_back(std::move(more));
+  }
+}
+
+void EventOrder::add(Events events) {
+  for (const Pieces& response : events.responses) bytes_ += size_of(response);
+  waiting_.push_back(std::move(events));
+}
+
+std::vector<EventOrder::Events> EventOrder::take() {
+  std::vector<Events> all = std::exchange(waiting_, {});
+  bytes_ = 0;
+  std::ranges::stable_sort(all, {}, &Events::first);
+  std::vector<Events> merged;
+  for (Events& next : all) {
+    if (merged.empty() || merged.back().watch != next.watch || next.wants_fragments) {
+      merged.push_back(std::move(next));
+      continue;
+    }
+    merged.back().header = next.header;
+    for (Piece& piece : next.responses.front()) append_events(merged.back().responses.back(), std::move(piece));
+  }
+  return merged;
+}
+
+}  // namespace zraft::etcd
