@@ -82,6 +82,23 @@ TEST_F(TwoMembersTest, ADeadMemberKeepsItsUrlAlsoIfNobodyHasAskedBefore) {
   EXPECT_EQ(restarted.url_of(here_.membership.members[0]), "") << "its line is cut off";
 }
 
+TEST_F(TwoMembersTest, AMemberThatDiesInItsFirstSecondKeepsItsUrl) {
+  is_empty_ = true;
+  serve_for(300);
+  is_empty_ = false;
+  serve_for(200);
+  is_dead_["b:1"] = true;
+  EXPECT_EQ(url_of_other(), "http://b:2379");
+}
+
+TEST_F(TwoMembersTest, TheStatusHasTheSizeThatTheQuotaCounts) {
+  here_.data_bytes = 600;
+  here_.quota_bytes = 1'000;
+  here_.log_bytes = 5'000;
+  const auto status = call("Maintenance/Status")->last<pb::StatusResponse>();
+  EXPECT_EQ(std::tuple(status.dbsize(), status.dbsizeinuse(), status.dbsizequota()), std::tuple(600, 600, 1'000));
+}
+
 TEST_F(TwoMembersTest, OnlyTheMemberItselfTakesItsUrlBack) {
   EXPECT_EQ(url_of_other(), "http://b:2379");
   there_.etcd_address = "";

@@ -150,9 +150,53 @@ TEST_F(UsersTest, AWatchEndsBeforeTheFirstEventAfterItsRightIsGone) {
   change(kv::RevokePermission{"app", {.key = "a"}});
   for (const char* key : {"a", "b"}) as_node(etcd::only(kv::PutOperation{.key = key}));
   serve_for(300);
-  EXPECT_EQ(lost->answers.size(), 2U);
-  EXPECT_TRUE(lost->last<pb::WatchResponse>().canceled());
+  EXPECT_EQ(lost->answers.size(), 1U) << "Go's client would take a cancellation for an end without an error";
+  EXPECT_EQ(lost->end.value().code, Status::Code::unavailable);
+  EXPECT_TRUE(watch(token, "a")->last<pb::WatchResponse>().cancel_reason().ends_with("permission denied"));
   EXPECT_EQ(kept->last<pb::WatchResponse>().events_size(), 1);
+}
+
+TEST_F(UsersTest, ALargeAnswerIsAuthorisedOnce) {
+  change(kv::GrantPermission{"app", {kv::Permission::Type::read, kv::KeyRange::of_prefix("large/")}});
+  for (const char* key : {"large/1", "large/2", "large/3"}) {
+    as_node(etcd::only(kv::PutOperation{.key = key, .value = Bytes(1U << 20, 'v')}));
+  }
+  const std::string token = token_of_alice();
+  before_each_read_ = [this] {
+    if (kv::is_hold(kv::split_signed(query_).message)) change(kv::DeleteUser{"alice"});
+  };
+  pb::RangeRequest request;
+  request.set_key("large/");
+  request.set_range_end("large0");
+  EXPECT_EQ(call(token, "KV/Range", request)->last<pb::RangeResponse>().kvs_size(), 3);
+  EXPECT_EQ(put(token), "etcdserver: invalid auth token");
+}
+
+TEST_F(UsersTest, AHashOutlastsACompaction) {
+  for (const char* key : {"1", "2", "3"})
+    apply(etcd::only(kv::PutOperation{.key = key, .value = Bytes(1U << 20, 'v')}));
+  pb::HashKVRequest request;
+  request.set_revision(static_cast<std::int64_t>(index_));
+  const std::uint32_t hash = call("", "Maintenance/HashKV", request)->last<pb::HashKVResponse>().hash();
+  before_each_read_ = [this] {
+    if (bytes_read_ < 1U << 20) return;
+    apply(kv::Compact{std::get<kv::TxnResult>(apply(etcd::only(kv::PutOperation{.key = "3"}))).revision});
+  };
+  bytes_read_ = 0;
+  EXPECT_EQ(call("", "Maintenance/HashKV", request)->last<pb::HashKVResponse>().hash(), hash);
+}
+
+TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRights) {
+  credentials_.emplace(*group_, AuthSettings{.has_certificate_users = true}, std::nullopt);
+  change(kv::SetAuthentication{true});
+  const node::Principal nameless;
+  pb::RangeRequest request;
+  request.set_key("health");
+  const auto told = std::make_shared<test::Told>(&nameless);
+  const auto running = methods_.at("/etcdserverpb.KV/Range").begin(told);
+  running->on_message(request);
+  serve_for(300);
+  EXPECT_EQ(told->end.value().denial, kv::Denial::no_permission);
 }
 
 TEST_F(UsersTest, AWatchOfNobodyEndsWhenAuthenticationBegins) {

@@ -15,9 +15,9 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration address_time = Duration::milliseconds(500);  // timeout for a member's answer
-constexpr Duration membership_look_interval = Duration::milliseconds(250);
-constexpr Duration unknown_address_interval = Duration::seconds(1);
+constexpr Duration address_time = Duration::milliseconds(500);              // timeout for a member's answer
+constexpr Duration membership_look_interval = Duration::milliseconds(100);  // a new member may die soon
+constexpr Duration unknown_address_interval = Duration::seconds(1);  // or at each look while the membership is this new
 constexpr Duration known_address_interval = Duration::seconds(5);
 
 bool is_loopback(const std::string& host) { return host.starts_with("127.") || host == "localhost" || host == "::1"; }
@@ -45,13 +45,19 @@ void ClientUrls::look() {
   const raft::Membership& membership = group_.member().membership;
   const bool knows_all =
       std::ranges::all_of(membership.members, [this](const raft::Member& one) { return addresses_.contains(one.id); });
-  if (membership != asked_ || now - asked_at_ >= (knows_all ? known_address_interval : unknown_address_interval)) {
+  const bool has_changed = membership != asked_;
+  if (has_changed) changed_at_ = now;
+  const bool is_urgent = has_changed || (!knows_all && now - changed_at_ < unknown_address_interval);
+  if (is_urgent || now - asked_at_ >= (knows_all ? known_address_interval : unknown_address_interval)) {
     asked_ = membership;
     asked_at_ = now;
     refresh([] {});
   }
   group_.loop().wake_at(now + membership_look_interval, [this, life = lifetime_.watch()] {
-    if (!life.is_over()) look();
+    if (life.is_over()) return;
+    group_.learn_member([this, life] {
+      if (!life.is_over()) look();
+    });
   });
 }
 

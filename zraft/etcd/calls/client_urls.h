@@ -40,6 +40,7 @@ class ClientUrls {
   std::string saved_;
   raft::Membership asked_;  // the membership at the last poll
   Instant asked_at_;
+  Instant changed_at_;  // when `asked_` last changed
   node::Lifetime lifetime_;
 };
 

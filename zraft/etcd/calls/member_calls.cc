@@ -49,7 +49,8 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
   if (members.empty()) {
     return reply.refuse({Status::Code::unavailable,
                          "the group " + roster.group.options().name +
-                             " has no member on this node yet; wait until it joins, or create it with zraft create"});
+                             " has no member on this node yet; wait until it joins" +
+                             (roster.group.options().needs_own_member ? "" : ", or create it with zraft create")});
   }
   const auto list = [roster, reply] {
     reply(with_members<pb::MemberListResponse>(roster, roster.group.member().membership));
