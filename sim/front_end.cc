@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "sim/distributions.h"
+#include "zraft/etcd/group/held_state.h"
 #include "zraft/etcd/group/operations.h"
 
 namespace zraft::sim {
@@ -136,7 +137,8 @@ void FrontEnd::act() {
     return is_here;
   };
   if (is_in(options_.compact_ppm)) return compact();
-  if (lifts_quota_ ? checker_.settings().quota() % ample_quota != 0 : is_in(options_.configure_ppm)) return configure();
+  const bool has_quota = checker_.settings().quota() % ample_quota != 0 || checker_.memory_quota() % ample_quota != 0;
+  if (lifts_quota_ ? has_quota : is_in(options_.configure_ppm)) return configure();
   if (is_in(options_.crash_ppm)) {
     if (!is_calm_) world_.after({}, the_world, EventKind::world, host_.value, [this] { crash(); });
   } else if (is_in(options_.pause_ppm)) {
@@ -210,7 +212,16 @@ void FrontEnd::configure() {
   const std::uint64_t amount = random_.below(by == By::size ? options_.quota_max : by == By::age ? 4 : 50);
   std::uint64_t quota = random_.chance(500'000) ? 0 : random_.below(options_.quota_max);
   if (lifts_quota_ || (by == By::off && (quota != 0 || options_.has_default_quota))) quota = ample_quota;
-  const kv::Configure wanted{.chosen_quota = quota, .retention = kv::Retention{.by = by, .amount = amount}};
+  kv::Configure wanted{.chosen_quota = quota, .retention = kv::Retention{.by = by, .amount = amount}};
+  if (!lifts_quota_ && options_.fills_etcd_quota) {
+    wanted = {.chosen_quota = random_.chance(200'000) ? 0 : random_.below(8 * options_.quota_max),
+              .retention = kv::Retention{.by = By::off},
+              .is_of_etcd = true};
+  } else if (!lifts_quota_ && random_.chance(300'000)) {
+    // The default quota then limits the memory, whatever is chosen.
+    wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
+    wanted.is_of_etcd = true;
+  }
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }
 
@@ -220,6 +231,7 @@ void FrontEnd::read() {
   if (lowest > checker_.revision()) return;
   kv::RangeOperation range{.keys = all_keys, .revision = random_.between(lowest.value, checker_.revision().value)};
   if (random_.chance(500'000)) range.keys = {.key = options_.keys[draw_index(random_, options_.keys.size())]};
+  if (random_.chance(200'000)) return read_held(range);
   const bool is_newest = random_.chance(200'000);
   const kv::Txn query{.then = {{range}}};
   auto then = [this, range, is_newest](const auto& answer) {
@@ -227,6 +239,24 @@ void FrontEnd::read() {
   };
   if (is_newest) return life_->group.read(nullptr, query, std::move(then));
   life_->group.read_here(nullptr, query, std::move(then));
+}
+
+// Reads some time after the freeze, so that writes, compactions and snapshots come between.
+void FrontEnd::read_held(const kv::RangeOperation& range) {
+  const auto held = std::make_shared<etcd::HeldState>(life_->group);
+  const auto read = [this, held, range] {
+    held->read({.then = {{range}}}, [this, range](const auto& answer) {
+      if (!answer) return;
+      const bool is_read = std::holds_alternative<kv::TxnResult>(*answer);
+      if (is_read && range.revision < checker_.compacted_by_clients()) ++counts_["revisions: held beyond a compaction"];
+      on_read(range, false, *answer);
+    });
+  };
+  held->keep([this, held, read] {
+    held->freeze([this, read] {
+      life_->loop.wake_at(life_->loop.now() + draw_exponential(random_, options_.pause_mean), read);
+    });
+  });
 }
 
 void FrontEnd::on_read(const kv::RangeOperation& range, bool is_newest, const kv::RevisionAnswer& answer) {

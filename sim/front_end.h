@@ -48,6 +48,8 @@ struct FrontEndOptions {
   std::uint64_t configure_ppm = 0;
   std::uint64_t quota_max = 0;     // the largest quota that the front end chooses
   bool has_default_quota = false;  // the hosts set a default quota
+  // All settings follow etcd's rules, with the retention off, so that the checker knows when the store is full.
+  bool fills_etcd_quota = false;
   Duration pause_mean = Duration::seconds(1);
 };
 
@@ -100,6 +102,7 @@ class FrontEnd {
   void act();
   void compact();
   void configure();
+  void read_held(const kv::RangeOperation& range);
   void write_and_give_up();
   void read_here();
   void read();

@@ -54,11 +54,18 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
   }
   retain(record.time());
   check_ended(record.index(), outcome.changes);
-  const bool may_be_full = settings_.quota() != 0 && !outcome.changes.empty();
-  const std::uint64_t allowed = may_be_full ? std::max(data_bytes(), settings_.quota()) : 0;
+  const bool may_be_full = memory_quota() != 0 && !outcome.changes.empty();
+  const std::uint64_t allowed = may_be_full ? std::max(data_bytes(), memory_quota()) : 0;
   change_all(record.index(), outcome.changes);
   revision_at_[record.time()] = revision_;
   if (may_be_full && data_bytes() > allowed) broken("I65: " + where + " has more data than the quota allows");
+  const auto is_put = [](const node::Change& one) {
+    const auto event = kv::decode_event(one.event);
+    return event && std::holds_alternative<kv::PutEvent>(*event);
+  };
+  // The quota must have room for the puts, but not for the deletions beside them.
+  const bool is_checked = etcd_rules_.quota && !outcome.changes.empty() && std::ranges::all_of(outcome.changes, is_put);
+  if (is_checked && !fits_database(0)) broken("I65: " + where + " has a larger database than the quota allows");
 }
 
 void RevisionChecker::begin_after(raft::Index index, bool is_counted) {
@@ -77,6 +84,26 @@ void RevisionChecker::on(const kv::Configure& wanted, kv::Renewal, Instant) {
   settings_ = {.chosen_quota = wanted.chosen_quota.value_or(settings_.chosen_quota),
                .default_quota = wanted.default_quota.value_or(settings_.default_quota),
                .retention = wanted.retention.value_or(settings_.retention)};
+  if (wanted.is_of_etcd) ++counts_["settings with etcd's rules"];
+  if (wanted.chosen_quota) etcd_rules_.quota = wanted.is_of_etcd;
+  if (wanted.retention) etcd_rules_.retention = wanted.is_of_etcd;
+}
+
+std::uint64_t RevisionChecker::memory_quota() const {
+  return etcd_rules_.quota ? settings_.default_quota : settings_.quota();
+}
+
+// Counts as etcd stores: the keys at the compacted revision, and a record for each later change.
+bool RevisionChecker::fits_database(std::uint64_t bytes) const {
+  if (!etcd_rules_.quota || settings_.chosen_quota == 0 || settings_.chosen_quota > UINT32_MAX) return true;
+  const auto add = [&bytes](const kv::MvccKeyValue& one) {
+    bytes += machines::database_bytes(one.key.size(), one.value.size());
+  };
+  std::ranges::for_each(keys_at(kv::KeyRange::of_prefix(""), std::max<kv::Revision>(compacted_, 0)), add);
+  for (auto later = changes_.upper_bound(compacted_); later != changes_.end(); ++later) {
+    std::ranges::for_each(later->second, add, &kv::ChangeOfKey::now);
+  }
+  return bytes + leases_.size() * machines::lease_database_bytes <= settings_.chosen_quota;
 }
 
 std::uint64_t RevisionChecker::data_bytes() const {
@@ -90,12 +117,19 @@ std::uint64_t RevisionChecker::data_bytes() const {
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
-  if (settings_.quota() != 0 && changed_bytes_ > settings_.quota() / kv::history_share) retained_ = revision_;
-  if (by == By::revisions) retained_ = std::max(retained_, revision_ - static_cast<std::int64_t>(amount));
+  if (memory_quota() != 0 && changed_bytes_ > memory_quota() / kv::history_share) retained_ = revision_;
+  const auto revision_before = [this, now](Duration age) {
+    const auto young = revision_at_.upper_bound({now.ns - age.ns});
+    return young == revision_at_.begin() ? kv::Revision(-1) : std::prev(young)->second;
+  };
+  const auto number = static_cast<std::int64_t>(amount);
+  if (by == By::revisions) {
+    const kv::Revision newest = etcd_rules_.retention ? revision_before(Duration::seconds(300)) : revision_;
+    retained_ = std::max(retained_, newest - number);
+  }
   if (by == By::age) {
-    const auto young = revision_at_.upper_bound({now.ns - Duration::seconds(static_cast<std::int64_t>(amount)).ns});
-    if (young != revision_at_.begin()) retained_ = std::max(retained_, std::prev(young)->second);
-    if (amount == 0) retained_ = revision_;
+    const Duration age = Duration::milliseconds(number * (etcd_rules_.retention ? 2'100 : 1'000));
+    retained_ = amount == 0 ? revision_ : std::max(retained_, revision_before(age));
   }
   if (by == By::size && changed_bytes_ > amount) retained_ = revision_;
 }
@@ -116,7 +150,11 @@ std::optional<BytesView> RevisionChecker::command_of(const raft::Record& record,
 
 void RevisionChecker::on(const kv::GrantLease& grant, kv::Renewal index, Instant now) {
   CHECK(grant.lease != 0, "the clients of the simulator choose the ids of their leases");
-  if (settings_.quota() != 0 && data_bytes() + machines::lease_bytes > settings_.quota()) {
+  if (!fits_database(machines::lease_database_bytes)) {
+    ++counts_["leases refused by a quota of etcd"];
+    return;
+  }
+  if (memory_quota() != 0 && data_bytes() + machines::lease_bytes > memory_quota()) {
     ++counts_["leases refused by the quota"];
     return;
   }

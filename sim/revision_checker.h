@@ -7,7 +7,7 @@
 //   I54 a lease does not end before its time to live has passed since its last renewal
 //   I55 the keys of a lease are deleted by the entry that ends it, and only they
 //   I64 a change has the index of its entry as its version; or, if revisions are counted, the next revision
-//   I65 no entry makes the data larger than the quota
+//   I65 no entry makes the data larger than the quota, and no put makes the database larger than a quota of etcd
 #pragma once
 
 #include <algorithm>
@@ -49,6 +49,7 @@ class RevisionChecker {
   // No member that has applied everything can read earlier revisions.
   [[nodiscard]] kv::Revision compacted_by_clients() const { return compacted_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
+  [[nodiscard]] std::uint64_t memory_quota() const;
   [[nodiscard]] bool has_history() const { return has_history_; }
   // Returns the keys of the range as they were at a revision. Requires, here and below: the revision is not before
   // compacted_by_clients().
@@ -80,6 +81,8 @@ class RevisionChecker {
   void check_ended(raft::Index index, const std::vector<node::Change>& changes);
   void retain(ClusterTime now);
   [[nodiscard]] std::uint64_t data_bytes() const;
+  // Whether a quota of etcd has room for these bytes. Requires: the quota is ample, or only clients have compacted.
+  [[nodiscard]] bool fits_database(std::uint64_t bytes) const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
 
   std::map<Bytes, kv::MvccKeyValue> keys_;
@@ -94,6 +97,7 @@ class RevisionChecker {
   std::map<ClusterTime, kv::Revision> revision_at_;
   std::uint64_t changed_bytes_ = 0;  // an upper bound for the size of all changes
   kv::StoreSettings settings_;
+  kv::EtcdRules etcd_rules_;
   bool is_counted_ = false;
   bool has_history_ = false;
   std::set<std::pair<node::SessionId, std::uint64_t>> written_;  // session and sequence of the writes that were applied

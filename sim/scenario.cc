@@ -270,6 +270,7 @@ void draw_store(Dice dice, Scenario& s) {
   user.configure_ppm = dice.up_to(10 * percent);
   user.quota_max = 2'000 + s.client.keys.size() * (200 + s.client.value_bytes_max);
   user.has_default_quota = dice.even();
+  user.fills_etcd_quota = !user.has_default_quota && dice.even();
   if (user.has_default_quota) s.host.host.quota_bytes = 8 * s.groups * user.quota_max;
 }
 
