@@ -218,7 +218,9 @@ TEST_F(SnapshotCalls, NeedsNoMajority) {
   const auto [heard, call] = begin();
   for (int steps = 0; steps < 300 && !heard->end; ++steps) {
     for (const Ask& ask : fresh()) {
-      if (!ask.is<net::Query>() || ask.body<net::Query>().consistency != net::Consistency::bounded) continue;
+      if (!ask.is<net::Query>()) continue;
+      const net::Consistency consistency = ask.body<net::Query>().consistency;
+      if (consistency != net::Consistency::bounded && consistency != net::Consistency::stale) continue;
       reply(ask, net::Data{store_.query(ask.body<net::Query>().data)->result});
     }
     wait_ms(10);
