@@ -12,7 +12,15 @@
 namespace zraft::server {
 
 struct CommandLine {
-  enum class Action : std::uint8_t { run, check_config, print_config, show_help, show_version, show_etcd_version };
+  enum class Action : std::uint8_t {
+    run,
+    check_config,
+    print_config,
+    rehearse,  // only with the flags of etcd
+    show_help,
+    show_version,
+    show_etcd_version,
+  };
 
   Action action = Action::run;
   Settings settings;

@@ -223,6 +223,7 @@ std::string help_text() {
       "Usage: etcd [FLAGS], or zraftd etcd [FLAGS]\n"
       "  --print-config  Print the settings of zraftd that result, and exit.\n"
       "  --check-config  Check the settings and the certificates, and exit.\n"
+      "  --rehearse      Check beside the running etcd whether this member will serve after the swap, and exit.\n"
       "  --version       Print the version and exit.\n"
       "A flag with a star may begin with experimental-.\n";
   for (const Section& section : sections) {

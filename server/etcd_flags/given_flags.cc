@@ -31,6 +31,7 @@ std::optional<Action> action_of(std::string_view name) {
   if (name == "version") return Action::show_etcd_version;
   if (name == "print-config") return Action::print_config;
   if (name == "check-config") return Action::check_config;
+  if (name == "rehearse") return Action::rehearse;
   return std::nullopt;
 }
 
