@@ -12,6 +12,18 @@ namespace {
 constexpr const char* other_authority =
     "issued by an unknown CA; use certificates of the same CA on both sides (tls_ca)";
 
+// For two reasons, the words of OpenSSL mislead.
+std::string invalid_because(long reason) {
+  switch (reason) {
+    case X509_V_ERR_INVALID_EXTENSION:
+      return "a negative serial number, an unsupported key, or an invalid name or extension";
+    case X509_V_ERR_CA_MD_TOO_WEAK: return "a weak or unusual signature, such as SHA-1";
+    default: return X509_verify_cert_error_string(reason);
+  }
+}
+
+}  // namespace
+
 std::string refused_here(long reason) {
   switch (reason) {
     case X509_V_ERR_CERT_HAS_EXPIRED: return "has a certificate that has expired; replace it there";
@@ -29,11 +41,9 @@ std::string refused_here(long reason) {
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE: return std::string("has a certificate ") + other_authority;
-    default: return std::string("has an invalid certificate: ") + X509_verify_cert_error_string(reason);
+    default: return "has an invalid certificate: " + invalid_because(reason) + "; replace it there";
   }
 }
-
-}  // namespace
 
 TlsProblem problem_of(const SSL* ssl) {
   const unsigned long error = ERR_peek_last_error();
@@ -49,6 +59,7 @@ TlsProblem problem_of(const SSL* ssl) {
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
       return {"refused our certificate, because it is for another purpose (tls_cert)"};
     case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED: return {"refused our certificate, because it is revoked; replace it"};
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN: return {"refused our certificate (tls_cert); the log there says why"};
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
       return {"refused our certificate (remote error: tls: bad certificate); the log there says why"};
     case SSL_R_WRONG_VERSION_NUMBER:
@@ -66,6 +77,14 @@ std::string problem_of_own(const SSL* ssl, const std::string& ca_file) {
   if (verified == X509_V_OK) return problem_of(ssl).text + "; use a key that TLS 1.3 allows, for example RSA or P-256";
   if (verified == X509_V_ERR_INVALID_PURPOSE) {
     return "is not valid for both servers and clients; a node needs the extended key usages serverAuth and clientAuth";
+  }
+  switch (verified) {
+    case X509_V_ERR_CERT_REVOKED: return "is revoked in tls_crl; create a new certificate";
+    case X509_V_ERR_CERT_REJECTED:
+      return "has none of the names in tls_allowed_names or tls_allowed_hosts; check that all other nodes allow it";
+    case X509_V_ERR_INVALID_EXTENSION:
+    case X509_V_ERR_CA_MD_TOO_WEAK: return "has " + invalid_because(verified) + "; create a new certificate";
+    default: break;
   }
   return "cannot be verified with " + ca_file + ": " + X509_verify_cert_error_string(verified) +
          "; set tls_ca to the valid certificate of the CA that issued it";

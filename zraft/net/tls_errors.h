@@ -19,6 +19,9 @@ struct TlsProblem {
 // Requires: a call of OpenSSL for this connection has just failed.
 [[nodiscard]] TlsProblem problem_of(const SSL* ssl);
 
+// The same for a certificate that this side has refused with this result of a verification.
+[[nodiscard]] std::string refused_here(long reason);
+
 // The same for a node that has connected to itself. Continues a sentence that begins with its certificate.
 [[nodiscard]] std::string problem_of_own(const SSL* ssl, const std::string& ca_file);
 

@@ -10,6 +10,8 @@
 #include <memory>
 #include <string_view>
 
+#include "zraft/net/tcp_socket.h"
+
 namespace zraft::net {
 namespace {
 
@@ -70,14 +72,10 @@ bool is_certificate_for(X509* certificate, const std::string& host) {
          X509_check_host(certificate, host.data(), host.size(), host_flags, nullptr) == 1;
 }
 
-bool has_ip_addresses(const X509* certificate) {
-  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
-      GENERAL_NAMES_free);
-  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    if (sk_GENERAL_NAME_value(names.get(), i)->type == GEN_IPADD) return true;
-  }
-  return false;
+// As in etcd, a certificate without any DNS name or IP address is valid from everywhere.
+std::optional<std::vector<std::string>> names_to_confirm(const GoNames& names, const std::string& ip) {
+  if ((names.dns.empty() && names.ips.empty()) || has_host(names, ip)) return std::nullopt;
+  return names.dns;
 }
 
 std::string common_name_of(const X509* certificate) {
@@ -92,12 +90,9 @@ std::string common_name_of(const X509* certificate) {
   return name;
 }
 
-void expect_server(SSL* ssl, std::string host) {
-  X509_VERIFY_PARAM* const wanted = SSL_get0_param(ssl);
-  if (X509_VERIFY_PARAM_set1_ip_asc(wanted, host.c_str()) == 1) return;
-  if (host.size() > 1 && host.back() == '.') host.pop_back();
-  X509_VERIFY_PARAM_set_hostflags(wanted, host_flags);
-  X509_VERIFY_PARAM_set1_host(wanted, host.data(), host.size());
+void name_server(SSL* ssl, std::string host) {
+  if (host.ends_with('.')) host.pop_back();
+  if (host.empty() || numeric_endpoint({.host = host})) return;
   SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
 }
 
@@ -124,6 +119,18 @@ int CertificateFilter::judge(X509* certificate, bool is_leaf) const {
   if (!is_leaf) return X509_V_OK;
   const auto is_its = [certificate](const std::string& host) { return is_certificate_for(certificate, host); };
   const bool has_name = names_.empty() || std::ranges::find(names_, common_name_of(certificate)) != names_.end();
+  return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
+}
+
+// A revoked node cannot send messages, because each node sends them over the connections that it has opened.
+int CertificateFilter::judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const {
+  const auto is_revoked = [this](const GoCertificate& one) {
+    return revoked_.contains(serial_of(X509_get0_serialNumber(one.x509)));
+  };
+  if (role == CertificateRole::client && std::ranges::any_of(sent, is_revoked)) return X509_V_ERR_CERT_REVOKED;
+  const GoCertificate& leaf = sent.front();
+  const auto is_its = [&leaf](const std::string& host) { return has_host(leaf.names, host); };
+  const bool has_name = names_.empty() || std::ranges::find(names_, common_name_of(leaf.x509)) != names_.end();
   return has_name && (hosts_.empty() || std::ranges::any_of(hosts_, is_its)) ? X509_V_OK : X509_V_ERR_CERT_REJECTED;
 }
 

@@ -5,12 +5,15 @@
 
 #include <openssl/ssl.h>
 
+#include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "zraft/base/result.h"
 #include "zraft/net/tls_files.h"
+#include "zraft/net/tls_go_chain.h"
 
 namespace zraft::net {
 
@@ -19,12 +22,13 @@ namespace zraft::net {
 
 // Whether the certificate has this DNS name or IP address. Its common name does not count.
 [[nodiscard]] bool is_certificate_for(X509* certificate, const std::string& host);
-[[nodiscard]] bool has_ip_addresses(const X509* certificate);
+// See TlsStream::names_to_resolve().
+[[nodiscard]] std::optional<std::vector<std::string>> names_to_confirm(const GoNames& names, const std::string& ip);
 // Returns the last common name of the certificate, as etcd does.
 [[nodiscard]] std::string common_name_of(const X509* certificate);
 
-// Makes the handshake fail unless the certificate of the server is for this host.
-void expect_server(SSL* ssl, std::string host);
+// Tells the server the DNS name to which this side connects.
+void name_server(SSL* ssl, std::string host);
 
 // Refuses certain certificates although their authority is trusted.
 class CertificateFilter {
@@ -35,6 +39,9 @@ class CertificateFilter {
 
   // Returns X509_V_OK, or the reason for a refusal. `is_leaf`: the certificate is the peer's own, not an authority's.
   [[nodiscard]] int judge(X509* certificate, bool is_leaf) const;
+  // The same for all that the other side has sent. As in etcd, only the certificates that a client sends count as
+  // revoked, so a trusted CA may have a revoked serial number.
+  [[nodiscard]] int judge_as_etcd(std::span<const GoCertificate> sent, CertificateRole role) const;
 
  private:
   std::set<std::string> revoked_;  // serial numbers

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tries certificates before a node depends on them: with themselves in memory, and with a running peer. The functions
+// block, and change no file. They are for the identities `address` and `server_address`; TlsContext::check() is for
+// `node`. Their errors name the `tls_` settings, and say what to do.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/result.h"
+#include "zraft/base/time.h"
+#include "zraft/net/tls_files.h"
+#include "zraft/net/url.h"
+
+namespace zraft::net {
+
+// Whether a client that verifies nothing could complete a handshake with this server.
+[[nodiscard]] Result<> check_as_server(const TlsFiles& files, const TlsRules& rules);
+
+// Whether two nodes with these files and rules accept each other. `host`: to which the others connect, if known.
+[[nodiscard]] Result<> check_as_peer(const TlsFiles& files, const TlsRules& rules,
+                                     const std::optional<std::string>& host);
+
+struct PeerProbe {
+  Url url = {};         // without TLS, the probe only connects
+  TlsFiles files = {};  // may be empty with TlsRules::trusts_any_server
+  TlsRules rules = {};
+  Bytes question = {};    // which the peer answers if it has accepted this side
+  Duration timeout = {};  // for all but the resolution of names
+};
+
+// Whether this node and the running peer accept each other. The text of an error begins with the URL or a setting.
+[[nodiscard]] Result<> check_with_peer(const PeerProbe& probe);
+
+}  // namespace zraft::net

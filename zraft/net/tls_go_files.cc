@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See tls_go_files.h.
+#include "zraft/net/tls_go_files.h"
+
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <fstream>
+#include <memory>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "zraft/net/tls_go_certificate.h"
+
+namespace zraft::net {
+namespace {
+
+struct PemBlock {
+  std::string type;
+  std::vector<unsigned char> der;  // may end with zeros, for the padding of base64
+};
+
+// Unlike OpenSSL's reader, this one takes blank lines within a block, and goes on after a damaged block.
+std::vector<PemBlock> pem_blocks_in(const std::string& path) {
+  constexpr std::string_view begin = "-----BEGIN ";
+  constexpr std::string_view dashes = "-----";
+  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
+  std::vector<PemBlock> blocks;
+  std::optional<std::string> type;
+  std::vector<unsigned char> base64;
+  std::ifstream file(path);
+  for (std::string line; std::getline(file, line);) {
+    line.erase(line.find_last_not_of(" \t\r") + 1);
+    if (line.starts_with(byte_order_mark)) line.erase(0, byte_order_mark.size());
+    if (line.starts_with(begin) && line.ends_with(dashes)) {
+      type = line.substr(begin.size(), line.size() - begin.size() - dashes.size());
+      base64.clear();
+    } else if (type && line == "-----END " + *type + "-----") {
+      PemBlock block{.type = *std::exchange(type, std::nullopt), .der = std::vector<unsigned char>(base64.size())};
+      const int size = EVP_DecodeBlock(block.der.data(), base64.data(), static_cast<int>(base64.size()));
+      block.der.resize(static_cast<std::size_t>(std::max(size, 0)));
+      if (size > 0) blocks.push_back(std::move(block));
+    } else if (type && !line.contains(':')) {  // a line with a colon is a header
+      std::ranges::copy_if(line, std::back_inserter(base64), [](char c) { return c != ' ' && c != '\t'; });
+    }
+  }
+  return blocks;
+}
+
+using OwnedCertificate = std::unique_ptr<X509, decltype(&X509_free)>;
+
+OwnedCertificate decode_certificate(const PemBlock& block) {
+  const unsigned char* bytes = block.der.data();
+  return {d2i_X509(nullptr, &bytes, static_cast<long>(block.der.size())), X509_free};
+}
+
+// `subject`: the beginning of the error's text.
+Result<> check_as_go(X509* certificate, const std::string& subject) {
+  if (certificate == nullptr) return fail(Code::bad_request, subject + " is damaged; replace the file");
+  const auto read = read_as_go(certificate);
+  if (!read) return fail(Code::bad_request, subject + " " + read.error().text + "; create a new certificate");
+  return {};
+}
+
+// The type of the block says nothing about the format of the key.
+bool use_first_key(SSL_CTX* context, const std::string& path) {
+  for (const PemBlock& block : pem_blocks_in(path)) {
+    if (!(" " + block.type).ends_with(" PRIVATE KEY")) continue;
+    const unsigned char* bytes = block.der.data();
+    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+        d2i_AutoPrivateKey(nullptr, &bytes, static_cast<long>(block.der.size())), EVP_PKEY_free);
+    return key != nullptr && SSL_CTX_use_PrivateKey(context, key.get()) == 1 && SSL_CTX_check_private_key(context) == 1;
+  }
+  return false;
+}
+
+}  // namespace
+
+void use_algorithms_of_go(SSL_CTX* context) {
+  constexpr long chain_bytes_max = 256 << 10;
+  SSL_CTX_set_security_level(context, 0);
+  SSL_CTX_set1_sigalgs_list(context,
+                            "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512:ed25519:rsa_pss_rsae_sha256:rsa_pss_rsae_sha384:"
+                            "rsa_pss_rsae_sha512:RSA+SHA256:RSA+SHA384:RSA+SHA512");
+  SSL_CTX_set_max_cert_list(context, chain_bytes_max);
+  SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+}
+
+Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file) {
+  const std::string subject = "tls_cert: " + cert_file;
+  std::vector<PemBlock> blocks = pem_blocks_in(cert_file);
+  std::erase_if(blocks, [](const PemBlock& block) { return block.type != "CERTIFICATE"; });
+  if (blocks.empty()) return fail(Code::bad_request, subject + " has no certificate in PEM format");
+  const OwnedCertificate leaf = decode_certificate(blocks.front());
+  if (Result<> good = check_as_go(leaf.get(), subject); !good) return good;
+  hide_extensions(leaf.get());
+  if (!is_usable_by_go(X509_get0_pubkey(leaf.get())) || SSL_CTX_use_certificate(context, leaf.get()) != 1) {
+    return fail(Code::bad_request, subject + " has a weak or unusual key; use RSA with 2048 bits or more, or P-256");
+  }
+  for (const PemBlock& block : std::span(blocks).subspan(1)) {
+    const OwnedCertificate further = decode_certificate(block);
+    if (further == nullptr || SSL_CTX_add1_chain_cert(context, further.get()) != 1) {
+      return fail(Code::bad_request, subject + " is damaged; replace the file");
+    }
+  }
+  if (use_first_key(context, key_file)) return {};
+  return fail(Code::bad_request, "tls_key: " + key_file + " must have the private key of the certificate in " +
+                                     cert_file + ", in PEM format and without a password");
+}
+
+Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
+  bool has_any = false;
+  for (const PemBlock& block : pem_blocks_in(file)) {
+    const OwnedCertificate authority = decode_certificate(block);
+    if (authority == nullptr && block.type != "CERTIFICATE") continue;
+    if (Result<> good = check_as_go(authority.get(), "tls_ca: a certificate in " + file); !good) return good;
+    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) == 1 || has_any;
+  }
+  if (has_any) return {};
+  return fail(Code::bad_request, "tls_ca: " + file + " has no certificate in PEM format");
+}
+
+}  // namespace zraft::net

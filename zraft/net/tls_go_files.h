@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Loads certificates and keys as etcd does. A file may mix them with other blocks and with text. Only the certificates
+// in the file are sent, and none is refused for being weak: the side that verifies it decides.
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include <string>
+
+#include "zraft/base/result.h"
+
+namespace zraft::net {
+
+// Gives the context the signature algorithms of Go, in place of OpenSSL's security level.
+void use_algorithms_of_go(SSL_CTX* context);
+
+// Both require that the files are readable. Errors: bad_request; the text begins with the setting.
+[[nodiscard]] Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
+[[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);
+
+}  // namespace zraft::net
