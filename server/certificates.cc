@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/wording.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tls.h"
@@ -17,15 +18,6 @@
 
 namespace zraft::server {
 namespace {
-
-bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
-  return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
-}
-
-// An error of TlsContext begins with the name of a `tls_` setting. Renames that setting to the one of the etcd port.
-std::string for_etcd_port(std::string_view text) {
-  return (text.starts_with("tls_") && !text.starts_with("tls_ciphers") ? "etcd_" : "") + std::string(text);
-}
 
 std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   std::vector<std::string> hosts{"localhost"};
@@ -68,6 +60,18 @@ Result<> make_automatic_certificates(Settings& settings) {
 
 }  // namespace
 
+bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules) {
+  return files.cert == "auto" && rules.identity != net::TlsRules::Identity::node;
+}
+
+// Versions and ciphers are the same on all ports.
+std::string for_etcd_port(std::string_view text) {
+  return with_words_replaced(text, [](std::string_view word) {
+    const std::string own = "etcd_" + std::string(word);
+    return word.starts_with("tls_") && find_setting(own) != nullptr ? own : std::string(word);
+  });
+}
+
 Result<std::shared_ptr<net::TlsContext>> prepare_certificates(Settings& settings, LogSink log) {
   if (const Result<> made = make_automatic_certificates(settings); !made) return fail(made);
   auto loaded = net::TlsContext::load(
@@ -76,17 +80,6 @@ Result<std::shared_ptr<net::TlsContext>> prepare_certificates(Settings& settings
       in_force(settings).etcd_tls_rules);
   if (!loaded) return fail(loaded.error().code, for_etcd_port(loaded.error().text));
   return loaded;
-}
-
-Result<> check_files_of_tls(const Settings& settings) {
-  const host::EmbedOptions& host = settings.host;
-  if (!is_automatic(host.tls, host.tls_rules)) {
-    if (Result<> good = net::TlsContext::check(host.tls, host.host.name, host.tls_rules); !good) return good;
-  }
-  if (is_automatic(settings.etcd_tls, settings.etcd_tls_rules)) return {};
-  const Result<> good = net::TlsContext::check(settings.etcd_tls, "", in_force(settings).etcd_tls_rules);
-  if (!good) return fail(good.error().code, for_etcd_port(good.error().text));
-  return {};
 }
 
 }  // namespace zraft::server

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "server/settings.h"
 
@@ -13,7 +15,9 @@ namespace zraft::server {
 // Returns the etcd port's TLS context, or null if the port has no own certificate. Errors: bad_request, io, no_space.
 [[nodiscard]] Result<std::shared_ptr<net::TlsContext>> prepare_certificates(Settings& settings, LogSink log);
 
-// For --check-config. Changes no file. Errors: bad_request.
-[[nodiscard]] Result<> check_files_of_tls(const Settings& settings);
+[[nodiscard]] bool is_automatic(const net::TlsFiles& files, const net::TlsRules& rules);
+
+// The texts of TlsContext name the `tls_` settings. Returns the text with those of the etcd port.
+[[nodiscard]] std::string for_etcd_port(std::string_view text);
 
 }  // namespace zraft::server

@@ -15,8 +15,8 @@
 #include <memory>
 #include <utility>
 
-#include "server/certificates.h"
 #include "server/etcd_flags/translation.h"
+#include "server/handshake_checks.h"
 
 namespace zraft::server {
 namespace {
@@ -133,9 +133,8 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
   const bool is_etcd = !arguments.empty() && arguments.front() == "etcd";
   CommandLine asked = is_etcd ? etcd_flags::translate({arguments.begin() + 1, arguments.end()}, environment())
                               : parse_own_flags(std::move(arguments));
-  if (asked.action == CommandLine::Action::check_config) {
-    const Result<> good = check_files_of_tls(asked.settings);
-    if (!good) asked.problems.push_back(good.error().text);
+  if (asked.action == CommandLine::Action::check_config && (asked.problems.empty() || !is_etcd)) {
+    std::ranges::move(check_own_certificates(asked.settings), std::back_inserter(asked.problems));
   }
   return asked;
 }

@@ -5,10 +5,12 @@
 
 #include <pthread.h>
 
+#include <algorithm>
 #include <stop_token>
 #include <utility>
 
 #include "server/command_line.h"
+#include "server/wording.h"
 
 namespace zraft::server {
 namespace {
@@ -33,11 +35,14 @@ Reread reread(const std::vector<std::string>& arguments, const Settings& running
   const Settings wanted = in_force(std::move(asked.settings));
   std::string line = "SIGHUP: reread the settings; log_level is ";
   line += (wanted.log_level == running.log_level ? "still " : "now ") + std::string(name_of(wanted.log_level));
-  std::string others;
+  std::vector<std::string> names;  // one flag of etcd may change several settings
   for (const Setting& setting : all_settings()) {
     if (setting.name == "log_level" || setting.show(wanted) == setting.show(running)) continue;
-    others += (others.empty() ? "" : ", ") + std::string(setting.name);
+    std::string name = name_of_setting(running, setting.name);
+    if (std::ranges::find(names, name) == names.end()) names.push_back(std::move(name));
   }
+  std::string others;
+  for (const std::string& name : names) others += (others.empty() ? "" : ", ") + name;
   if (!others.empty()) line += "; restart the node to apply: " + others;
   return {wanted.log_level, others.empty() ? LogLevel::info : LogLevel::warning, line};
 }

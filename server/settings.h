@@ -39,6 +39,7 @@ struct Settings {
   bool has_etcd_json = true;
   bool logs_etcd_headers = false;
   bool are_ports_required = false;
+  bool is_from_etcd_flags = false;  // no setting: messages then name etcd's flags (wording.h)
   bool insecure = false;     // listen on other addresses than loopback without TLS
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;

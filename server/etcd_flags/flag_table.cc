@@ -44,7 +44,7 @@ std::vector<FlagGroup> flags_of_member() {
       becomes("strict_reconfig_check", {toggle("strict-reconfig-check", "true")}),
       becomes("learners_max", {once_experimental(amount("max-learners", "1"))}),
       becomes("quota", {signed_amount("quota-backend-bytes")}),
-      becomes("retention", {word("auto-compaction-mode", "periodic"), word("auto-compaction-retention")}),
+      becomes("retention", {word("auto-compaction-retention"), word("auto-compaction-mode", "periodic")}),
       becomes("election_timeout", {amount("election-timeout", "1000")}),
       becomes("heartbeat_interval", {amount("heartbeat-interval", "100")}),
       becomes("max_log_count", {amount("snapshot-count")}),
@@ -200,6 +200,18 @@ const Flag* find_flag(std::string_view name) {
     }
   }
   return nullptr;
+}
+
+std::string_view flag_of_setting(std::string_view setting) {
+  for (const FlagGroup& group : flag_groups()) {
+    std::string_view rest = group.fate == Fate::honoured ? group.text : "";
+    for (std::size_t at = 0; !rest.empty(); ++at) {
+      const std::string_view name = rest.substr(0, rest.find(' '));
+      if (name == setting) return group.flags[at < group.flags.size() ? at : 0].name;
+      rest.remove_prefix(std::min(name.size() + 1, rest.size()));
+    }
+  }
+  return {};
 }
 
 bool is_feature_gate(std::string_view name) {

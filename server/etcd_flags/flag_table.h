@@ -30,13 +30,17 @@ struct Flag {
 // Flags that share a fate.
 struct FlagGroup {
   Fate fate = Fate::honoured;
-  std::string_view text = {};  // for honoured flags, the settings that they become; otherwise the reason
+  // For honoured flags, the settings that they become, in the order of the flags; further settings belong to the first
+  // flag. Otherwise the reason.
+  std::string_view text = {};
   std::vector<Flag> flags = {};
 };
 
 [[nodiscard]] std::span<const FlagGroup> flag_groups();
 // Null: etcd has no such flag.
 [[nodiscard]] const Flag* find_flag(std::string_view name);
+// The flag from which this setting of zraftd gets its value. Empty: none.
+[[nodiscard]] std::string_view flag_of_setting(std::string_view setting);
 // True if --feature-gates accepts this name. No gate has an effect in zraftd.
 [[nodiscard]] bool is_feature_gate(std::string_view name);
 

@@ -9,6 +9,7 @@
 #include "server/etcd_flags/go_values.h"
 #include "server/etcd_flags/machine.h"
 #include "server/etcd_flags/translator.h"
+#include "server/wording.h"
 #include "zraft/base/checksum.h"
 #include "zraft/net/address.h"
 
@@ -202,7 +203,9 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
   for (const std::string& variable : environment) {
     if (variable.starts_with("GODEBUG=") && variable.contains("http2debug=2")) to.set("etcd_log_headers", "true");
   }
+  asked.settings.is_from_etcd_flags = true;
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
+  for (std::string& problem : asked.problems) problem = in_terms_of(asked.settings, problem);
   return asked;
 }
 

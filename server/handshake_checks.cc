@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See handshake_checks.h.
+#include "server/handshake_checks.h"
+
+#include <optional>
+
+#include "server/certificates.h"
+#include "server/wording.h"
+#include "zraft/net/address.h"
+#include "zraft/net/frame.h"
+#include "zraft/net/tls.h"
+#include "zraft/net/tls_checks.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::server {
+namespace {
+
+constexpr Duration probe_timeout = Duration::seconds(5);
+
+Result<> check_peer_certificate(const host::EmbedOptions& host, bool has_peers) {
+  if (!host.tls.is_on() || is_automatic(host.tls, host.tls_rules)) return {};
+  if (host.tls_rules.identity == net::TlsRules::Identity::node) {
+    return net::TlsContext::check(host.tls, host.host.name, host.tls_rules);
+  }
+  if (!has_peers) {
+    const auto loaded = net::TlsContext::load(host.tls, "", nullptr, host.tls_rules);
+    return loaded ? Result<>() : fail(loaded);
+  }
+  const auto advertised = net::parse_address(host.host.advertised);
+  return net::check_as_peer(host.tls, host.tls_rules, advertised ? std::optional(advertised->host) : std::nullopt);
+}
+
+// zraft answers the hello of a client with its own. etcd reads up to the end of the line, and answers Bad Request.
+Bytes question_for_any_peer() {
+  net::Hello hello;
+  hello.name = "a check of the certificates\r\n";
+  const Bytes body = net::encode(hello);
+  const net::FrameHeader header = net::frame_header(node::FrameKind::hello, {piece_of(body)});
+  return Bytes(header.data(), header.size()) + body;
+}
+
+}  // namespace
+
+std::vector<std::string> check_own_certificates(const Settings& settings, bool has_peers) {
+  const Settings used = in_force(settings);
+  std::vector<std::string> problems;
+  if (const Result<> good = check_peer_certificate(used.host, has_peers); !good) {
+    problems.push_back(in_terms_of(settings, good.error().text));
+  }
+  if (!used.etcd_tls.is_on() || is_automatic(used.etcd_tls, used.etcd_tls_rules)) return problems;
+  if (const Result<> good = net::check_as_server(used.etcd_tls, used.etcd_tls_rules); !good) {
+    problems.push_back(in_terms_of(settings, for_etcd_port(good.error().text)));
+  }
+  return problems;
+}
+
+std::vector<std::string> check_handshake_with(const Settings& settings, const std::string& peer_url) {
+  const auto url = net::parse_url(peer_url);
+  if (!url) return {url.error().text + "; correct it with etcdctl member update"};
+  const host::EmbedOptions& host = settings.host;
+  if (url->has_tls != host.tls.is_on()) {
+    return {peer_url + (url->has_tls ? " has TLS, and this node has none" : " has no TLS, unlike this node") +
+            ", but zraft uses one scheme between all members; give all the same one, in --listen-peer-urls and with "
+            "etcdctl member update"};
+  }
+  net::PeerProbe probe{.url = *url,
+                       .files = host.tls,
+                       .rules = host.tls_rules,
+                       .question = question_for_any_peer(),
+                       .timeout = probe_timeout};
+  if (is_automatic(host.tls, host.tls_rules)) {
+    probe.files = {};
+    probe.rules.trusts_any_server = true;
+  }
+  const Result<> good = net::check_with_peer(probe);
+  if (good) return {};
+  return {in_terms_of(settings, good.error().text)};
+}
+
+}  // namespace zraft::server

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds out before the start whether TLS will work with these settings, for --check-config and --rehearse. Both
+// functions block and write no file. They return one sentence for each problem, which says what to do in the terms of
+// the settings (wording.h). The settings need not be in_force(), but must not have been through prepare_certificates().
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "server/settings.h"
+
+namespace zraft::server {
+
+// Loads the certificates, and shakes hands in memory: as two nodes with the same settings, and on the port for clients.
+// `has_peers`: false for the only member of a cluster, whose peer certificate nobody verifies.
+[[nodiscard]] std::vector<std::string> check_own_certificates(const Settings& settings, bool has_peers = true);
+
+// Connects to a running member of etcd or zraft, for at most 5 seconds, and checks that each side accepts the other as
+// server and as caller. Without TLS, it only connects.
+[[nodiscard]] std::vector<std::string> check_handshake_with(const Settings& settings, const std::string& peer_url);
+
+}  // namespace zraft::server
