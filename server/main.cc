@@ -27,6 +27,7 @@
 #include "server/port_keeper.h"
 #include "server/reload.h"
 #include "server/systemd.h"
+#include "server/wording.h"
 #include "zraft/etcd/front_end.h"
 #include "zraft/etcd/version.h"
 #include "zraft/host/embed.h"
@@ -225,9 +226,9 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   ::umask(077);  // for the files of RocksDB
   http::RecentLog recent_log;
   std::atomic<LogLevel> log_level = settings.log_level;
-  const LogSink log = [&recent_log, &log_level, &output](LogLevel level, std::string_view text) {
+  const LogSink log = [&recent_log, &log_level, &output, &given](LogLevel level, std::string_view text) {
     recent_log.add(level, text);
-    if (level >= log_level) (*output)(level, text);
+    if (level >= log_level) (*output)(level, server::in_terms_of(given, text));
   };
   const server::OnHangup on_hangup([&log, &log_level, &arguments, running = settings]() mutable {
     const server::Reread result = server::reread(arguments, running);
