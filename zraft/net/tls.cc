@@ -147,7 +147,8 @@ Result<std::size_t> TlsStream::read(BytesView& input, std::span<char, record_max
   if (error != SSL_ERROR_NONE && error != SSL_ERROR_WANT_READ && error != SSL_ERROR_ZERO_RETURN) {
     const TlsProblem problem = problem_of(ssl);
     if (problem.is_plain_text) impl_->output += tls_alert;
-    return fail(Code::wrong_owner, problem.text);
+    const bool is_for_others = impl_->handshake.is_http && impl_->handshake.identity != TlsIdentity::node;
+    return fail(Code::wrong_owner, is_for_others ? without_settings(problem.text) : problem.text);
   }
   if (!is_ready() && SSL_is_init_finished(ssl) == 1) {
     impl_->is_ready = true;

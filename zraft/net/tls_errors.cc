@@ -6,6 +6,10 @@
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
 
+#include <array>
+#include <string_view>
+#include <utility>
+
 namespace zraft::net {
 namespace {
 
@@ -70,6 +74,19 @@ TlsProblem problem_of(const SSL* ssl) {
   }
   const char* reason = ERR_reason_error_string(error);
   return {std::string("failed in TLS: ") + (reason == nullptr ? "unknown error" : reason)};
+}
+
+std::string without_settings(std::string text) {
+  constexpr std::array<std::pair<std::string_view, std::string_view>, 4> endings{{
+      {"set tls_cert and tls_key there", "give it one, for example with --cert and --key of etcdctl"},
+      {"set tls_cert, tls_key and tls_ca there", "use https:// there"},
+      {" (tls_cert)", ""},
+      {" (tls_ca)", ""},
+  }};
+  for (const auto& [ours, general] : endings) {
+    if (const std::size_t at = text.find(ours); at != std::string::npos) text.replace(at, ours.size(), general);
+  }
+  return text;
 }
 
 std::string problem_of_own(const SSL* ssl, const std::string& ca_file) {

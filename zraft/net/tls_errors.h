@@ -22,7 +22,10 @@ struct TlsProblem {
 // The same for a certificate that this side has refused with this result of a verification.
 [[nodiscard]] std::string refused_here(long reason);
 
-// The same for a node that has connected to itself. Continues a sentence that begins with its certificate.
+// Rewords a problem for a port whose clients are other programs, and which may have a certificate of its own.
+[[nodiscard]] std::string without_settings(std::string text);
+
+// The problem of a node that has connected to itself. Continues a sentence that begins with its certificate.
 [[nodiscard]] std::string problem_of_own(const SSL* ssl, const std::string& ca_file);
 
 // Sent to a side that does not use TLS, which recognises it (FrameReader::is_tls): the alert protocol_version.

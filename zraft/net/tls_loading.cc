@@ -36,7 +36,9 @@ int apply_filter(int is_trusted, X509_STORE_CTX* chain) {
 // Replaces the verification of OpenSSL.
 int verify_as_etcd(X509_STORE_CTX* chain, void* /*unused*/) {
   const auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  ERR_set_mark();
   const int verdict = judge_as_etcd(chain, *handshake_of(ssl));
+  ERR_pop_to_mark();  // the error of a chain that was tried in vain would end the connection
   X509_STORE_CTX_set_error(chain, verdict);
   return verdict == X509_V_OK ? 1 : 0;
 }
