@@ -60,12 +60,34 @@ void translate_peer_urls(Translator& to) {
   to.set("listen", as_bound(first).address);
   to.set("listen_also", net::join_list(further));
   to.set("unix_sockets", first.is_unix ? "true" : "false");
+}
 
+// The default URL has no TLS, also for a member that listens with it. Such a URL is no address for others.
+void translate_own_urls(Translator& to, const std::vector<std::string>& own) {
+  constexpr std::string_view flag = "initial-advertise-peer-urls";
+  const bool has_tls = to.urls("listen-peer-urls").front().has_tls;
+  const std::vector<net::Url> urls = to.urls(flag);
+  const auto other = std::ranges::find(urls, !has_tls, &net::Url::has_tls);
+  if (other == urls.end()) return to.set("advertise_peer_urls", net::join_list(own));
+  if (to.has_data || to.given().text(flag) == find_flag(flag)->by_default) return;
+  to.refuse("--initial-advertise-peer-urls has " + net::to_text(*other) +
+            ", but zraft uses one scheme between all members; use that of --listen-peer-urls");
+}
+
+bool is_member(const std::string& entry) {
+  return entry.contains('=') && net::parse_url(entry.substr(entry.find('=') + 1));
+}
+
+void translate_initial_cluster(Translator& to) {
   const std::vector<std::string> own = advertised(to, "initial-advertise-peer-urls", "listen-peer-urls");
-  to.set("advertise_peer_urls", net::join_list(own));
+  translate_own_urls(to, own);
   std::vector<std::string> members = net::split_list(to.given().text("initial-cluster"));
   const std::string name = to.given().text("name");
   if (members == std::vector<std::string>{"default=http://localhost:2380"} && name != "default") members.clear();
+  if (to.has_data && !std::ranges::all_of(members, is_member)) {
+    to.ignore_for_member("--initial-cluster");
+    members.clear();
+  }
   if (members.empty()) {
     for (const std::string& url : own) members.push_back(std::string(name).append("=").append(url));
   }
@@ -112,6 +134,7 @@ void check_url_flags(Translator& to) {
 
 void translate_addresses(Translator& to) {
   translate_peer_urls(to);
+  translate_initial_cluster(to);
   translate_client_urls(to);
   to.set("admin_listen", "none");
   to.set("peers_only", "true");

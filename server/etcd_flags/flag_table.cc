@@ -136,8 +136,10 @@ std::vector<FlagGroup> needless_flags() {
 
 std::vector<FlagGroup> refused_flags() {
   return {
-      refused("zraft has no discovery; list the members in --initial-cluster",
-              {word("discovery"), word("discovery-srv"), word("discovery-token"), word("discovery-endpoints")}),
+      {.fate = Fate::refused,
+       .text = "zraft has no discovery; list the members in --initial-cluster",
+       .flags = {word("discovery"), word("discovery-srv"), word("discovery-token"), word("discovery-endpoints")},
+       .is_for_first_start = true},
       refused("zraft is no proxy; give the clients the URLs of the members", {word("proxy", "off")}),
       refused("zraft refuses all web pages of other sites, and has no list of them; remove the flag",
               {word("cors", "*"), word("host-whitelist", "*")}),

@@ -34,6 +34,7 @@ struct FlagGroup {
   // flag. Otherwise the reason.
   std::string_view text = {};
   std::vector<Flag> flags = {};
+  bool is_for_first_start = false;  // refused only for a member without data
 };
 
 [[nodiscard]] std::span<const FlagGroup> flag_groups();

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <string>
@@ -29,6 +30,11 @@ int take_base(std::string_view& text) {
 }
 
 }  // namespace
+
+std::string lowered(std::string text) {
+  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return text;
+}
 
 std::optional<bool> parse_boolean(std::string_view text) {
   for (const std::string_view word : {"1", "t", "T", "true", "TRUE", "True"}) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <sstream>
@@ -54,6 +55,14 @@ std::string default_host() {
     return endpoint.to_address().host;
   }
   return {};
+}
+
+bool has_wal(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
+    if (at->path().extension() == ".wal") return true;
+  }
+  return false;
 }
 
 // Ignores a damaged file, which the host reports later.

@@ -13,6 +13,9 @@ namespace zraft::server::etcd_flags {
 // The IPv4 address of the interface with the default route. Empty: there is none.
 [[nodiscard]] std::string default_host();
 
+// Whether this directory has a WAL of etcd. etcd then takes the cluster from it, and not from its flags.
+[[nodiscard]] bool has_wal(const std::string& directory);
+
 // The name of the node that owns this data directory of zraft. Empty: none.
 [[nodiscard]] std::string owner_of(const std::string& directory);
 

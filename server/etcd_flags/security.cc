@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Translates the TLS flags. Clients and peers have the same flags under different names. As in etcd, a URL's scheme
-// decides whether TLS applies. A flag that should restrict who may connect, but that etcd ignores, is refused.
+// decides whether TLS applies. A flag that should restrict who may connect, but that etcd ignores, gets a warning.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -46,11 +46,13 @@ void translate_side(Translator& to, const TlsSide& side) {
   const std::string cert = given.text(side.flag + "cert-file");
   const std::string key = given.text(side.flag + "key-file");
   const std::string ca = given.text(side.flag + "trusted-ca-file");
+  const std::string restrictions = restrictions_of(given, side);
   if (cert.empty() && key.empty()) {
-    const std::string restrictions = restrictions_of(given, side);
-    if (restrictions.empty()) return to.set(side.setting + "cert", "auto");
-    return to.refuse(restrictions + ": etcd checks no certificate with --" + side.flag + "auto-tls; remove these " +
-                     "flags, or set --" + side.flag + "cert-file and --" + side.flag + "key-file");
+    if (!restrictions.empty()) {
+      to.note(restrictions + ": without effect, as in etcd, so anyone can connect; replace --" + side.flag +
+              "auto-tls by --" + side.flag + "cert-file and --" + side.flag + "key-file");
+    }
+    return to.set(side.setting + "cert", "auto");
   }
   if (cert.empty() || key.empty()) {
     return to.refuse("--" + side.flag + "cert-file and --" + side.flag + "key-file need each other; set both");
@@ -62,6 +64,14 @@ void translate_side(Translator& to, const TlsSide& side) {
   to.set(side.setting + "cert", path_of(cert));
   to.set(side.setting + "key", key);
   to.set(side.setting + "ca", ca.empty() && given.is_on(side.flag + "client-cert-auth") ? "system" : path_of(ca));
+  // Without a CA, a caller sends no certificate. etcd applies the allowed names to the peers that it calls, though.
+  const bool has_no_ca = ca.empty() && !given.is_on(side.flag + "client-cert-auth");
+  const bool checks_servers =
+      !(given.text(side.allowed + "cn") + given.text(side.allowed + "hostname")).empty() && side.urls == "peers";
+  if (has_no_ca && !checks_servers && !restrictions.empty()) {
+    return to.note(restrictions + ": without effect, as in etcd, so anyone can connect; set --" + side.flag +
+                   "trusted-ca-file");
+  }
   to.copy(side.crl, side.setting + "crl");
   to.copy(side.allowed + "cn", side.setting + "allowed_names");
   to.copy(side.allowed + "hostname", side.setting + "allowed_hosts");
@@ -87,20 +97,15 @@ void translate_client_tls(Translator& to) {
 
 void translate_peer_tls(Translator& to) {
   const TlsSide side{"peer-", "tls_", "peer-crl-file", "peer-cert-allowed-", "peers"};
-  const bool has_tls = has_tls_url(to, "listen-peer-urls");
-  for (const net::Url& url : to.urls("initial-advertise-peer-urls")) {
-    if (url.has_tls == has_tls) continue;
-    to.refuse("--initial-advertise-peer-urls has " + net::to_text(url) +
-              ", but zraft uses one scheme between all members; use that of --listen-peer-urls");
-  }
-  if (!has_tls) return warn_of_plain_urls(to, side, "listen-peer-urls");
+  if (!has_tls_url(to, "listen-peer-urls")) return warn_of_plain_urls(to, side, "listen-peer-urls");
   if (!has_certificate(to.given(), side.flag)) {
     return to.refuse("--listen-peer-urls has TLS; set --peer-cert-file and --peer-key-file, or --peer-auto-tls");
   }
   to.set("tls_identity", to.given().is_on("peer-skip-client-san-verification") ? "server_address" : "address");
+  translate_side(to, side);
+  if (to.given().text("peer-cert-file").empty()) return;  // an automatic certificate serves in both directions
   to.copy("peer-client-cert-file", "tls_connect_cert");
   to.copy("peer-client-key-file", "tls_connect_key");
-  translate_side(to, side);
 }
 
 void translate_versions(Translator& to) {

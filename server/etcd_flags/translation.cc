@@ -40,6 +40,7 @@ void translate_directories(Translator& to) {
   to.set("data", data);
   to.set("etcd_data", root + "/member");
   to.copy("wal-dir", "etcd_wal");
+  to.has_data = !owner.empty() || has_wal(given.text("wal-dir").empty() ? root + "/member/wal" : given.text("wal-dir"));
   if (!given.text("wal-dir").empty()) to.set("log_dir", given.text("wal-dir") + "/zraft");
 }
 
@@ -66,13 +67,13 @@ void translate_retention(Translator& to) {
 }
 
 void translate_cluster(Translator& to) {
+  constexpr std::int64_t learners_max = 1'000;
   to.copy("initial-cluster-state", "initial_cluster_state");
   to.copy("initial-cluster-token", "initial_cluster_token");
   to.copy("force-new-cluster", "force_new_cluster");
   to.copy("strict-reconfig-check", "strict_reconfig_check");
-  to.copy("max-learners", "learners_max");
-  const std::int64_t quota = to.given().number("quota-backend-bytes");
-  to.set("quota", quota > 0 ? std::to_string(quota) : "off");
+  to.set("learners_max", std::to_string(std::min(to.given().number("max-learners"), learners_max)));
+  to.set("quota", std::to_string(std::max<std::int64_t>(to.given().number("quota-backend-bytes"), 0)));
   translate_retention(to);
 }
 
@@ -124,15 +125,38 @@ void translate_limits(Translator& to) {
   to.set("etcd_calls_max", std::to_string(std::max(streams, usual)));
 }
 
+// An output that is no absolute path is a URL, with the scheme `file` or without one.
+std::string path_of_output(Translator& to, const std::string& output) {
+  if (output == "default" || output == "systemd/journal") return "stderr";  // the journal gets stderr
+  if (output.starts_with('/')) return output;
+  std::string_view rest = output;
+  for (const std::string_view beginning : {"file://localhost/", "file:///", "file:/"}) {
+    if (!lowered(output).starts_with(beginning)) continue;
+    rest.remove_prefix(beginning.size() - 1);
+    break;
+  }
+  if (rest.starts_with("//") || rest.contains("://")) {
+    to.refuse("--log-outputs: invalid output \"" + output + "\": use stdout, stderr, a path, or file:///PATH");
+  }
+  std::string path;
+  for (; !rest.empty(); rest.remove_prefix(1)) {
+    const bool may_be_escape = rest.front() == '%' && rest.size() > 2;
+    const auto byte = may_be_escape ? parse_integer("0x" + std::string(rest.substr(1, 2))) : std::nullopt;
+    path += byte ? static_cast<char>(*byte) : rest.front();
+    if (byte) rest.remove_prefix(2);
+  }
+  return path;
+}
+
 void translate_log(Translator& to) {
   const GivenFlags& given = to.given();
-  const std::string level = given.text("log-level");
+  const std::string level = lowered(given.text("log-level"));
   if (given.is_on("debug")) {
     to.set("log_level", "debug");
   } else if (level == "panic" || level == "dpanic" || level == "fatal") {
     to.set("log_level", "error");
   } else if (!level.empty()) {
-    to.copy("log-level", "log_level");
+    to.set("log_level", level);
   }
   const std::string format = given.text("log-format");
   const std::string logger = given.text("logger");
@@ -140,9 +164,7 @@ void translate_log(Translator& to) {
   if (logger != "zap" && logger != "capnslog") to.refuse("--logger: use zap");
   to.set("log_format", format == "console" || logger == "capnslog" ? "text" : "etcd");
   auto outputs = net::split_list(given.text(given.has("log-outputs") ? "log-outputs" : "log-output"));
-  for (std::string& output : outputs) {
-    if (output == "default" || output == "systemd/journal") output = "stderr";  // the journal gets stderr
-  }
+  for (std::string& output : outputs) output = path_of_output(to, output);
   std::ranges::sort(outputs);
   outputs.erase(std::unique(outputs.begin(), outputs.end()), outputs.end());
   if (!outputs.empty()) to.set("log_output", net::join_list(outputs));
@@ -173,7 +195,9 @@ void name_other_flags(Translator& to) {
       names.append(names.empty() ? "--" : ", --").append(flag.name);
     }
     if (names.empty()) continue;
-    if (group.fate == Fate::refused) {
+    if (group.is_for_first_start && to.has_data) {
+      to.ignore_for_member(names);
+    } else if (group.fate == Fate::refused) {
       to.refuse(names.append(": ").append(group.text));
     } else {
       to.note(names.append(": without effect, because ").append(group.text));
@@ -190,13 +214,13 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
   Translator to(given, asked);
   if (asked.problems.empty()) check_url_flags(to);
   if (!asked.problems.empty()) return asked;
+  translate_directories(to);
+  translate_cluster(to);
   name_other_flags(to);
   check_feature_gates(to);
-  translate_directories(to);
   translate_addresses(to);
   translate_tls(to);
   translate_logins(to);
-  translate_cluster(to);
   translate_raft(to);
   translate_limits(to);
   translate_log(to);

@@ -32,4 +32,9 @@ void Translator::copy(std::string_view flag, std::string_view setting) {
   if (asked_.problems.size() > problems) asked_.problems.back().replace(0, setting.size(), "--" + std::string(flag));
 }
 
+void Translator::ignore_for_member(const std::string& flags) {
+  note(flags + ": without effect, because this member has data");
+  set("initial_cluster_state", "existing");
+}
+
 }  // namespace zraft::server::etcd_flags

@@ -7,10 +7,12 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cerrno>
+#include <charconv>
+#include <cmath>
 #include <cstdio>
 #include <cstring>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -46,21 +48,33 @@ constexpr std::string_view client_section = "client-transport-security";
 constexpr std::string_view peer_section = "peer-transport-security";
 constexpr std::string_view socket_section = "socket-options";
 
+constexpr std::string_view discovery_section = "discovery-config";
+// Two fields of etcd's settings that have no key, but can be reached by their names. Only their CRLFile has an effect.
+constexpr std::string_view client_fields = "clienttlsinfo";
+constexpr std::string_view peer_fields = "peertlsinfo";
+
 bool is_section(std::string_view key) {
-  return key == client_section || key == peer_section || key == socket_section || key == "discovery-config";
+  return key == client_section || key == peer_section || key == socket_section || key == discovery_section ||
+         key == client_fields || key == peer_fields;
+}
+
+// Whether etcd ignores the name of this flag at the top of the file, because the setting belongs to a section.
+bool belongs_to_section(std::string_view key) {
+  const auto is_its_flag = [key](const SecurityKey& one) { return key == one.of_clients || key == one.of_peers; };
+  return std::ranges::any_of(security_keys, is_its_flag) || key.ends_with("-crl-file") || key == "discovery-token" ||
+         key == "discovery-endpoints";
 }
 
 const Flag* flag_of(std::string_view section, const std::string& key) {
+  if (section.empty()) return belongs_to_section(key) ? nullptr : find_flag(key);
   if (section == socket_section) return find_flag("socket-" + key);
-  if (section != client_section && section != peer_section) return find_flag(key);
+  if (section == discovery_section) return find_flag("discovery-" + key);
+  if (section == client_fields || section == peer_fields) {
+    return key != "crlfile" ? nullptr : find_flag(section == client_fields ? "client-crl-file" : "peer-crl-file");
+  }
   const auto* const found = std::ranges::find(security_keys, key, &SecurityKey::key);
   if (found == security_keys.end()) return nullptr;
   return find_flag(section == client_section ? found->of_clients : found->of_peers);
-}
-
-std::string lowered(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
 }
 
 std::string scalar_of(const yaml_node_t& node) {
@@ -69,14 +83,26 @@ std::string scalar_of(const yaml_node_t& node) {
 }
 
 bool is_null(const yaml_node_t& node) {
-  if (node.type != YAML_SCALAR_NODE) return false;
+  if (node.type != YAML_SCALAR_NODE || node.data.scalar.style != YAML_PLAIN_SCALAR_STYLE) return false;
   const std::string text = scalar_of(node);
-  return text.empty() ||
-         (node.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && (text == "~" || lowered(text) == "null"));
+  return text.empty() || text == "~" || lowered(text) == "null";
+}
+
+// etcd reads the file as JSON, in which 8.5e+09 and 100.0 are whole numbers. Returns other texts as they are.
+std::string as_whole_number(const std::string& text) {
+  constexpr double number_max = 9e18;  // larger numbers mean "no limit"
+  std::string digits = text.substr(text.starts_with('+') ? 1 : 0);
+  std::erase(digits, '_');
+  double number = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  const bool is_number = error == std::errc() && end == digits.data() + digits.size() && std::isfinite(number);
+  if (parse_integer(text) || !is_number || number != std::floor(number)) return text;
+  return std::to_string(static_cast<std::int64_t>(std::clamp(number, -number_max, number_max)));
 }
 
 // Converts a YAML value to the syntax of the flag.
 std::string as_flag(const Flag& flag, std::string value) {
+  if (flag.type != Type::text && flag.type != Type::boolean) value = as_whole_number(value);
   if (flag.type == Type::duration && parse_integer(value)) return value + "ns";
   if (flag.type != Type::boolean) return value;
   const std::string word = lowered(value);
@@ -91,10 +117,11 @@ class YamlReader {
 
   GivenFlags read() {
     if (const yaml_node_t* const root = yaml_document_get_root_node(&document_)) {
-      for (const Entry& entry : entries_of(*root)) {
+      const std::vector<Entry> top = entries_of(*root);
+      for (const Entry& entry : top) {
         if (!is_section(entry.key)) take("", entry);
       }
-      for (const Entry& section : entries_of(*root)) {
+      for (const Entry& section : top) {
         if (!is_section(section.key)) continue;
         if (section.value->type != YAML_MAPPING_NODE) complain(*section.value, section.key + ": write keys below it");
         for (const Entry& entry : entries_of(*section.value)) take(section.key, entry);
@@ -118,14 +145,37 @@ class YamlReader {
   }
 
   // Returns the entries of a mapping, except those without a value.
-  [[nodiscard]] std::vector<Entry> entries_of(const yaml_node_t& node) const {
+  [[nodiscard]] std::vector<Entry> entries_of(const yaml_node_t& node) {
+    std::map<std::string, const yaml_node_t*> values;
+    if (node.type == YAML_MAPPING_NODE) add_entries(node, values);
     std::vector<Entry> entries;
-    if (node.type != YAML_MAPPING_NODE) return entries;
-    for (const yaml_node_pair_t& pair : std::span(node.data.mapping.pairs.start, node.data.mapping.pairs.top)) {
-      if (!is_null(node_at(pair.value)))
-        entries.push_back({lowered(scalar_of(node_at(pair.key))), &node_at(pair.value)});
+    for (const auto& [key, value] : values) {
+      if (!is_null(*value)) entries.push_back({key, value});
     }
     return entries;
+  }
+
+  // As in etcd, the last value of a key counts, also if it comes from a merge.
+  void add_entries(const yaml_node_t& mapping, std::map<std::string, const yaml_node_t*>& values) {
+    for (const yaml_node_pair_t& pair : std::span(mapping.data.mapping.pairs.start, mapping.data.mapping.pairs.top)) {
+      const std::string key = lowered(scalar_of(node_at(pair.key)));
+      const yaml_node_t& value = node_at(pair.value);
+      if (key != "<<") {
+        values[key] = &value;
+      } else if (value.type != YAML_SEQUENCE_NODE) {
+        merge(value, values);
+      } else {  // the first mapping of the list has precedence
+        const std::span items(value.data.sequence.items.start, value.data.sequence.items.top);
+        std::for_each(items.rbegin(), items.rend(), [&](int index) { merge(node_at(index), values); });
+      }
+    }
+  }
+
+  void merge(const yaml_node_t& node, std::map<std::string, const yaml_node_t*>& values) {
+    constexpr int merges_max = 200;  // ends a mapping that merges itself
+    if (node.type != YAML_MAPPING_NODE) return complain(node, "<<: merge a mapping, or a list of mappings");
+    if (++merges_ == merges_max) complain(node, "<<: too many merges; check that no mapping merges itself");
+    if (merges_ < merges_max) add_entries(node, values);
   }
 
   // Returns a scalar, or a list joined with commas. Returns nothing for deeper structures.
@@ -141,14 +191,19 @@ class YamlReader {
   }
 
   void take(const std::string& section, const Entry& entry) {
-    if (entry.key == "<<") return complain(*entry.value, "merges with << are not supported; write the keys here");
     const Flag* const flag = flag_of(section, entry.key);
+    if (flag == nullptr && section.empty() && belongs_to_section(entry.key)) {
+      asked_.notes.push_back(path_ + ": " + entry.key + " is without effect at the top of the file, as in etcd");
+      return;
+    }
     if (flag == nullptr) {
       unknown_ += (unknown_.empty() ? "" : ", ") + (section.empty() ? "" : section + ".") + entry.key;
       return;
     }
     const auto value = value_of(*entry.value);
     if (!value) return complain(*entry.value, entry.key + ": use a single value, or a list of them");
+    // Only for these two does "" differ from the default.
+    if (value->empty() && flag->name != "initial-cluster-token" && flag->name != "auth-token") return;
     const Result<> taken = flags_.set(*flag, as_flag(*flag, *value));
     if (!taken) complain(*entry.value, entry.key + ": " + taken.error().text);
   }
@@ -158,6 +213,7 @@ class YamlReader {
   CommandLine& asked_;
   GivenFlags flags_;
   std::string unknown_;
+  int merges_ = 0;
 };
 
 }  // namespace

@@ -14,6 +14,8 @@
 #include "server/etcd_flags/go_values.h"
 #include "server/etcd_flags/machine.h"
 #include "server/etcd_flags/translation.h"
+#include "server/reload.h"
+#include "server/wording.h"
 #include "zraft/storage/directory.h"
 
 namespace zraft::server::etcd_flags {
@@ -122,8 +124,9 @@ client-transport-security:
 }
 
 TEST_F(EtcdFlags, AnInvalidFileIsRefusedWithTheLine) {
-  for (const char* text : {"name: a\nmax-txn-ops: many", "name: a\nname: b: c", "\n- a", "\nname: {a: b}",
-                           "\nname: &a [*a]", "\npeer-transport-security: yes", "a: &a {b: c}\n<<: {d: e}"}) {
+  for (const char* text :
+       {"name: a\nmax-txn-ops: many", "name: a\nname: b: c", "\n- a", "\nname: {a: b}", "\nname: &a [*a]",
+        "\npeer-transport-security: yes", "a: &a b\n<<: c", "\n<<: &a {<<: [*a, *a]}", "\nmax-txn-ops: 1.5"}) {
     EXPECT_TRUE(shown(start_with_yaml(text), "name").starts_with(place_ + "/etcd.yml:2: ")) << text;
   }
   EXPECT_TRUE(shown(start("--config-file " + place_ + "/none"), "name").starts_with("cannot read"));
@@ -184,6 +187,89 @@ TEST_F(EtcdFlags, PeersAndClientsHaveTheirOwnCertificates) {
             std::vector<std::string>{"http://localhost:2379 has no TLS, so clients need no certificate there"});
 }
 
+TEST_F(EtcdFlags, AFileHasTheNumbersAndMergesOfYaml) {
+  EXPECT_EQ(shown(start_with_yaml("quota-backend-bytes: 8.589934592e+09\nmax-txn-ops: 1_000.0\nsnapshot-count: 010\n"
+                                  "watch-progress-notify-interval: 5e9\ninitial-cluster-token: ''\nlog-level: ''"),
+                  "quota etcd_operations_max max_log_count etcd_progress_interval initial_cluster_token log_level"),
+            "8G 1000 8 5000  info");
+  const std::string anchors = "a: &a {name: a, max-txn-ops: 1}\nb: &b {<<: *a, name: b, snapshot-count: 2}\n";
+  const std::string settings = "name etcd_operations_max max_log_count";
+  EXPECT_EQ(shown(start_with_yaml(anchors + "<<: *b"), settings), "b 1 2");
+  EXPECT_EQ(shown(start_with_yaml(anchors + "<<: [*a, *b]"), settings), "a 1 2");
+  EXPECT_EQ(shown(start_with_yaml(anchors + "name: c\n<<: *b\nmax-txn-ops:"), settings), "b 128 2");
+}
+
+TEST_F(EtcdFlags, AFileHasTlsOnlyInItsSections) {
+  const std::string tls = "listen-client-urls: https://127.0.0.1:1\nt: &t {cert-file: c, key-file: k}\n";
+  const std::string settings = "etcd_tls_cert etcd_tls_ca etcd_tls_crl etcd_certificate_users name";
+  const CommandLine at_top = start_with_yaml(tls + "client-transport-security: *t\ntrusted-ca-file: ca\n" +
+                                             "client-cert-auth: true\nclient-crl-file: l\ndiscovery-config: {name: x}");
+  EXPECT_EQ(shown(at_top, settings), "c   false default");
+  EXPECT_TRUE(at_top.notes.front().ends_with("client-cert-auth is without effect at the top of the file, as in etcd"));
+  EXPECT_EQ(shown(start_with_yaml(tls + "client-transport-security: {<<: *t, trusted-ca-file: ca}\n" +
+                                  "ClientTLSInfo: {CRLFile: l}"),
+                  settings),
+            "c ca l false default");
+}
+
+TEST_F(EtcdFlags, ThoseForTheFirstStartMayBeStaleForAMemberWithData) {
+  const std::string settings = "initial_cluster initial_cluster_state advertise_peer_urls";
+  const std::string member = "--name a --data-dir " + place_ + " ";
+  const std::string tls = "--listen-peer-urls https://127.0.0.1:2 --peer-auto-tls ";
+  EXPECT_EQ(shown(start(member + tls), settings), "a=http://localhost:2380 new ");
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {"--initial-cluster a=127.0.0.1:1", "a=http://localhost:2380 existing http://localhost:2380"},
+      {"--discovery-srv a", "a=http://localhost:2380 existing http://localhost:2380"},
+      {tls + "--initial-advertise-peer-urls http://a:2", "a=http://a:2 new "}};
+  for (const auto& [flags, wanted] : cases) EXPECT_EQ(start(member + flags).problems.size(), 1U) << flags;
+  std::filesystem::create_directories(place_ + "/member/wal");
+  static_cast<void>(write("member/wal/0000000000000000-0000000000000000.wal", ""));
+  for (const auto& [flags, wanted] : cases) EXPECT_EQ(shown(start(member + flags), settings), wanted);
+}
+
+TEST_F(EtcdFlags, EmptyUrlsAndOutputsAsUrlsMeanWhatTheyDoInEtcd) {
+  EXPECT_EQ(shown(start("--listen-client-urls http://127.0.0.1:1 --advertise-client-urls= --listen-peer-urls "
+                        "http://127.0.0.1:2 --listen-peer-urls="),
+                  "advertise_client_urls listen"),
+            "http://localhost:2379 127.0.0.1:2");
+  EXPECT_EQ(shown(start("--log-level WARN --log-outputs file:///a%2Bb,file://localhost/c,file:/d,/e%2B,f"),
+                  "log_level log_output"),
+            "warning /a+b,/c,/d,/e%2B,f");
+}
+
+TEST_F(EtcdFlags, RestrictionsThatEtcdIgnoresGetAWarning) {
+  for (const std::string& flags : {tls_peers + "--peer-auto-tls --peer-client-cert-auth --peer-client-cert-file c",
+                                   tls_clients + "--cert-file c --key-file k --client-crl-file l"}) {
+    const CommandLine asked = start(flags);
+    EXPECT_EQ(shown(asked, "tls_ca tls_connect_cert etcd_tls_crl"), "  ");
+    ASSERT_EQ(asked.notes.size(), 1U);
+    EXPECT_TRUE(asked.notes.front().contains("anyone can connect"));
+  }
+}
+
+TEST_F(EtcdFlags, RehearseIsAnActionBesideFilesAndVariables) {
+  const std::string path = write("etcd.yml", "name: a");
+  for (const CommandLine& asked : {start("--rehearse --config-file " + path), start("--rehearse", "ETCD_NAME=a")}) {
+    EXPECT_EQ(asked.action, CommandLine::Action::rehearse);
+    EXPECT_EQ(shown(asked, "name"), "a");
+    EXPECT_TRUE(asked.notes.empty());
+  }
+}
+
+TEST_F(EtcdFlags, MessagesNameThemAndNoSetting) {
+  const Settings settings = start("").settings;
+  const std::string text = "tls_cert: /a/tls_key, \"tls_ca\" (log_bytes_max); set etcd_tls_key or log_dir. The data";
+  EXPECT_EQ(in_terms_of(settings, text),
+            "--peer-cert-file: /a/tls_key, \"tls_ca\" (zraft's limit of log bytes); set "
+            "--key-file or --wal-dir. The data");
+  EXPECT_EQ(in_terms_of(Settings(), text), text);
+  for (const Setting& setting : all_settings()) {
+    EXPECT_FALSE(in_terms_of(settings, setting.name).contains('_')) << setting.name;
+  }
+  const Reread changed = reread(words_in("etcd --wal-dir w --quota-backend-bytes 9"), in_force(settings));
+  EXPECT_TRUE(changed.line.ends_with("apply: --wal-dir, --quota-backend-bytes")) << changed.line;
+}
+
 TEST_F(EtcdFlags, AreRefusedWithTheReason) {
   const std::vector<std::pair<std::string, std::string>> cases{
       {"--colour", "flag provided but not defined: -colour"},
@@ -192,7 +278,7 @@ TEST_F(EtcdFlags, AreRefusedWithTheReason) {
       {"grpc-proxy start", "zraft has no grpc-proxy"},
       {"--max-txn-ops -1", "--max-txn-ops: invalid value"},
       {"--initial-cluster-state old", "--initial-cluster-state: invalid value"},
-      {"--initial-cluster a", "as NAME=URL"},
+      {"--initial-cluster a", "--initial-cluster: write \"a\" as NAME=URL"},
       {"--discovery-srv a", "zraft has no discovery"},
       {"--proxy on", "zraft is no proxy"},
       {"--host-whitelist a", "--host-whitelist: "},
@@ -200,7 +286,9 @@ TEST_F(EtcdFlags, AreRefusedWithTheReason) {
       {"--heartbeat-interval 201", "less than 5 times"},
       {"--auto-compaction-retention 1d", "--auto-compaction-retention: invalid value"},
       {"--listen-client-urls http://127.0.0.1:1", "--advertise-client-urls is required"},
-      {"--listen-peer-urls=", "is empty"},
+      {"--listen-peer-urls=,", "is empty"},
+      {"--log-outputs file://host/a", "--log-outputs: invalid output"},
+      {"--log-level loud", "--log-level: invalid value"},
       {"--listen-peer-urls http://a:1", "expected IP in URL"},
       {"--listen-peer-urls 127.0.0.1:1", "begin it with http://"},
       {"--listen-peer-urls http://127.0.0.1:1/", "remove the path"},
@@ -210,7 +298,6 @@ TEST_F(EtcdFlags, AreRefusedWithTheReason) {
       {tls_clients, "must be provided"},
       {tls_clients + "--cert-file c", "need each other"},
       {tls_peers, "set --peer-cert-file"},
-      {tls_peers + "--peer-auto-tls --peer-client-cert-auth", "etcd checks no certificate"},
       {"--tls-min-version TLS1.3 --tls-max-version TLS1.2", "is above"},
       {"--tls-min-version TLS1.3 --cipher-suites a", "applies only to TLS1.2"},
   };
