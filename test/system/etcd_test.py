@@ -182,6 +182,17 @@ class Metrics(Etcd):
             lines = [line.rsplit(" ", 1) for line in page.read().decode().splitlines() if not line.startswith("#")]
         return {name: float(value) for name, value in lines}
 
+    def test_waiting_for_a_lock_is_not_slowness(self):
+        node = self.nodes[0]
+        lease = self.curl(node, "lease/grant", TTL=600)["ID"]
+        self.curl(node, "lock/lock", name=encoded("lock"), lease=lease)
+        self.curl(node, "election/campaign", name=encoded("election"), lease=lease)
+        found = self.metrics(node)
+        for method, has_duration in (("LeaseGrant", True), ("Lock", False), ("Campaign", False)):
+            own = {name.partition("{")[0] for name in found if f'grpc_method="{method}"' in name and found[name] > 0}
+            self.assertIn("grpc_server_handled_total", own)
+            self.assertEqual("grpc_server_handling_seconds_count" in own, has_duration, method)
+
     def test_the_metrics_of_etcd_follow_what_happens(self):
         node, other, _ = self.nodes
         self.etcdctl(node, "put", "a", "v" * 5000)

@@ -3,6 +3,7 @@
 // See metrics_page.h. Scripts search the page for whole lines, so labels are in the order of their names, as in etcd.
 #include "zraft/etcd/calls/metrics_page.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <string_view>
@@ -101,6 +102,12 @@ Labels labels_of(const CountedMethod& method, Labels first = {}) {
   return first;
 }
 
+// Such a call lasts as long as other clients want, or its own. Its duration would fire etcd's alert for slow requests.
+bool is_for_waiting(std::string_view method) {
+  constexpr std::array<std::string_view, 5> names{"/Lock", "/Campaign", "/Observe", "/Watch", "/LeaseKeepAlive"};
+  return std::ranges::any_of(names, [method](std::string_view name) { return method.ends_with(name); });
+}
+
 // Writes the counters that are still 0 too, so that Prometheus sees the first failure as an increase.
 void add_call_metrics(Metrics& metrics, const std::vector<CountedMethod>& methods) {
   std::uint64_t received = 0;
@@ -117,9 +124,10 @@ void add_call_metrics(Metrics& metrics, const std::vector<CountedMethod>& method
       metrics.sample(labels_of(method, {{"grpc_code", grpc_code_names.at(code)}}), method.counts->ended.at(code));
     }
   }
-  metrics.begin("grpc_server_handling_seconds", "histogram", "Calls, from their begin to their end.");
+  metrics.begin("grpc_server_handling_seconds", "histogram", "Durations of the calls that do not wait for others.");
   for (const CountedMethod& method : methods) {
-    if (method.counts->started != 0) metrics.sample(labels_of(method), method.counts->durations.read());
+    if (method.counts->started != 0 && !is_for_waiting(method.name))
+      metrics.sample(labels_of(method), method.counts->durations.read());
   }
   add_counter(metrics, "etcd_network_client_grpc_received_bytes_total", "Size of the requests in gRPC.", received);
   add_counter(metrics, "etcd_network_client_grpc_sent_bytes_total", "Size of the answers in gRPC.", sent);
