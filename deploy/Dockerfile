@@ -12,7 +12,7 @@
 # Arguments after `zraft` replace the last line of this file.
 #
 # The image also has etcd (which is zraftd) and Debian's etcdctl in /usr/local/bin. With `--target etcd` it starts as the
-# image of etcd does: as root, who owns etcd's files, and with any command in place of the default one.
+# image of etcd does: as root, who owns etcd's files, in /var/lib/etcd, and with any command in place of the default one.
 #   docker build -f deploy/Dockerfile -t zraft-etcd --target etcd .
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends make
@@ -32,6 +32,7 @@ RUN --mount=type=bind,from=packages,target=/packages \
   rm -rf /var/lib/apt/lists/*
 
 FROM programs AS etcd
+WORKDIR /var/lib/etcd/
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]
 

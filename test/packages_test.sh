@@ -147,7 +147,7 @@ stop_unit
 END
 inside env <<'END'
 apt-get -qq -y install --reinstall /packages/etcd-server_*.deb >/dev/null
-grep 'try-restart etcd.service' /root/systemctl
+lacks '(start|stop) etcd' /root/systemctl
 find /var/lib/etcd -type f -exec md5sum {} + >/root/data
 grep member/zraft /root/data
 apt-get -qq -y purge --autoremove etcd-server >/dev/null
@@ -214,12 +214,15 @@ new_system bookworm
 lines=$(sed -z 's/\\\n//g' "$source_dir/deploy/Dockerfile")
 sed -n 's/^RUN --mount=[^ ]* //p' <<<"$lines" | inside env >/dev/null
 start_of() { sed -n "/^FROM $1\$/,/^\$/ s/^ENTRYPOINT\|^CMD//p" <<<"$lines" | tr -d '[],"\n'; }
-inside "${alone[@]}" env start="$(start_of 'programs AS etcd')" <<'END'
+directory=$(sed -n 's/^WORKDIR //p' <<<"$lines")
+inside "${alone[@]}" env start="$(start_of 'programs AS etcd')" directory="$directory" <<'END'
 . /root/in_place.sh
+mkdir -p "$directory" && cd "$directory"
 $start &
 eventually /usr/local/bin/etcdctl endpoint health
 etcdctl put new value
 has_value new
+test -d /var/lib/etcd/default.etcd/member/zraft
 END
 inside unshare --net env start="$(start_of programs)" <<'END'
 ip link set lo up

@@ -25,6 +25,8 @@ sed "s|@VERSION@|1:$version|; s|@SERVER_VERSION@|$server_version|; s|@MAINTAINER
 install -D -m 644 -t "$root/lib/systemd/system" "$deploy/systemd/etcd.service"
 install -D -m 644 "$deploy/systemd/etcd.sysusers" "$root/usr/lib/sysusers.d/etcd.conf"
 install -D -m 644 "$deploy/systemd/etcd.tmpfiles" "$root/usr/lib/tmpfiles.d/etcd.conf"
+install -D -m 644 "$deploy/debian/etcd/needrestart.conf" "$root/etc/needrestart/conf.d/etcd-server.conf"
+echo /etc/needrestart/conf.d/etcd-server.conf >"$root/DEBIAN/conffiles"
 install -D -m 644 -t "$doc" "$deploy/debian/copyright"
 dpkg-deb --fsys-tarfile "$server" | tar -xO ./usr/share/doc/zraft-server/changelog.Debian.gz | gzip -d |
   sed "1s|(.*)|(1:$version)|" | gzip -9n >"$doc/changelog.Debian.gz"
