@@ -98,6 +98,7 @@ test-etcd:
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 ifeq ($(SUITE)$(value RUN),)
 	@$(WITH_GO) go -C test/etcd/load test .
+	@$(WITH_GO) test/etcd/certificates.py --rounds 300
 	@$(WITH_GO) test/etcd/beside.py
 	@$(WITH_GO) test/etcd/restore.py
 	@$(WITH_GO) test/etcd/move_in.py
