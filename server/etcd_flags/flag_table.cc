@@ -137,7 +137,7 @@ std::vector<FlagGroup> needless_flags() {
 std::vector<FlagGroup> refused_flags() {
   return {
       {.fate = Fate::refused,
-       .text = "zraft has no discovery; list the members in --initial-cluster",
+       .text = "zraft has no discovery for a new member; list the members in --initial-cluster",
        .flags = {word("discovery"), word("discovery-srv"), word("discovery-token"), word("discovery-endpoints")},
        .is_for_first_start = true},
       refused("zraft is no proxy; give the clients the URLs of the members", {word("proxy", "off")}),
