@@ -18,6 +18,7 @@ import (
 	"flag"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -25,6 +26,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -196,13 +198,20 @@ func awaitStart(ended chan error) error {
 	panic("zraftd neither starts nor ends")
 }
 
-// Returns nil if the first caller accepts the party, and sends something.
+// Returns nil if the caller accepts the party, and sends something. A call that ends without an alert has no verdict:
+// zraftd gives up when a loaded machine is too slow, and calls again.
 func awaitCall(listener net.Listener, config *tls.Config) error {
-	listener.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
-	plain := must(listener.Accept())
-	defer plain.Close()
-	plain.SetDeadline(time.Now().Add(patience))
-	return firstByte(tls.Server(plain, config))
+	deadline := time.Now().Add(patience)
+	listener.(*net.TCPListener).SetDeadline(deadline)
+	for {
+		plain := must(listener.Accept())
+		plain.SetDeadline(deadline)
+		err := firstByte(tls.Server(plain, config))
+		plain.Close()
+		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
+			return err
+		}
+	}
 }
 
 func (r *round) compareParties(program string, listeners []net.Listener) {
@@ -218,11 +227,6 @@ func (r *round) compareParties(program string, listeners []net.Listener) {
 	if r.caller != nil {
 		caller = *r.caller
 	}
-	var verdict error
-	if output, err := exec.Command(program, append(r.flags, "--check-config")...).CombinedOutput(); err != nil {
-		verdict = errors.New(string(output))
-	}
-	r.compare("two members with these flags", caller, ask(anyAddress.Addr().String(), calling, []byte("?")), verdict)
 	for number, p := range r.others {
 		ofZraft := awaitCall(listeners[number], p.config(caller))
 		called := serve(must(tls.Listen("tcp", "127.0.0.1:0", p.config(caller))))
@@ -234,6 +238,11 @@ func (r *round) compareParties(program string, listeners []net.Listener) {
 		r.compare("client", p, ask(clientPort.Addr().String(), config, request), ask(clientAddress, config, request))
 		r.compare("peer that calls", p, ask(peerPort.Addr().String(), config, request), ask(peerAddress, config, helloFrame()))
 	}
+	var verdict error
+	if output, err := exec.Command(program, append(r.flags, "--check-config")...).CombinedOutput(); err != nil {
+		verdict = errors.New(string(output))
+	}
+	r.compare("two members with these flags", caller, ask(anyAddress.Addr().String(), calling, []byte("?")), verdict)
 }
 
 // Returns the number of differences.
