@@ -84,6 +84,7 @@ TEST_F(HandshakeChecks, CheckConfigRefusesCertificatesWithWhichNoClusterForms) {
   EXPECT_EQ(checked("--peer-cert-allowed-cn=a"), "fine");
   EXPECT_TRUE(checked("--peer-cert-allowed-cn=b").contains("none of the names in --peer-cert-allowed-cn"));
   EXPECT_TRUE(checked("--initial-advertise-peer-urls=https://b:1").contains("is not valid for b"));
+  EXPECT_TRUE(checked("--peer-client-cert-file=" + own_.cert).starts_with("--peer-client-key-file is missing"));
   const std::string foreign = "--peer-trusted-ca-file=" + other_.issue({.name = "c"}).ca;
   EXPECT_TRUE(checked(foreign).starts_with("--peer-cert-file: other nodes will refuse this one"));
   EXPECT_TRUE(checked(foreign).contains("; set --peer-trusted-ca-file to"));

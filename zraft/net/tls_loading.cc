@@ -169,7 +169,11 @@ Result<LoadedFiles> load_all(const TlsFiles& files, const std::string& name, con
                      .filter = std::make_shared<const CertificateFilter>(std::move(*filter))};
   if (rules.connect_cert.empty() && rules.connect_key.empty()) return loaded;
   context = load_files({.cert = rules.connect_cert, .key = rules.connect_key, .ca = files.ca}, name, rules);
-  if (!context) return fail(context.error().code, "tls_connect_cert and tls_connect_key: " + context.error().text);
+  if (!context) {
+    std::string text = context.error().text;
+    if (text.starts_with("tls_cert") || text.starts_with("tls_key")) text.insert(text.find('_'), "_connect");
+    return fail(context.error().code, text);
+  }
   loaded.for_connecting = std::move(*context);
   return loaded;
 }
