@@ -17,8 +17,10 @@ std::string in_lower_case(std::string_view text) {
   return lower;
 }
 
+constexpr std::string_view mapped_ipv4{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};  // the beginning of ::ffff:a.b.c.d
+
 // An IPv4 address equals the IPv6 address to which it is mapped.
-std::string as_ipv6(const std::string& ip) { return ip.size() == 4 ? std::string(10, '\0') + "\xff\xff" + ip : ip; }
+std::string as_ipv6(const std::string& ip) { return ip.size() == 4 ? std::string(mapped_ipv4) + ip : ip; }
 
 // Returns nothing if the host is no IP address.
 std::optional<std::string> bytes_of_ip(std::string host) {
@@ -58,6 +60,8 @@ bool contains_domain(std::string_view constraint, std::string_view domain, bool 
 
 bool contains_ip(std::string_view network, std::string_view ip, bool /*is_excluded*/) {
   if (network.size() != 2 * ip.size()) return false;
+  // A mapped IPv4 address is in no ordinary network of IPv6.
+  if (ip.size() > 4 && ip.starts_with(mapped_ipv4) != network.starts_with(mapped_ipv4)) return false;
   for (std::size_t i = 0; i < ip.size(); ++i) {
     if (((network[i] ^ ip[i]) & network[ip.size() + i]) != 0) return false;
   }
