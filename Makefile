@@ -102,6 +102,7 @@ ifeq ($(SUITE)$(value RUN),)
 	@$(WITH_GO) test/etcd/beside.py
 	@$(WITH_GO) test/etcd/restore.py
 	@$(WITH_GO) test/etcd/move_in.py
+	@$(WITH_GO) test/etcd/runbooks.py --seed 1 --rounds 6
 	@REAL_ETCD=$$(echo build/etcd/programs-*/etcd) python3 test/system/etcd_cluster_test.py
 endif
 	@$(WITH_GO) test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS)) \
