@@ -232,38 +232,38 @@ class Planner:
         is_strict = self.flags[STRICT] is None
         mistakes = [(what, via) for what in ("add a bad URL", "promote a voter", "promote nobody", "update nobody")]
         mistakes += [("update to a taken URL", name) for name in self.members if name != via][:1]
-        mistakes += [("promote too early", name) for name in self.learners() if not self.members[name].has_run] * 4
+        mistakes += [("promote too early", name) for name in self.learners() if not self.members[name].has_run] * 20
         if self.may_add():
             mistakes += [("add a taken URL", via), ("remove nobody", via)]
-            mistakes += [] if self.has_room_for_learner() else [("add a learner too many", via)] * 4
+            mistakes += [] if self.has_room_for_learner() else [("add a learner too many", via)] * 20
         elif is_strict:
-            mistakes += [("add without a quorum", via)] * 4
+            mistakes += [("add without a quorum", via)] * 20
         if is_strict:
-            mistakes += [("remove the quorum", name) for name in self.serving() if not self.may_remove(name)] * 2
+            mistakes += [("remove the quorum", name) for name in self.serving() if not self.may_remove(name)] * 4
         mistake, name = self.draw.choice(mistakes)
         return {"do": "err", "mistake": mistake, "name": name, "via": via}
 
 
 WEIGHTS = {
-    Planner.try_swap: 4,
+    Planner.try_swap: 6,
     Planner.add: 8,
     Planner.promote: 12,
     Planner.update: 3,
     Planner.remove: 4,
-    Planner.wipe: 5,
+    Planner.wipe: 12,
     Planner.stop: 5,
     Planner.start: 8,
     Planner.restart: 3,
     Planner.reconfigure: 2,
-    Planner.save: 4,
-    Planner.restore: 8,
+    Planner.save: 3,
+    Planner.restore: 12,
     Planner.force_new_cluster: 2,
-    Planner.compact: 4,
+    Planner.compact: 3,
     Planner.defragment: 1,
-    Planner.fill: 10,
-    Planner.disarm: 4,
+    Planner.fill: 14,
+    Planner.disarm: 14,
     Planner.make_room: 12,
-    Planner.raise_quota: 5,
+    Planner.raise_quota: 7,
     Planner.err: 5,
 }
 
