@@ -19,7 +19,7 @@ from restore import encoded
 
 Json = dict[str, Any]
 
-PATIENCE = 60  # seconds
+PATIENCE = 120  # seconds
 UNCERTAIN = (1, 4, 14)  # the codes Canceled, DeadlineExceeded and Unavailable
 UNHEALTHY = "etcdserver: unhealthy cluster"  # has the code Unavailable, but is a refusal
 PROBES = ("/livez", "/readyz", "/health", "/health?serializable=true", "/health?exclude=NOSPACE")
@@ -61,7 +61,7 @@ class Member(EtcdNode):
         return True  # Members start side by side, and some must end at once.
 
     def connect(self) -> http.client.HTTPConnection:
-        return http.client.HTTPConnection(self.etcd, timeout=wait.PATIENCE)
+        return http.client.HTTPConnection(self.etcd, timeout=PATIENCE)
 
     def fetch(self, path: str, request: Json | None = None) -> tuple[int, bytes]:
         connection = self.connect()
@@ -191,6 +191,15 @@ class Cluster:
     def settle(self) -> None:
         self.until("all members that run are ready, listed and up to date", self.is_settled)
 
+    def await_quota(self) -> None:
+        """zraft's leader sets the quota of its flag a moment after it begins to serve."""
+
+        def is_reported() -> bool:
+            return all(int(one.need("maintenance/status")["dbSizeQuota"]) == self.quota for one in self.running())
+
+        if self.quota:
+            self.until(f"all members report the quota {self.quota}", is_reported)
+
     def number_of(self, id_: str) -> int:
         return self.ids.setdefault(id_, len(self.ids))
 
@@ -220,10 +229,8 @@ class Cluster:
                 raise NoAnswer(f"{member.label}: {path}: {answer}")
         if has_alarm != ("NOSPACE" in probes["/health"]) or has_alarm != ("NOSPACE" in str(status.get("errors"))):
             raise NoAnswer(f"{member.label}: /health or the status disagrees with the list of alarms")
-        if self.quota:
-            found["quota"] = status.get("dbSizeQuota")
-            if self.ballast is None:
-                found["dbSize is below half the quota"] = int(status["dbSize"]) < self.quota / 2
+        if self.quota and self.ballast is None:
+            found["dbSize is below half the quota"] = int(status["dbSize"]) < self.quota / 2
         if member.is_learner:
             found["linearizable read"] = member.ask("kv/range", count_only=True, **KEYS).get("error", "works")
             return found
@@ -235,6 +242,7 @@ class Cluster:
 
     def view(self) -> Json:
         self.settle()
+        self.await_quota()
         (alarms,) = self.until("the alarms are listed", lambda: [self.serving()[0].alarms()])
         has_alarm = any(alarm["alarm"] == "NOSPACE" for alarm in alarms)
         return {

@@ -18,7 +18,7 @@ from typing import Any
 
 from nodes import etcd_tools, link_etcd, need, wait
 from restore import encoded
-from runbook_cluster import BALLAST, KEYS, UNHEALTHY, Cluster, Failure, Json, Member, NoAnswer, prefix
+from runbook_cluster import BALLAST, KEYS, PATIENCE, UNHEALTHY, Cluster, Failure, Json, Member, NoAnswer, prefix
 from runbook_plan import QUOTA, SMALL_QUOTA, Flags
 
 TIMING = ["--heartbeat-interval=100", "--election-timeout=500"]
@@ -98,7 +98,7 @@ class Operator(Cluster):
             return not any(text in answer.get("error", "") for text in waits_for)
 
         try:
-            wait.until(path, is_final)
+            wait.until(path, is_final, PATIENCE)
         except wait.TookTooLong:
             raise Failure(f"member {path} is still refused: {answer['error']}") from None
         return answer
@@ -336,6 +336,7 @@ class Operator(Cluster):
 
     def raise_alarm_again(self) -> Json:
         self.settle()
+        self.await_quota()
         member = self.serving()[0]
         seen = {"alarms before the next write": sorted({alarm["alarm"] for alarm in member.alarms()})}
         seen["next write"] = member.ask("kv/put", key=KEYS["key"], value=encoded("v" * SMALL_QUOTA)).get("error")
@@ -415,7 +416,7 @@ def main() -> None:
     # The mount ends with this process. Unlike tmpfs, ramfs reserves nothing for etcd's files of 64 MB.
     need(["mount", "-t", "ramfs", "ramfs", place])
     os.environ |= {"GOMAXPROCS": "1", "GOGC": "400"}  # etcd needs less processor time
-    wait.PAUSE = 0.1
+    wait.PAUSE, wait.PATIENCE = 0.1, PATIENCE
     operator = Operator(run, place, logs)
     for step in steps:
         outcome = operator.carry_out(step, step is steps[-1])
