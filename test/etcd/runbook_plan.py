@@ -43,6 +43,7 @@ class Planner:
         self.saved: tuple[str, object] | None = None  # ballast and quota of the snapshot
         self.founders: list[str] = []  # those whose --initial- flags are still true, if no member has left or moved
         self.is_swapped = False
+        self.has_refused_entry = False  # The log has a change that was refused because of another member.
         self.has_quota = self.draw.random() < 0.5
         # etcd checks this limit when it applies an entry, so members that replay the log need the old value.
         self.flags: Flags = {"max-learners": self.draw.choice((None, None, 2))}
@@ -185,12 +186,15 @@ class Planner:
         if self.saved is None:
             return None
         self.ballast, quota = self.saved
+        self.has_refused_entry = False
         names = [*self.members, next(self.names), next(self.names)][: self.draw.choice((1, 3))]
         self.members, self.founders = {name: Member() for name in names}, list(names)
         bump, flags = self.draw.choice((0, 0, 1, 100, 10**9)), self.change_flags(**{QUOTA: quota})
         return {"do": "restore", "names": names, "bump": bump, "flags": flags, "is_full": self.ballast == "alarm"}
 
-    def force_new_cluster(self) -> Step:
+    def force_new_cluster(self) -> Step | None:
+        if self.has_refused_entry:  # etcd replays such a change without the other members, and then accepts it.
+            return None
         name = self.via()
         booting = [other for other in self.running() if other != name and self.draw.random() < 0.8]
         self.members, self.founders = {name: Member()}, []
@@ -241,6 +245,7 @@ class Planner:
         if is_strict:
             mistakes += [("remove the quorum", name) for name in self.serving() if not self.may_remove(name)] * 4
         mistake, name = self.draw.choice(mistakes)
+        self.has_refused_entry |= "taken URL" in mistake or "too many" in mistake
         return {"do": "err", "mistake": mistake, "name": name, "via": via}
 
 
