@@ -73,7 +73,8 @@ void translate_cluster(Translator& to) {
   to.copy("force-new-cluster", "force_new_cluster");
   to.copy("strict-reconfig-check", "strict_reconfig_check");
   to.set("learners_max", std::to_string(std::min(to.given().number("max-learners"), learners_max)));
-  to.set("quota", std::to_string(std::max<std::int64_t>(to.given().number("quota-backend-bytes"), 0)));
+  const std::int64_t quota = to.given().number("quota-backend-bytes");
+  to.set("quota", quota > 0 ? std::to_string(quota) : "off");
   translate_retention(to);
 }
 
@@ -228,6 +229,7 @@ CommandLine translate(const std::vector<std::string>& arguments, const std::vect
     if (variable.starts_with("GODEBUG=") && variable.contains("http2debug=2")) to.set("etcd_log_headers", "true");
   }
   asked.settings.is_from_etcd_flags = true;
+  asked.settings.host.tls_rules.completes_chain = asked.settings.etcd_tls_rules.completes_chain = false;  // as in Go
   if (asked.problems.empty()) asked.problems = problems_of(asked.settings);
   for (std::string& problem : asked.problems) problem = in_terms_of(asked.settings, problem);
   return asked;

@@ -103,7 +103,8 @@ class TlsGoRules : public testing::Test {
 
   const test::Authority place_{"go_rules"};
   const Issued ca_ = issue_odd(order_of_ca("ca"), nullptr);
-  TlsRules rules_{.identity = TlsRules::Identity::address, .versions = TlsRules::Versions::from_1_2};
+  TlsRules rules_{
+      .identity = TlsRules::Identity::address, .versions = TlsRules::Versions::from_1_2, .completes_chain = false};
   std::optional<std::string> host_;
 };
 
@@ -161,6 +162,8 @@ TEST_F(TlsGoRules, ARevokedSerialNumberHitsOnlyWhatIsSent) {
   EXPECT_EQ(verdict(Order()), "accepted");
   EXPECT_TRUE(verdict({.serial = 1}).contains("is revoked"));
   EXPECT_TRUE(verdict({issue_odd({}, &ca_), ca_}, {ca_}).contains("is revoked"));
+  rules_.completes_chain = true;
+  EXPECT_TRUE(verdict(Order()).contains("is revoked")) << "the CA is sent too";
 }
 
 TEST(GoNames, AStarStandsForOneLabel) {

@@ -41,6 +41,7 @@ struct TlsRules {
   std::vector<std::string> allowed_names = {};  // the other side must have one of these common names; empty: any
   std::vector<std::string> allowed_hosts = {};  // it must be valid for one of these hosts; empty: any
   bool trusts_any_server = false;               // for certificates that their owners have issued themselves
+  bool completes_chain = true;                  // also sends the authorities of TlsFiles::ca that lead to `cert`
 };
 
 }  // namespace zraft::net

@@ -86,7 +86,6 @@ void use_algorithms_of_go(SSL_CTX* context) {
                             "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512:ed25519:rsa_pss_rsae_sha256:rsa_pss_rsae_sha384:"
                             "rsa_pss_rsae_sha512:RSA+SHA256:RSA+SHA384:RSA+SHA512");
   SSL_CTX_set_max_cert_list(context, chain_bytes_max);
-  SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
 }
 
 Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file) {

@@ -152,6 +152,7 @@ Result<Owned<SSL_CTX>> new_context(const TlsRules& rules) {
   SSL_CTX_set_default_passwd_cb(raw, [](char*, int, int, void*) { return 0; });
   if (rules.identity == TlsIdentity::node) return context;
   use_algorithms_of_go(raw);
+  if (!rules.completes_chain) SSL_CTX_set_mode(raw, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_cert_verify_callback(raw, verify_as_etcd, nullptr);
   return context;
 }
