@@ -327,6 +327,9 @@ TEST(StoreSettings, AnAlarmRefusesPutsAndLeasesUntilItEnds) {
   EXPECT_EQ(std::get<Alarms>(member.ask(ReadAlarms{})).members, std::vector<std::uint64_t>{7});
   EXPECT_EQ(why(member.apply(put("a", "2"))), Refusal::Why::has_alarm);
   EXPECT_EQ(why(member.apply(GrantLease{.seconds = 5})), Refusal::Why::has_alarm);
+  Txn put_or_erase = erase(all);
+  put_or_erase.otherwise.push_back({put("a", "2")});
+  EXPECT_EQ(why(member.apply(put_or_erase)), Refusal::Why::has_alarm);
   EXPECT_EQ(member.run(erase(all)).revision, 3);
   member.apply(SetAlarm{.member = 7, .is_raised = false});
   EXPECT_EQ(member.run(put("a", "2")).revision, 4);

@@ -40,9 +40,24 @@ struct Entry {
   Evaluator evaluator = Evaluator(store, command.index);
 
   [[nodiscard]] Renewal renewal() const { return static_cast<Renewal>(command.index.value); }
+  // As in etcd, an alarm refuses every request with a put before any other check, whichever branch would run.
+  [[nodiscard]] bool is_capped() const {
+    return !store.quota().alarms().empty() && store.entry().version >= version_of_etcd_rules;
+  }
 };
 
+bool has_put(const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const Operation& one : *branch) {
+      const auto* inner = std::get_if<Txn>(&one.what);
+      if (inner != nullptr ? has_put(*inner) : std::holds_alternative<PutOperation>(one.what)) return true;
+    }
+  }
+  return false;
+}
+
 RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
+  if (entry.is_capped() && has_put(operations)) return refusal_of(Refusal::Why::no_space, entry.store.values());
   auto result = entry.evaluator.run(operations);
   if (!result) return refusal_of(result.error(), entry.store.values());
   return std::move(*result);
@@ -51,6 +66,7 @@ RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
 RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
   VersionedMap& values = entry.store.values();
   LeaseTable& leases = values.leases();
+  if (entry.is_capped()) return refusal_of(Refusal::Why::no_space, values);
   if (leases.size() >= leases_max) return refusal_of(Refusal::Why::too_many_leases, values);
   std::int64_t lease = grant.lease;
   if (lease == 0) {
