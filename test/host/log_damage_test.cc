@@ -93,5 +93,47 @@ TEST_F(LogDamage, AQuarantinedMemberWritesItsEntriesAgain) {
   EXPECT_TRUE(world_.agree({1}));
 }
 
+// The log keeps the entries before a snapshot for members that lag. It does not need them.
+TEST(CoveredLog, ADamagedOrMissingSegmentStopsTheStartOnlyIfNoSnapshotCoversIt) {
+  for (const bool is_gone : {false, true}) {
+    for (const int segment : {1, 2, 5}) {
+      SCOPED_TRACE(std::to_string(is_gone) + " " + std::to_string(segment));
+      SnapshotWorld world(1);
+      HostWorld& host = world.host(1);
+      host.options.snapshots.entries = 0;
+      host.options.log_bytes_retained = 1U << 20;
+      world.start();
+      world.create({1});
+      world.write(15, 10'000);
+      ASSERT_EQ(host.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+      world.write(20, 10'000);
+      world.run(Duration::seconds(1));
+      host.end();
+      const std::string path = "log/wal-000000000000000" + std::to_string(segment);
+      is_gone ? host.disk.unlink(path) : host.disk.flip(path, 4096 + 100, 3);
+      const Result<> started = host.start();
+      ASSERT_EQ(started.has_value(), segment != 5);
+      if (!started) continue;
+      EXPECT_TRUE(world.agree({1}));
+      world.write(10, 10'000);
+      host.end(sim::Ending::power_lost);
+      host.must_start();
+      EXPECT_TRUE(world.agree({1}));
+      EXPECT_TRUE(world.wait([&] { return host.paths("log/wal-0000000000000001").empty(); }));
+    }
+  }
+}
+
+TEST_F(LogDamage, TheLossOfTheNewestEntriesIsAWarning) {
+  begin();
+  world_.run(Duration::seconds(5));
+  host().end();
+  for (const std::string& path : host().paths("log/wal-")) {
+    if (path != oldest()) host().disk.forget_from(path, 4096);
+  }
+  host().must_start();
+  EXPECT_TRUE(shows("the disk lost the newest entries"));
+}
+
 }  // namespace
 }  // namespace zraft::host::test

@@ -71,13 +71,16 @@ struct Recovered {
   // elect another leader for an election timeout. It keeps this promise, whatever its own lease_reads is (thesis
   // 6.4.1).
   bool is_restarted = false;
-  // If the disk has lost its newest writes: entries after a gap that a snapshot covers. The writes that made the
-  // entries in the gap unnecessary are among the lost ones. `entries` is empty then.
+  // If the disk has lost an old segment, or the newest writes, which made the old entries unnecessary: the entries
+  // after a gap that a snapshot covers. `entries` is empty then.
   std::vector<Record> later = {};
   Index lost_up_to = {};  // all entries up to here are lost, but the log on the disk still counts them; 0: none
 
-  // The index that the newest snapshot must reach.
-  [[nodiscard]] Index snapshot_min() const { return later.empty() ? base.last.index : later.front().index() - 1; }
+  // The index that the newest snapshot must reach. Only a member that does not vote may do without lost entries.
+  [[nodiscard]] Index snapshot_min() const {
+    if (!later.empty()) return later.front().index() - 1;
+    return hard_state.is_incomplete || lost_up_to < base.last.index ? base.last.index : lost_up_to;
+  }
 };
 // Returns the entries of `later` that continue from the snapshot. None, if they conflict with it: then they were never
 // committed. Requires: the snapshot reaches snapshot_min().

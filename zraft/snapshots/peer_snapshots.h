@@ -26,6 +26,7 @@
 #include "zraft/snapshots/snapshot_scrubber.h"
 #include "zraft/snapshots/snapshot_sender.h"
 #include "zraft/snapshots/task_queue.h"
+#include "zraft/storage/recovery.h"
 #include "zraft/storage/snapshot_store.h"
 
 namespace zraft::snapshots {
@@ -33,6 +34,8 @@ namespace zraft::snapshots {
 // The directory of the snapshots of a member, named after its log.
 constexpr const char* snapshots_directory = "snapshots";
 [[nodiscard]] std::string snapshot_directory_of(raft::GroupId log);
+// Tells the recovery of a log how far the snapshots in these files reach. The files must outlive the result.
+[[nodiscard]] storage::Covered covered_by(storage::Files& files);
 
 class PeerSnapshots final : public node::Snapshots {
  public:

@@ -149,13 +149,14 @@ Result<> LogReader::apply(raft::GroupId group, const MarkItem& item) {
   return {};
 }
 
-Result<raft::Recovered> LogReader::take_group(raft::GroupId id, const LogIndex::Group& group, bool is_incomplete) {
+Result<raft::Recovered> LogReader::take_group(raft::GroupId id, const LogIndex::Group& group, bool is_incomplete,
+                                              const std::function<raft::Index(raft::GroupId)>& covered) {
   Entries entries = std::move(entries_[id]);
   const raft::Index first = entries.empty() ? next(group.last) : entries.front().index();
   const raft::Index wanted = next(group.base.last.index);
   const bool has_gap = wanted < first;
-  // The mark that made them unnecessary was lost with the newest batches. A snapshot has their effects.
-  if (has_gap && !is_incomplete) {
+  // A snapshot has the effects of the entries in a gap. An incomplete group has lost the mark that says so.
+  if (has_gap && !is_incomplete && !(covered && first <= next(covered(id)))) {
     return fail(Code::corrupt, name_of(id) + ": entries " + std::to_string(wanted.value) + " to " +
                                    std::to_string(first.value - 1) + " are gone: older segments are missing");
   }
@@ -176,10 +177,11 @@ Result<raft::Recovered> LogReader::take_group(raft::GroupId id, const LogIndex::
   return recovered;
 }
 
-Result<std::map<raft::GroupId, raft::Recovered>> LogReader::take_groups(bool has_lost_batches) {
+Result<std::map<raft::GroupId, raft::Recovered>> LogReader::take_groups(
+    bool has_lost_batches, const std::function<raft::Index(raft::GroupId)>& covered) {
   std::map<raft::GroupId, raft::Recovered> groups;
   for (const auto& [id, group] : log_index_.groups()) {
-    auto recovered = take_group(id, group, has_lost_batches || group.state.is_incomplete);
+    auto recovered = take_group(id, group, has_lost_batches || group.state.is_incomplete, covered);
     if (!recovered) return fail(recovered);
     groups.emplace(id, std::move(*recovered));
   }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -33,8 +34,9 @@ class LogReader {
   [[nodiscard]] std::optional<BatchHeader> header_at(const LoadedSegment& segment, std::uint64_t offset) const;
 
   // Call after the last read(). Returns the state and entries of each group. `has_lost_batches`: durable batches at the
-  // end are missing, so all groups are incomplete. Errors: corrupt.
-  Result<std::map<raft::GroupId, raft::Recovered>> take_groups(bool has_lost_batches);
+  // end are missing, so all groups are incomplete. `covered`: see recovery.h. Errors: corrupt.
+  Result<std::map<raft::GroupId, raft::Recovered>> take_groups(
+      bool has_lost_batches, const std::function<raft::Index(raft::GroupId)>& covered = nullptr);
 
   [[nodiscard]] const LogIndex& log_index() const { return log_index_; }
   [[nodiscard]] std::uint64_t sequence() const { return sequence_; }  // of the last batch
@@ -55,7 +57,8 @@ class LogReader {
   Result<> apply(raft::GroupId group, const GroupEndItem& item);
   Result<> apply(raft::GroupId group, const CarryItem& item);
   Result<> apply(raft::GroupId group, const MarkItem& item);
-  Result<raft::Recovered> take_group(raft::GroupId id, const LogIndex::Group& group, bool is_incomplete);
+  Result<raft::Recovered> take_group(raft::GroupId id, const LogIndex::Group& group, bool is_incomplete,
+                                     const std::function<raft::Index(raft::GroupId)>& covered);
 
   const std::uint64_t directory_;
   LogIndex log_index_;

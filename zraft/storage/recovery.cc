@@ -32,13 +32,14 @@ class Recovery {
  public:
   // Reads the segments from `first` on as a complete log. `skips_unread`: an earlier one failed with an I/O error.
   Recovery(Files& files, std::string directory, const Identity& identity, bool only_looks, std::uint64_t first,
-           bool skips_unread = false)
+           bool skips_unread = false, Covered covered = nullptr)
       : files_(files),
         directory_(std::move(directory)),
         identity_(identity),
         only_looks_(only_looks),
         first_(first),
         skips_unread_(skips_unread),
+        covered_(std::move(covered)),
         reader_(identity.id) {}
 
   Result<RecoveredLog> run();
@@ -70,7 +71,9 @@ class Recovery {
   const bool only_looks_;
   const std::uint64_t first_;
   const bool skips_unread_;
-  std::uint64_t oldest_ = 0;  // the oldest segment file, read or not
+  const Covered covered_;
+  std::uint64_t oldest_ = 0;                // the oldest segment file, read or not, from which on none is missing
+  std::vector<std::uint64_t> before_a_gap_;  // the older ones
   std::optional<std::uint64_t> damaged_;
   LogReader reader_;
   std::vector<std::uint64_t> numbers_;
@@ -108,13 +111,17 @@ Result<Names> Recovery::list() {
   if (names.segments.empty()) {
     return fail(Code::corrupt, directory_ + " has an identity, but no segment of the log" + what_to_do);
   }
+  oldest_ = names.segments.front();
   for (std::size_t i = 1; i < names.segments.size(); ++i) {
-    if (names.segments[i] != names.segments[i - 1] + 1) {
+    if (names.segments[i] == names.segments[i - 1] + 1) continue;
+    if (names.segments[i] > first_) {
+      damaged_ = names.segments[i] - 1;
       const std::string missing = segment_name(names.segments[i - 1] + 1);
       return fail(Code::corrupt, join(directory_, missing) + " is missing" + what_to_do);
     }
+    oldest_ = names.segments[i];
+    before_a_gap_.assign(names.segments.begin(), names.segments.begin() + static_cast<std::ptrdiff_t>(i));
   }
-  oldest_ = names.segments.front();
   std::erase_if(names.segments, [this](std::uint64_t number) { return number < first_; });
   if (names.segments.empty()) return fail(Code::corrupt, directory_ + " has no segment after the damaged one");
   return names;
@@ -237,10 +244,14 @@ Result<> Recovery::cut() {
   return {};
 }
 
-// Keeps the first unused segment as the next one, and removes the others.
+// Keeps the first unused segment as the next one, and removes the others, and those before a missing one.
 Result<> Recovery::drop_unused(RecoveredLog& log) {
   for (std::size_t which = segments_.size(); which-- > last_ + 2;) {
     if (auto removed = files_.remove(path(which)); !removed) return removed;
+    if (auto synced = files_.sync_directory(directory_); !synced) return synced;
+  }
+  for (const std::uint64_t number : before_a_gap_) {
+    if (auto removed = files_.remove(join(directory_, segment_name(number))); !removed) return removed;
     if (auto synced = files_.sync_directory(directory_); !synced) return synced;
   }
   if (last_ + 1 < segments_.size()) log.ready = std::move(segments_[last_ + 1]);
@@ -253,10 +264,12 @@ Result<> Recovery::read_all() {
 }
 
 Result<std::map<raft::GroupId, raft::Recovered>> Recovery::take_groups(bool has_lost_batches) {
-  auto groups = reader_.take_groups(has_lost_batches);
+  auto groups = reader_.take_groups(has_lost_batches, covered_);
   if (!groups) return fail(groups.error().code, directory_ + ": " + groups.error().text + what_to_do);
   // A member that lost entries can start with a gap. But an I/O error may pass, so it is no reason to give up more.
-  const auto has_gap = [](const auto& one) { return !one.second.later.empty() || one.second.lost_up_to.value != 0; };
+  const auto has_gap = [](const auto& one) {
+    return one.second.hard_state.is_incomplete && (!one.second.later.empty() || one.second.lost_up_to.value != 0);
+  };
   if (skips_unread_ && std::ranges::any_of(*groups, has_gap)) {
     return fail(Code::io, directory_ + ": a group needs a segment that cannot be read");
   }
@@ -328,6 +341,7 @@ Result<RecoveredLog> Recovery::run() {
   RecoveredLog log;
   if (auto ok = drop_unused(log); !ok) return fail(ok);
   log.has_lost_batches = *lost;
+  log.has_skipped_segments = first_ != 0;
   log.log_index = reader_.log_index();
   log.groups = std::move(*groups);
   log.first_segment = oldest_;
@@ -349,12 +363,12 @@ Result<RecoveredLog> Recovery::run() {
 // entry.
 template <class Log>
 Result<Log> read_log(Files& files, const std::string& directory, const Identity& identity, bool only_looks,
-                     Result<Log> (Recovery::*read)()) {
+                     const Covered& covered, Result<Log> (Recovery::*read)()) {
   std::uint64_t first = 0;
   bool skips_unread = false;
   std::optional<Error> refusal;  // the error of the first attempt, with all segments
   while (true) {
-    Recovery recovery(files, directory, identity, only_looks, first, skips_unread);
+    Recovery recovery(files, directory, identity, only_looks, first, skips_unread, covered);
     Result<Log> log = (recovery.*read)();
     if (log && refusal) {
       log->story.insert(log->story.begin(), "no group needs the segments before " + segment_name(first) +
@@ -371,12 +385,14 @@ Result<Log> read_log(Files& files, const std::string& directory, const Identity&
 
 }  // namespace
 
-Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity) {
-  return read_log(files, directory, identity, false, &Recovery::run);
+Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity,
+                             const Covered& covered) {
+  return read_log(files, directory, identity, false, covered, &Recovery::run);
 }
 
-Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity) {
-  return read_log(files, directory, identity, true, &Recovery::look);
+Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity,
+                             const Covered& covered) {
+  return read_log(files, directory, identity, true, covered, &Recovery::look);
 }
 
 Result<InspectedLog> inspect_up_to_damage(Files& files, const std::string& directory, const Identity& identity) {

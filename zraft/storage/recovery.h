@@ -7,10 +7,12 @@
 // - Otherwise the batch was never acknowledged, and the log is cut there. The cut part is made unreadable before
 //   anything new is written, so that no later start can mistake it for valid data.
 //
-// Damage in segments that no group needs is harmless: the segments after them are read as a complete log.
+// Damage in segments that no group needs is harmless: the segments after them are read as a complete log. A group does
+// not need the entries that its snapshot covers, although it keeps the newest of them for members that lag.
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -23,6 +25,9 @@
 #include "zraft/storage/segment.h"
 
 namespace zraft::storage {
+
+// Returns the last index that the newest snapshot of this group covers; 0: there is none. Blocks. Null: the same as 0.
+using Covered = std::function<raft::Index(raft::GroupId)>;
 
 // The end of the log.
 struct Tail {
@@ -45,12 +50,14 @@ struct RecoveredLog {
   std::vector<std::string> story;  // messages about what was found and done; empty if nothing was unusual
   // Durable batches at the end are missing. Sets HardState::is_incomplete of every group.
   bool has_lost_batches = false;
+  bool has_skipped_segments = false;  // because one of them is damaged or missing
 };
 
 // Blocks. Requires: the directory is locked, and `identity` is its identity. Errors: corrupt, unsupported, io,
 // wrong_owner. The text contains the file, the offset, the sequence number and what to do. After an error nothing was
 // changed.
-Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity);
+Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity,
+                             const Covered& covered = nullptr);
 
 // Returns what recover() would find, without changing the directory. Blocks. Requires: nobody writes to the directory.
 // Errors: as for recover().
@@ -66,7 +73,8 @@ struct InspectedLog {
   std::vector<std::string> story;
   std::optional<Error> damage;  // only from inspect_up_to_damage(): the error with which recover() would refuse the log
 };
-Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity);
+Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity,
+                             const Covered& covered = nullptr);
 // Like inspect(), but for a damaged log returns the part before the damage, and the damage itself. Errors: those that
 // prevent reading any batch.
 Result<InspectedLog> inspect_up_to_damage(Files& files, const std::string& directory, const Identity& identity);

@@ -129,7 +129,7 @@ Result<Wal::Contents> Wal::read(Files& files, Options options) {
   fit_to_disk(files, options);
   auto identity = identify(files, options);
   if (!identity) return fail(identity);
-  auto log = recover(files, options.directory, *identity);
+  auto log = recover(files, options.directory, *identity, options.covered);
   if (!log) return fail(log);
   Contents contents;
   auto mark = std::make_unique<SyncedMark>(files, options.directory, identity->id);
@@ -179,7 +179,8 @@ Wal::Opened Wal::begin(node::Loop& loop, node::Worker& worker, Files& files, Con
   }
   return {.wal = std::unique_ptr<Wal>(new Wal(std::move(writer), std::move(scrubber))),
           .groups = std::move(log.groups),
-          .story = std::move(log.story)};
+          .story = std::move(log.story),
+          .has_damage = log.has_lost_batches || log.has_skipped_segments};
 }
 
 Result<Wal::Opened> Wal::open(node::Loop& loop, node::Worker& worker, Files& files, Options options) {

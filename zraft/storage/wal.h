@@ -66,6 +66,8 @@ class Wal {
     // durable writes to the disk alone. Requests share writes. Each may be null, or must outlive the Wal.
     node::Histogram* append_times = nullptr;
     node::Histogram* sync_times = nullptr;
+    // How far the snapshot of a group reaches, for read(): see recovery.h. May be null.
+    std::function<raft::Index(raft::GroupId)> covered;
     // Receives log messages about problems that are not fatal.
     std::function<void(const std::string&)> tell = [](const std::string&) {};
   };
@@ -74,6 +76,7 @@ class Wal {
     std::unique_ptr<Wal> wal;
     std::map<raft::GroupId, raft::Recovered> groups;
     std::vector<std::string> story;  // log messages about the start-up
+    bool has_damage = false;         // the story tells of data that the disk has lost or changed
   };
 
   using Done = std::move_only_function<void(Result<>)>;
