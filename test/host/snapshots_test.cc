@@ -144,6 +144,25 @@ TEST(HostSnapshots, P69_MostMembersCanLoseTheirSnapshots) {
   EXPECT_TRUE(world.agree({1, 2, 3}));
 }
 
+TEST(HostSnapshots, ASnapshotOfTheLeaderWithAMissingOrShortFileIsReplaced) {
+  for (const bool is_gone : {false, true}) {
+    SnapshotWorld world(3);
+    world.start();
+    world.create({1, 2, 3});
+    world.host(3).end();
+    world.write(50, 1'000);
+    world.run(Duration::seconds(1));
+    const std::uint64_t leader = world.leader();
+    HostWorld& host = world.host(leader);
+    for (const std::string& path : host.paths(world.directory(leader) + "/")) {
+      if (path.ends_with("/shelf")) is_gone ? host.disk.unlink(path) : host.overwrite(path, "short");
+    }
+    world.host(3).must_start();
+    EXPECT_TRUE(world.agree({1, 2, 3}, Duration::seconds(10))) << is_gone;
+    EXPECT_TRUE(world.has_said(leader, "will be rewritten"));
+  }
+}
+
 // Otherwise the member would fetch the damaged snapshot repeatedly, until the leader's next regular scrub.
 TEST(HostSnapshots, ADamagedSnapshotOfTheLeaderIsReplacedWhenAMemberFetchesIt) {
   SnapshotWorld world(3);

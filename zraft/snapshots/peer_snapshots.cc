@@ -15,6 +15,13 @@ std::string snapshot_directory_of(raft::GroupId log) {
   return storage::join(snapshots_directory, storage::hex(log.value));
 }
 
+storage::Covered covered_by(storage::Files& files) {
+  return [&files](raft::GroupId log) {
+    const auto found = storage::look_for_snapshots(files, snapshot_directory_of(log));
+    return found && !found->complete.empty() ? found->complete.back().meta.last.index : raft::Index{};
+  };
+}
+
 PeerSnapshots::PeerSnapshots(Seams seams, Settings settings, Peer peer, Found found, Random random, LogSink tell)
     : seams_(seams),
       settings_(std::move(settings)),
@@ -159,7 +166,11 @@ void PeerSnapshots::open_newest(std::optional<raft::Position> partial, SnapshotS
         return std::make_shared<SharedSnapshot>(SharedSnapshot{
             .manifest = storage::encode(manifest), .parsed = manifest, .files = std::move(*opened), .pin = pin});
       },
-      [found = std::move(found)](Opened opened) mutable { found(std::move(opened)); });
+      [this, position = wanted->meta.last, found = std::move(found)](Opened opened) mutable {
+        if (opened || opened.error().code != Code::corrupt) return found(std::move(opened));
+        on_damaged(position, opened.error());
+        found(fail(Code::not_found, "the snapshot of this member is damaged, and is written again; try again later"));
+      });
 }
 
 std::optional<SnapshotFetcher::Progress> PeerSnapshots::fetching() const {
