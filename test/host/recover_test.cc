@@ -184,21 +184,66 @@ TEST(Recover, MakesOneMemberTheWholeGroupAndTheOthersStayOut) {
   world.start(2);
   EXPECT_EQ(world.write("d", {2}), "a,b,c,d,");
   EXPECT_EQ(world.status(2).group_id, new_id);
-  EXPECT_EQ(world.status(2).membership, RecoverWorld::members({2}));
+  EXPECT_EQ(world.status(2).membership, RecoverWorld::recovered({2}));
 
   // The lost hosts return with their old data and form a majority, but only of the old group. The new group is a
-  // different one.
+  // different one. They stop as soon as they reach it.
+  world.end(2);
   for (const std::size_t n : {1, 3}) world.start(n);
   EXPECT_EQ(world.write("old", {1, 3}), "a,b,c,old,");
+  world.run(Duration::seconds(5));
+  world.start(2);
   EXPECT_EQ(world.write("e", {2}), "a,b,c,d,e,");
+  world.run(Duration::seconds(3));
+  for (const std::size_t n : {1, 3}) EXPECT_EQ(world.status(n).role, "removed");
   for (const std::size_t n : {1, 3}) world.end(n);
 
   world.join(2, 4, RecoverWorld::member(4).id);
   EXPECT_EQ(world.write("f", {2, 4}), "a,b,c,d,e,f,");
-  EXPECT_EQ(world.status(4).membership, RecoverWorld::members({2, 4}));
+  EXPECT_EQ(world.status(4).membership, RecoverWorld::recovered({2, 4}));
   world.end(2, Ending::power_lost);
   world.start(2);
   EXPECT_EQ(world.write("g", {2, 4}), "a,b,c,d,e,f,g,");
+}
+
+TEST(Recover, AnyLaterMemberStopsThoseThatWereLeftOutForGood) {
+  RecoverWorld world(3);
+  world.create({1, 2, 3});
+  world.write("a");
+  world.run(Duration::seconds(1));
+  for (const std::size_t n : {1, 2, 3}) world.end(n);
+  ASSERT_TRUE(Offline(world, {1}).recover());
+  world.disk(2).wipe();
+  for (const std::size_t n : {1, 2}) world.start(n);
+  world.write("b", {1});
+  world.join(1, 2, {22});
+  world.end(1);
+  world.start(3);
+  world.run(Duration::seconds(3));
+  world.end(2);
+  world.end(3, Ending::power_lost);
+  world.start(3);
+  EXPECT_EQ(world.status(3).role, "removed");
+  world.end(3);
+  EXPECT_TRUE(Offline(world, {3}).recover(RecoverWorld::member(3).peer)) << "its data is kept";
+}
+
+// Host 4 is no longer a member, but has the data of one.
+TEST(Recover, ACopyThatWasRecoveredElsewhereStopsNobody) {
+  RecoverWorld world(4);
+  world.create({1, 2, 3, 4});
+  world.write("a");
+  world.run(Duration::seconds(1));
+  world.end(4);
+  world.write("b", {1, 2, 3});
+  for (const std::size_t n : {1, 2, 3}) {
+    world.told(n, net::ChangeMembers{"kv", world.status(n).membership_index, RecoverWorld::members({1, 2, 3})});
+  }
+  world.run(Duration::seconds(1));
+  ASSERT_TRUE(Offline(world, {4}).recover());
+  world.start(4);
+  world.run(Duration::seconds(5));
+  EXPECT_EQ(world.write("c", {1, 2, 3}), "a,b,c,");
 }
 
 TEST(Recover, CanContinueFromALearner) {

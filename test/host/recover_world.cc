@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include "zraft/raft/lineage.h"
 
 namespace zraft::host::test {
 namespace {
@@ -56,6 +57,12 @@ raft::Membership RecoverWorld::members(const std::vector<std::size_t>& numbers) 
   std::vector<raft::Member> out;
   for (const std::size_t n : numbers) out.push_back(member(n));
   return raft::membership_of(std::move(out));
+}
+
+raft::Membership RecoverWorld::recovered(const std::vector<std::size_t>& numbers) {
+  raft::Membership membership = members(numbers);
+  membership.removed = {raft::mark_of(group_id)};
+  return membership;
 }
 
 net::StartPeer RecoverWorld::start_peer(std::size_t n, const raft::Membership& membership) {

@@ -12,6 +12,7 @@
 #include "zraft/base/random.h"
 #include "zraft/directories/log_check.h"
 #include "zraft/directories/places.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/recovery.h"
@@ -100,7 +101,8 @@ Result<> look_at(std::size_t number, const StoppedHost& host, const std::string&
   survey.catalogues.push_back(*catalogue);
   const auto identity = identity_of_log(host.files, host.log_files);
   if (!identity) return fail(identity);
-  auto log = storage::inspect(host.log_files, storage::log_directory, *identity);
+  auto log = storage::inspect(host.log_files, storage::log_directory, *identity,
+                              snapshots::covered_by(host.snapshot_files));
   if (!log) return fail(log);
   for (const std::string& line : log->story) survey.story.push_back(host.name + ": " + line);
   for (const CatalogueEntry& entry : *catalogue) {
@@ -211,6 +213,10 @@ class Recovering {
     Bytes alone;
     raft::Membership membership = raft::membership_of({{chosen_.entry.self, chosen_.entry.peer}});
     raft::keep_notes(chosen_.membership, membership);
+    membership.removed = chosen_.membership.removed;
+    std::erase(membership.removed, chosen_.entry.self);
+    if (membership.removed.size() == raft::removed_max) membership.removed.erase(membership.removed.begin());
+    membership.removed.push_back(raft::mark_of(chosen_.entry.group_id));
     raft::encode(membership, alone);
     made_.last = {state.term, next(chosen_.last().index)};
     entries.push_back(raft::Record::make(made_.id, made_.last, raft::EntryType::membership, time, alone));

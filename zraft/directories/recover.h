@@ -3,7 +3,7 @@
 // Recovers a group that has lost its majority from one of the remaining copies, in the data directories of stopped
 // hosts. survey() only reads. recover() gives the chosen member a new log: the same entries under a new group id,
 // followed by a membership with this member alone. Because of the new id, the lost members cannot rejoin if they come
-// back.
+// back. They stop when they reach a member of the new group (raft/lineage.h).
 //
 //   snapshot copied for the new log, durable --> new log: all entries after its base, durable
 //     --> catalogue names it, durable --> the other copies are marked as removed

@@ -220,7 +220,9 @@ std::string Group::difference() const {
   return "this member and its leader have different data: their digests at index " +
          std::to_string(found->here.index.value) + " are " + storage::hex(found->here.digest) + " here and " +
          storage::hex(found->leaders) + " at the leader. If only this member reports it, run: zraft replace " +
-         entry_.group + " " + entry_.peer + " " + entry_.peer + ". If all members but one report it, replace that one";
+         entry_.group + " " + entry_.peer + " " + entry_.peer +
+         " (with etcd's flags: stop it, move its data away, and start it). If all members but one report it, replace "
+         "that one";
 }
 
 void Group::on_members_may_differ() {

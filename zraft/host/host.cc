@@ -280,8 +280,16 @@ void Host::route(net::PeerFrame frame, std::uint64_t link, const Shard::Sender& 
   });
 }
 
-void Host::turn_away(std::uint64_t link, const net::TurnedAway& told) {
-  if (const auto found = inbound_.find(link); found != inbound_.end()) found->second->turn_away(told);
+// First asks the shards, from `number` on, whether one of their groups continues that of the sender.
+void Host::turn_away(std::uint64_t link, net::TurnedAway told, std::size_t number) {
+  if (number == shards_.size()) {
+    if (const auto found = inbound_.find(link); found != inbound_.end()) found->second->turn_away(told);
+    return;
+  }
+  at(number, [this, link, number, told = std::move(told), life = lifetime_.watch()](Shard& shard) mutable {
+    if (auto notice = shard.notice_for(told.group)) told.why = std::move(*notice);
+    at_home(number, life, [this, link, number, told = std::move(told)] { turn_away(link, told, number + 1); });
+  });
 }
 
 const Piece& Host::encoded(std::size_t shard, const std::shared_ptr<const std::vector<node::Change>>& changes) {
@@ -435,10 +443,12 @@ std::string Host::etcd_address_of(const net::PeerStatus& member) const {
 
 void Host::add_ports(net::Reply& reply) const {
   auto* status = std::get_if<net::Status>(&reply.body);
-  if (status == nullptr || !ports_) return;
+  if (status == nullptr) return;
   for (net::PeerStatus& peer : status->peers) {
-    peer.etcd_address = etcd_address_of(peer);
-    if (peer.problem.empty() && peer.role != "removed") peer.problem = ports_->problem;
+    if (ports_) peer.etcd_address = etcd_address_of(peer);
+    if (!peer.problem.empty() || peer.role == "removed") continue;
+    if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
+    if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
   }
 }
 

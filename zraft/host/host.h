@@ -75,6 +75,8 @@ class Host {
   // What this host tells of a group while it has no member of it, but is about to form or join it. Nothing: it is not.
   // Requests for its member get the answer `loading`, so that clients try again.
   void set_forming(std::optional<net::PeerStatus> forming) { forming_ = std::move(forming); }
+  // A problem that only the owner of this host knows, for the status of the members of this group. Empty: none.
+  void set_problem(const std::string& group, std::string problem) { problems_[group] = std::move(problem); }
   // Those who take this host for a member of their cluster.
   struct Callers {
     std::vector<std::string> hosts = {};  // the addresses of those that are connected
@@ -145,7 +147,7 @@ class Host {
   [[nodiscard]] Result<std::unique_ptr<node::Listener>> listen(const std::string& address);
   [[nodiscard]] net::Hello hello() const;
   [[nodiscard]] net::Reply still_loading() const;
-  void turn_away(std::uint64_t link, const net::TurnedAway& told);
+  void turn_away(std::uint64_t link, net::TurnedAway told, std::size_t shard = 0);
   [[nodiscard]] const Piece& encoded(std::size_t shard,
                                      const std::shared_ptr<const std::vector<node::Change>>& changes);
   void on_call_of_etcd(const std::string& remote);
@@ -188,6 +190,7 @@ class Host {
   std::set<std::uint64_t> client_links_;  // links of clients
   std::optional<Ports> ports_;
   std::optional<net::PeerStatus> forming_;
+  std::map<std::string, std::string> problems_;  // by group
   struct CallOfEtcd {
     std::string from;
     Instant at;

@@ -83,6 +83,7 @@ storage::Wal::Options Shard::log_options() {
   options.on_failed = [this](const Error& why) { on_failed(why); };
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);
   options.sync_times = &measurements_.of(monitoring::Measurements::Span::log_sync);
+  options.covered = snapshots::covered_by(seams_.snapshot_files);
   options.tell = [this](const std::string& line) { say(LogLevel::warning, line); };
   return options;
 }
@@ -105,20 +106,14 @@ Result<> Shard::begin(Result<storage::Wal::Contents> contents) {
   storage::Wal::Opened log =
       storage::Wal::begin(seams_.loop, seams_.log_worker, seams_.log_files, std::move(*contents));
   wal_ = std::move(log.wal);
-  for (const std::string& line : log.story) say(LogLevel::info, "log: " + line);
+  for (const std::string& line : log.story) say(log.has_damage ? LogLevel::warning : LogLevel::info, "log: " + line);
 
   const auto on_link = [this](const net::LinkEvent& event) {
     say(event.is_up ? LogLevel::info : LogLevel::warning,
         event.is_up ? "connected to " + event.address
                     : "not connected to " + event.address + ", retrying: " + event.why.text);
   };
-  const auto on_turned_away = [this](const net::TurnedAwayEvent& event) {
-    const auto found = peers_.find({event.group, event.from});
-    if (found == peers_.end()) return;
-    const directories::CatalogueEntry& entry = found->second->entry();
-    say(LogLevel::warning,
-        "group " + entry.group + ": " + event.address + " rejects messages of " + entry.peer + ": " + event.why);
-  };
+  const auto on_turned_away = [this](const net::TurnedAwayEvent& event) { take_rejection(event); };
   mesh_ = std::make_unique<net::PeerMesh>(seams_.loop, seams_.network,
                                           net::MeshSettings{.name = options_.name,
                                                             .address = hello_.address,

@@ -41,6 +41,7 @@
 
 namespace zraft::net {
 class PeerMesh;
+struct TurnedAwayEvent;
 }
 
 namespace zraft::host {
@@ -134,6 +135,8 @@ class Shard {
   // The members that run here. Removed members are only in the catalogue.
   [[nodiscard]] const std::map<directories::PeerKey, std::unique_ptr<Group>>& peers() const { return peers_; }
   [[nodiscard]] bool runs(directories::PeerKey key) const { return find(key) != nullptr; }
+  // Returns what to tell a member of `former`, if a member here belongs to a group that continues it (raft/lineage.h).
+  [[nodiscard]] std::optional<std::string> notice_for(raft::GroupId former) const;
   // Of the state machine of this group. Empty: no member of it runs here.
   [[nodiscard]] std::optional<KeyFinder> keys_of(const std::string& group);
   [[nodiscard]] std::optional<monitoring::MemberLoad> load_of(const std::string& group);  // the same
@@ -179,6 +182,7 @@ class Shard {
   [[nodiscard]] Group* find(directories::PeerKey key) const;
   static void hand_over(Group& peer, raft::Message message, const Sender& sender);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
+  void take_rejection(const net::TurnedAwayEvent& event);
 
   // --- shard_requests.cc ---
   void on(net::Propose&& body, Instant deadline, Answer answer);

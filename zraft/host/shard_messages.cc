@@ -8,6 +8,7 @@
 #include "zraft/host/creations.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/peer_mesh.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::host {
 namespace {
@@ -138,6 +139,30 @@ void Shard::turn_away(const net::PeerFrame& frame, std::uint64_t link, std::stri
     return;
   }
   turn_away_(link, {.group = frame.group, .from = frame.message.from, .to = frame.message.to, .why = std::move(why)});
+}
+
+std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
+  for (const auto& [key, peer] : by_key_) {
+    if (!raft::continues(peer->node().core().membership(), former)) continue;
+    return std::string(net::group_was_continued) + ", and now runs at " + peer->entry().peer;
+  }
+  return std::nullopt;
+}
+
+// Only a member can stop another one: the notice counts if this host has dialled the address of that member for it.
+void Shard::take_rejection(const net::TurnedAwayEvent& event) {
+  Group* const group = find({event.group, event.from});
+  if (group == nullptr) return;
+  const directories::CatalogueEntry& entry = group->entry();
+  const raft::Member* const other = group->node().core().membership().find(event.to);
+  const bool is_of_member = other != nullptr && other->peer.ends_with("@" + event.address);
+  if (!is_of_member || !event.why.starts_with(net::group_was_continued)) {
+    return say(LogLevel::warning,
+               "group " + entry.group + ": " + event.address + " rejects messages of " + entry.peer + ": " + event.why);
+  }
+  say(LogLevel::error, "group " + entry.group + ": " + entry.peer + " stops for good, so that no second group takes " +
+                           "writes: " + event.why + ", after a recovery or a forced new cluster");
+  retire({event.group, event.from});
 }
 
 }  // namespace zraft::host

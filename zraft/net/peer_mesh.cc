@@ -142,7 +142,8 @@ bool PeerMesh::HostLink::leave_wrong_node() {
   const std::string& wanted = users_.rbegin()->first;
   pause({Code::wrong_owner, status_.address + " leads to the node " + their_name_ +
                                 (wanted.empty() ? "" : ", and not to " + wanted) +
-                                "; if DNS does not follow soon, correct the address with `zraft replace`"});
+                                "; if DNS does not follow soon, correct the address with `zraft replace` or "
+                                "`etcdctl member update`"});
   is_misled_ = true;
   return true;
 }
@@ -214,9 +215,10 @@ void PeerMesh::HostLink::on_frame(node::FrameKind kind, const SharedBytes& body)
 Result<> PeerMesh::HostLink::take_turned_away(const SharedBytes& body) {
   auto told = decode_turned_away(*body);
   if (!told) return fail(told.error().code, status_.address + " sent an invalid " + told.error().text);
-  if (turned_away_.size() >= turned_away_max) return {};
-  const bool is_second = ++turned_away_[{told->group, told->from, told->to}] == 2;
-  if (!is_second || !mesh_.on_turned_away_ || mesh_.find({told->group, told->from}) == nullptr) return {};
+  const bool is_due = told->why.starts_with(group_was_continued) ||
+                      (turned_away_.size() < turned_away_max &&
+                       ++turned_away_[{told->group, told->from, told->to}] == 2);
+  if (!is_due || !mesh_.on_turned_away_ || mesh_.find({told->group, told->from}) == nullptr) return {};
   mesh_.on_turned_away_({.address = status_.address,
                          .group = told->group,
                          .from = told->from,

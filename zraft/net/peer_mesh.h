@@ -10,7 +10,7 @@
 // Each host sends a beat over its links at regular intervals, independent of the number of groups.
 //
 // A host can answer that a message was for a member that does not run there. This is reported only the second time,
-// because it is normal while a group is being created.
+// because it is normal while a group is being created. The answer that a group was continued is reported at once.
 //
 // Invariants: a link exists exactly as long as the membership of some transport contains its address. Messages are
 // queued only while a link is open or connecting; Raft repeats the important ones. The queues have limits in
@@ -23,6 +23,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -57,7 +58,10 @@ struct LinkEvent {
   Error why;  // if !is_up
 };
 
-// For the log: a host does not run the member to which a message was sent.
+// The start of TurnedAway::why, if the group was recovered without the sender (raft/lineage.h).
+constexpr std::string_view group_was_continued = "the group was continued without this member";
+
+// A host does not run the member to which a message was sent.
 struct TurnedAwayEvent {
   std::string address;  // of the other host
   raft::GroupId group;
