@@ -26,6 +26,11 @@ using ProtoMessage = google::protobuf::Message;
 constexpr std::size_t message_depth_max = 100;  // the same nesting limit as for gRPC
 constexpr std::size_t json_error_max = 200;     // limit for an error text, which may quote the request
 
+// Names and passwords are `bytes` here, but text in etcd's JSON (rpc.proto).
+bool is_text(const ProtoField& field) {
+  return field.containing_type()->name().starts_with("Auth") && field.name() != "key" && field.name() != "range_end";
+}
+
 std::string_view take_digits(std::string_view& text) {
   const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
   text.remove_prefix(digits.size());
@@ -132,7 +137,7 @@ bool RequestReader::refuse_value() {
   const ProtoField& field = *open_.back().field;
   std::string wanted = field.type_name();
   if (field.type() == ProtoField::TYPE_MESSAGE) wanted = "object";
-  if (field.type() == ProtoField::TYPE_BYTES) wanted = "string in base64";
+  if (field.type() == ProtoField::TYPE_BYTES) wanted = is_text(field) ? "string" : "string in base64";
   return refuse("invalid value for " + field.name() + "; expected: " + wanted +
                 (field.is_repeated() ? ", in a list" : ""));
 }
@@ -174,7 +179,8 @@ bool RequestReader::set(Kind kind, std::string text) {
              put(std::optional(std::move(text)), &Reflection::SetString, &Reflection::AddString);
     case ProtoField::TYPE_BYTES:
       return kind == Kind::string &&
-             put(decode_base64(std::move(text)), &Reflection::SetString, &Reflection::AddString);
+             put(is_text(*field) ? std::optional(std::move(text)) : decode_base64(std::move(text)),
+                 &Reflection::SetString, &Reflection::AddString);
     case ProtoField::TYPE_ENUM:
       if (kind != Kind::string)
         return put(whole_number<int>(text), &Reflection::SetEnumValue, &Reflection::AddEnumValue);
