@@ -13,8 +13,10 @@
 
 #include <filesystem>
 #include <fstream>
+#include <ranges>
 
 #include "test/etcd/files/samples.h"
+#include "zraft/etcd/files/old_files.h"
 #include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/files/snapshot_file.h"
 #include "zraft/kv/revisions.h"
@@ -23,6 +25,7 @@
 namespace zraft::etcd {
 namespace {
 
+using Answers = std::map<std::string, std::string>;
 using Change = etcdfiles::MemberChange;
 using test::member_json;
 using test::sample_member;
@@ -57,6 +60,28 @@ class EtcdDirectory : public testing::Test {
     change.set_json(json);
     wal_.entry(1, ++index_, change.SerializeAsString(), etcdfiles::Entry::MEMBER_CHANGE);
   }
+
+  // alice may write the key "a".
+  void turn_on_users() {
+    const kv::Accounts stored{.is_on = true,
+                              .revision = 7,
+                              .changes = 1,
+                              .users = {{.name = "alice", .roles = {"app"}}, {.name = "root", .roles = {"root"}}},
+                              .roles = {{.name = "app", .permissions = {{kv::Permission::Type::write, {.key = "a"}}}}}};
+    for (const auto& [bucket, items] : records_of(stored)) {
+      for (const bolt::Item& item : items) database_.buckets[bucket][item.key] = item.value;
+    }
+  }
+  // Returns the code with which the import of these requests ends, if the cluster had this version.
+  Code replay_of(const std::string& version, const std::vector<std::string>& requests) {
+    database_.buckets["cluster"]["clusterVersion"] = version;
+    wal_ = {};
+    index_ = 0;
+    for (const std::string& text : requests) request(text);
+    const auto trial = try_import(saved(), [](std::int64_t) { return Answers(); }, nullptr);
+    return trial ? Code::ok : trial.error().code;
+  }
+  [[nodiscard]] bool has(const std::string& name) const { return std::filesystem::exists(place_ / name); }
 
   void start_host(std::uint64_t quota = 1U << 30) {
     host::EmbedOptions options;
@@ -213,6 +238,123 @@ TEST_F(EtcdDirectory, AWriteInTheWalCountsOnlyIfItsUserHadTheRight) {
   EXPECT_EQ(found.users[0], (kv::User{.name = "alice", .hash = "hash", .roles = {"app"}}));
   EXPECT_TRUE(is_password_of("in clear", found.users[1].hash.value()));
   EXPECT_EQ(found.users[2], stored.users[1]);
+}
+
+TEST_F(EtcdDirectory, RefusesToGuessWhetherANestedPutRanUnderTheAlarm) {
+  const std::string alarm = "alarm { action: ACTIVATE alarm: NOSPACE }";
+  const std::string put = "{ request_put { key: 'a' } }";
+  EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success { request_txn { success " + put + " } } }"}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success { request_txn { failure " + put + " } } }"}), Code::ok);
+  EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success " + put + " }"}), Code::ok);
+}
+
+TEST_F(EtcdDirectory, RefusesToGuessWhichRightsAnEarlierEtcdChecked) {
+  turn_on_users();
+  database_.grant(5, 60);
+  database_.put(2, "b", "", 2, 1, 5);
+  const std::string alice = "header { user: 'alice' rights_revision: 7 } ";
+  for (const char* operation : {"request_put { key: 'a' lease: 5 }", "request_put { key: 'a' prev_kv: true }",
+                                "request_txn { success { request_put { key: 'b' } } }"}) {
+    const std::string doubtful = alice + "txn { success { " + operation + " } }";
+    for (const char* version : {"", "3.4.0", "3.6.0"}) EXPECT_EQ(replay_of(version, {doubtful}), Code::unsupported);
+    EXPECT_EQ(replay_of("3.7.0", {doubtful}), Code::ok) << operation;
+  }
+  EXPECT_EQ(replay_of("3.4.0", {alice + "txn { success { request_put { key: 'b' } } }"}), Code::ok);
+  const std::vector<std::string> under_alarm{"alarm { action: ACTIVATE alarm: NOSPACE }",
+                                             alice + "delete_range { key: 'b' }"};
+  EXPECT_EQ(replay_of("3.5.0", under_alarm), Code::unsupported);
+  EXPECT_EQ(replay_of("3.6.0", under_alarm), Code::ok);
+  const std::string revocation = "header { user: 'root' rights_revision: 6 } lease_revoke { ID: 5 }";
+  EXPECT_EQ(replay_of("3.5.0", {revocation}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.6.0", {revocation}), Code::ok);
+}
+
+TEST_F(EtcdDirectory, AMemberThatEtcdHasFoundCorruptIsNoSource) {
+  request("alarm { action: ACTIVATE alarm: CORRUPT memberID: 5 }");
+  EXPECT_TRUE(survey(saved(), nullptr).value().has_corruption);
+  request("alarm { action: ACTIVATE alarm: CORRUPT memberID: " + std::to_string(sample_member) + " }");
+  EXPECT_EQ(survey(saved(), nullptr).error().code, Code::conflict);
+}
+
+TEST_F(EtcdDirectory, ImportsWhatEtcdStartsOn) {
+  database_.buckets["meta"].erase("storageVersion");
+  database_.set_applied(1);
+  change(Change::ADD, 2, member_json(2));
+  request("user_add { name: 'gr\\374n' password: 'gr\\374n' }");
+  request("put { key: 'a' }");
+  wal_.snapshot(1, 2);
+  wal_.commit(3);
+  write("member/snap/0000000000000001-0000000000000002.snap", test::snap_file_of("{}").substr(0, 5));
+  write("member/wal/backup.wal", "no segment");
+  EXPECT_EQ(survey(saved(), nullptr).value().members, (std::vector<Member>{{.id = 2, .peer_urls = {"http://m2"}}}));
+  ASSERT_EQ(import(), Result<>());
+  EXPECT_EQ(history(), "2+a ");
+}
+
+// The hash is that of the records as the database has them, without the version that a compaction drops.
+TEST_F(EtcdDirectory, ATrialComparesTheImportedStoreWithTheHashOfARunningEtcd) {
+  database_.grant(5, 60);
+  database_.put(2, "a", "dropped", 2, 1);
+  database_.put(3, "b", "1", 3, 1, 5);
+  database_.put(4, "a", "2", 2, 2);
+  database_.set_compacted(4, /*is_finished=*/false);
+  std::uint32_t hash = crc32c("key");
+  for (const auto& [key, value] : database_.buckets["key"] | std::views::drop(1)) hash = crc32c(key + value, hash);
+  DataDirectory live = saved();
+  live.may_be_in_use = true;
+  const int etcd = ::open((place_ / "member/snap/db").c_str(), O_RDWR | O_CLOEXEC);
+  ASSERT_EQ(::flock(etcd, LOCK_EX | LOCK_NB), 0);
+  const auto answer = [](std::uint32_t theirs, int compacted) {
+    return R"({"header":{"revision":4},"hash":)" + std::to_string(theirs) + R"(,"compact_revision":)" +
+           std::to_string(compacted) + "}";
+  };
+  const auto ask = [&](std::int64_t revision) {
+    EXPECT_EQ(revision, 4);
+    return Answers{{"same", answer(hash, 4)}, {"other", answer(hash + 1, 4)}, {"lags", answer(hash, 3)}, {"odd", "<"}};
+  };
+  EXPECT_EQ(try_import(live, ask, nullptr).value().is_same_as,
+            (std::map<std::string, bool>{{"same", true}, {"other", false}}));
+  database_.put(5, "a", "of a page that etcd has reused", 1, 9);
+  static_cast<void>(saved());
+  const Error torn = try_import(live, nullptr, nullptr).error();
+  EXPECT_EQ(torn.code, Code::busy);
+  EXPECT_FALSE(torn.text.contains("move away")) << torn.text;
+  ::close(etcd);
+}
+
+TEST_F(EtcdDirectory, HasRunOnlyIfItHasNewWrites) {
+  database_.put(2, "a", "", 2, 1);
+  database_.set_applied(++index_);
+  const std::string first = fingerprint_of(saved()).value().value();
+  const std::string defragmented = "db 99" + first.substr(first.find(' ', 3));
+  EXPECT_EQ(has_run_since(directory_, defragmented), false);
+  for (const char* folder : {"member/snap/db", "member/wal/0000000000000000-0000000000000000.wal"}) {
+    std::filesystem::remove(place_ / folder);
+    EXPECT_EQ(has_run_since(directory_, first), false) << folder;
+    static_cast<void>(saved());
+  }
+  request("put { key: 'b' }");
+  EXPECT_EQ(has_run_since(saved(), first), true);
+  EXPECT_EQ(has_run_since(saved(), ""), true);
+  database_ = {};
+  wal_ = {};
+  EXPECT_EQ(has_run_since(saved(), first), false) << "an etcd that began empty, and took no write";
+}
+
+TEST_F(EtcdDirectory, OldFilesAreSetAsideAndNeverOverwritten) {
+  database_.put(2, "a", "", 2, 1);
+  EXPECT_EQ(set_old_files_aside(saved()), true);
+  EXPECT_EQ(fingerprint_of(directory_).value(), std::nullopt);
+  EXPECT_TRUE(has("member/wal/before-zraft/0000000000000000-0000000000000000.wal"));
+  EXPECT_TRUE(has("member/.touch/README") && has("member/snap/.touch/README"));
+  EXPECT_EQ(set_old_files_aside(directory_), false);
+  write("member/snap/db", test::DatabaseSample().bytes());
+  EXPECT_EQ(set_old_files_aside(directory_), false) << "an empty database is not worth keeping";
+  EXPECT_FALSE(has("member/snap/db"));
+  EXPECT_EQ(set_old_files_aside(saved()), true);
+  EXPECT_TRUE(has("member/snap/before-zraft/db") && has("member/snap/before-zraft-2/db"));
+  EXPECT_EQ(admit_etcd(directory_), Result<>());
+  EXPECT_FALSE(has("member/.touch") || has("member/snap/.touch"));
 }
 
 TEST_F(EtcdDirectory, HasAFingerprintUnlessEtcdRunsOrNeverCameUp) {

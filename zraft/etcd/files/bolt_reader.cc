@@ -57,8 +57,9 @@ Result<Reader::Head> newest_head(const Input& file) {
 // One traversal of a B+ tree, which visits the items in key order and validates the pages.
 class Walk {
  public:
-  Walk(const Input& file, const Reader::Head& head, const Reader::Visit& visit)
-      : file_(file), head_(head), visit_(visit), pages_left_(head.pages) {}
+  Walk(const Input& file, const Reader::Head& head, const Reader::Visit& visit,
+       Reader::Pages pages = Reader::Pages::all)
+      : file_(file), head_(head), visit_(visit), pages_(pages), pages_left_(head.pages) {}
 
   Result<> bucket(BytesView place) {
     Decoder in(place);
@@ -95,7 +96,9 @@ class Walk {
     if (kind != Kind::branch || count == 0) return invalid(number);
     for (std::size_t at = 0; at < count; ++at) {
       in.raw(8);
-      if (Result<> below = page(in.u64(), depth + 1); !below) return below;
+      const std::uint64_t child = in.u64();
+      if (pages_ == Reader::Pages::last && at + 1 < count) continue;
+      if (Result<> below = page(child, depth + 1); !below) return below;
     }
     return {};
   }
@@ -125,6 +128,7 @@ class Walk {
   const Input& file_;
   const Reader::Head& head_;
   const Reader::Visit& visit_;
+  const Reader::Pages pages_;
   std::uint64_t pages_left_;
   Bytes last_key_;
 };
@@ -149,9 +153,9 @@ Result<Reader> Reader::open(Input file) {
   return reader;
 }
 
-Result<> Reader::visit(BytesView bucket, const Visit& visit) const {
+Result<> Reader::visit(BytesView bucket, const Visit& visit, Pages pages) const {
   const auto found = buckets_.find(bucket);
-  return found == buckets_.end() ? Result<>() : Walk(file_, head_, visit).bucket(found->second);
+  return found == buckets_.end() ? Result<>() : Walk(file_, head_, visit, pages).bucket(found->second);
 }
 
 }  // namespace zraft::etcd::bolt

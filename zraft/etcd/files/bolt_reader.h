@@ -24,8 +24,9 @@ class Reader {
   // Errors, here and below: corrupt, and those of the file.
   [[nodiscard]] static Result<Reader> open(Input file);
 
+  enum class Pages : std::uint8_t { all, last };
   // Visits the items in the order of their keys. A bucket that does not exist is empty.
-  [[nodiscard]] Result<> visit(BytesView bucket, const Visit& visit) const;
+  [[nodiscard]] Result<> visit(BytesView bucket, const Visit& visit, Pages pages = Pages::all) const;
   [[nodiscard]] std::uint64_t transaction() const { return head_.transaction; }  // rises with each write
   [[nodiscard]] const std::string& name() const { return file_.name; }
 

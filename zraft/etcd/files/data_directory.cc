@@ -18,6 +18,8 @@
 
 #include "zraft/backup/import.h"
 #include "zraft/base/checksum.h"
+#include "zraft/etcd/files/etcd_hash.h"
+#include "zraft/etcd/files/live_files.h"
 #include "zraft/etcd/files/read_only.h"
 #include "zraft/etcd/files/replay.h"
 #include "zraft/host/embedded_network.h"
@@ -35,19 +37,38 @@ std::string sixteen_digits(std::uint64_t number) {
   return text;
 }
 
-std::string wal_folder(const DataDirectory& directory) {
-  return directory.wal.empty() ? directory.member + "/wal" : directory.wal;
+// Leaves out files such as `backup.wal`, as etcd does.
+Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory) {
+  auto names = names_in(directory.wal_folder(), ".wal");
+  if (!names) return names;
+  std::erase_if(*names, [](std::string_view name) {
+    const auto skip_number = [&name](std::string_view then) {
+      const std::size_t digits = name.find_first_not_of("0123456789abcdefABCDEF");
+      if (digits == 0 || digits > 16 || !name.substr(digits).starts_with(then)) return false;
+      name.remove_prefix(digits + then.size());
+      return true;
+    };
+    return !skip_number("-") || !skip_number(".wal");
+  });
+  return names;
 }
 
 // Adds recovery instructions to an error about a damaged or missing file.
-std::unexpected<Error> refusal_of_directory(const Error& error) {
+std::unexpected<Error> refusal_of(const DataDirectory& directory, const Error& error) {
   if (error.code != Code::corrupt && error.code != Code::not_found) return std::unexpected(error);
-  return fail(Code::corrupt,
-              error.text +
-                  ". Nothing was changed. If a majority of the members has intact data, move the folder member of this "
-                  "node away: it then gets the data from them. Otherwise start etcd again and run `etcdctl snapshot "
-                  "save FILE`, "
-                  "or take a backup. Then make new directories for all members with `etcdutl snapshot restore FILE`");
+  if (directory.may_be_in_use && is_in_use(directory)) {
+    return fail(
+        Code::busy,
+        "the files of the running etcd could not be read in one state, probably because it compacts or defragments: " +
+            error.text +
+            ". Try again when it does not. If this repeats, the files are damaged: replace this member, with etcdctl "
+            "member remove and member add");
+  }
+  return fail(Code::corrupt, error.text + ". Nothing was changed. If a majority of the members has intact data, move " +
+                                 "away " + directory.places() +
+                                 ", and start zraft here: it then gets the data from them. Otherwise start etcd "
+                                 "again and run `etcdctl snapshot save FILE`, or take a backup. Then make new "
+                                 "directories for all members with `etcdutl snapshot restore FILE`");
 }
 
 // The files of a directory, checked and ready for a replay.
@@ -66,7 +87,8 @@ class MemberFiles {
 
   [[nodiscard]] Result<Opened> open() const {
     // Opens the database first, because a running etcd holds a lock on that file.
-    Result<Database> database = read_with(Database::open, file_at(directory_.member + "/snap/db"));
+    Result<Database> database = read_with(directory_.may_be_in_use ? open_live_database : Database::open,
+                                          file_at(directory_.member + "/snap/db"));
     if (!database) return fail(database);
     Result<WalReader> wal = read_with(WalReader::open, segments());
     if (!wal) return fail(wal);
@@ -82,7 +104,7 @@ class MemberFiles {
       }
     }
     Result<MembersAt> members = MembersAt{.list = database->members(), .index = applied};
-    if (!database->has_true_members()) members = v2_members(*wal, std::move(*members));
+    if (!database->has_true_members()) members = v2_members(*wal, *members);
     if (!members) return fail(members);
     return Opened{
         .database = std::move(*database), .wal = std::move(*wal), .applied = applied, .members = std::move(*members)};
@@ -90,7 +112,7 @@ class MemberFiles {
 
  private:
   [[nodiscard]] Result<Input> file_at(const std::string& path) const {
-    Result<Input> file = open_read_only(path);
+    Result<Input> file = directory_.may_be_in_use ? open_beside_etcd(path) : open_read_only(path);
     if (!file || !on_read_) return file;
     file->read = [plain = *file, on_read = on_read_](std::uint64_t offset, std::size_t length) {
       const Result<> goes_on = on_read(plain, length);
@@ -100,18 +122,18 @@ class MemberFiles {
   }
 
   [[nodiscard]] Result<std::vector<Input>> segments() const {
-    const std::string folder = wal_folder(directory_) + "/";
-    const auto names = names_in(folder, ".wal");
+    const std::string folder = directory_.wal_folder() + "/";
+    const auto names = segment_names_in(directory_);
     if (!names) return fail(names);
     if (names->empty()) {
-      return fail(Code::unsupported, "there is a database of etcd in " + directory_.member + ", but no WAL in " +
-                                         folder + ". Name its folder with --wal-dir, or make a new directory with " +
-                                         "`etcdutl snapshot restore --skip-hash-check " + directory_.member +
-                                         "/snap/db`");
+      return fail(Code::not_found, "there is a database of etcd in " + directory_.member + ", but no WAL in " + folder +
+                                       ". If that is elsewhere, name its folder with --wal-dir. To use the database "
+                                       "alone, restore it with --skip-hash-check");
     }
     std::vector<Input> files;
     for (const std::string& name : *names) {
       Result<Input> file = file_at(folder + name);
+      if (file && directory_.may_be_in_use && name == names->back()) file = copy_in_memory(*file);
       if (!file) return fail(file);
       files.push_back(std::move(*file));
     }
@@ -119,39 +141,32 @@ class MemberFiles {
   }
 
   // Reads the members from the newest v2 store; newer etcds have none. Without a snapshot, the WAL has all changes.
-  [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, MembersAt in_database) const {
+  // Like etcd, this skips a damaged file, and replays more of the WAL.
+  [[nodiscard]] Result<MembersAt> v2_members(const WalReader& wal, const MembersAt& in_database) const {
     if (wal.snapshots().empty()) return MembersAt{};
+    bool has_skipped = false;
     for (const raft::Position& at : wal.snapshots() | std::views::reverse) {
       const std::string name = sixteen_digits(at.term.value) + "-" + sixteen_digits(at.index.value) + ".snap";
       Result<MemberList> list = read_with(MemberList::of_snap_file, file_at(directory_.member + "/snap/" + name));
-      if (!list && list.error().code == Code::not_found) continue;
-      if (!list) return fail(list);
+      if (!list && list.error().code != Code::not_found && list.error().code != Code::corrupt) return fail(list);
+      has_skipped = has_skipped || !list;
+      if (!list) continue;
       list->add_names_from(in_database.list);
       if (!list->all().empty()) return MembersAt{.list = std::move(*list), .index = at.index};
     }
-    return in_database;
+    return has_skipped && wal.has_first_entry() ? MembersAt{} : in_database;
   }
 
   const DataDirectory& directory_;
   const OnRead on_read_;
 };
 
-Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directory) {
-  const auto segments = names_in(wal_folder(directory), ".wal");
+// A fingerprint is "db TRANSACTION APPLIED wal NAME CHECKSUM". Returns the part from " wal" on; without a WAL, nothing.
+Result<std::string> fingerprint_of_wal(const DataDirectory& directory) {
+  const auto segments = segment_names_in(directory);
   if (!segments) return fail(segments);
-  const Result<Database> database = read_with(Database::open, open_read_only(directory.member + "/snap/db"));
-  if (!database) {
-    if (database.error().code == Code::not_found && segments->empty()) return std::nullopt;
-    return fail(database);
-  }
-  std::string text = "db " + std::to_string(database->transaction()) + " " + std::to_string(database->applied().value);
-  if (segments->empty()) {
-    // An etcd that never finished its first start leaves an empty database, which counts as no data.
-    const Result<std::uint64_t> bytes = database->store_bytes();
-    if (!bytes) return fail(bytes);
-    return *bytes == 0 && database->applied() == raft::Index{} ? std::nullopt : std::optional(text);
-  }
-  const Result<Input> last = open_read_only(wal_folder(directory) + "/" + segments->back());
+  if (segments->empty()) return "";
+  const Result<Input> last = open_read_only(directory.wal_folder() + "/" + segments->back());
   if (!last) return fail(last);
   std::uint32_t checksum = 0;
   for (std::uint64_t offset = 0; offset < last->size; offset += fingerprint_part_bytes) {
@@ -159,7 +174,28 @@ Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directo
     if (!part) return fail(part);
     checksum = crc32c(*part, checksum);
   }
-  return text + " wal " + segments->back() + " " + std::to_string(checksum);
+  return " wal " + segments->back() + " " + std::to_string(checksum);
+}
+
+Result<Database> locked_database_of(const DataDirectory& directory) {
+  return read_with(Database::open, open_read_only(directory.member + "/snap/db"));
+}
+
+Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directory) {
+  const Result<Database> database = locked_database_of(directory);
+  const Result<std::string> wal = fingerprint_of_wal(directory);
+  if (!wal) return fail(wal);
+  if (!database) {
+    if (database.error().code == Code::not_found && wal->empty()) return std::nullopt;
+    return fail(database);
+  }
+  // An etcd that never finished its first start leaves an empty database, which counts as no data.
+  if (wal->empty() && database->applied() == raft::Index{}) {
+    const Result<std::uint64_t> bytes = database->store_bytes();
+    if (!bytes) return fail(bytes);
+    if (*bytes == 0) return std::nullopt;
+  }
+  return "db " + std::to_string(database->transaction()) + " " + std::to_string(database->applied().value) + *wal;
 }
 
 // The group's terms continue from etcd's last term, because clients take a lower term as a sign of a stale member.
@@ -168,14 +204,16 @@ raft::Term last_term_of(const WalReader& wal) { return std::max(wal.last().term,
 Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSink& log) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, nullptr).open();
   if (!files) return fail(files);
-  Result<std::uint64_t> bytes = files->database.store_bytes();
+  const Result<std::uint64_t> bytes = files->database.store_bytes();
   if (!bytes) return fail(bytes);
-  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members),
-                                      [&bytes](const kv::RevisionCommand& command, const kv::Caller&) -> Result<> {
-                                        *bytes += growth_of(command);
-                                        return {};
-                                      });
+  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), nullptr);
   if (!end) return fail(end);
+  if (end->guards.alarms.contains({etcdserverpb::CORRUPT, files->wal.owner().member()})) {
+    return fail(Code::conflict,
+                "etcd has raised the alarm CORRUPT for this member, so its data must not spread to the others. Nothing "
+                "was changed. Replace the member with etcdctl member remove and member add, without " +
+                    directory.places() + ". If its data is the right one, run etcdctl alarm disarm on etcd");
+  }
   end->guards.warn(log);
   if (end->members.all().empty()) return damaged(directory.member, "it names no members");
   if (log && end->members.has_v2_keys()) log(LogLevel::warning, "the keys of etcd's v2 API are left behind");
@@ -185,21 +223,20 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .members = end->members.all(),
                          .last = {last_term_of(files->wal), std::max(files->wal.last().index, files->applied)},
                          .committed = std::max(files->wal.committed(), files->applied),
-                         .store_bytes = *bytes};
+                         .store_bytes = *bytes + end->growth,
+                         .has_corruption = end->guards.has(etcdserverpb::CORRUPT)};
 }
 
-// Loads the database and replays the WAL. Sets `term` to the term of the last entry.
-Result<machines::StoreImport> read_store(const DataDirectory& directory, raft::Term& term,
-                                         const MemberFiles::OnRead& on_read) {
+// Loads the database, calls `on_loaded`, and replays the WAL.
+using OnLoaded = std::function<Result<>(const MemberFiles::Opened&, const machines::MemoryStore&)>;
+Result<machines::StoreImport> read_store(const DataDirectory& directory, const MemberFiles::OnRead& on_read,
+                                         const OnLoaded& on_loaded) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, on_read).open();
   if (!files) return fail(files);
-  term = last_term_of(files->wal);
   Result<machines::StoreImport> store = files->database.load();
   if (!store) return store;
-  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members),
-                                      [&store](kv::RevisionCommand command, const kv::Caller& caller) {
-                                        return store->apply(std::move(command), caller);
-                                      });
+  if (const Result<> seen = on_loaded(*files, store->store()); !seen) return fail(seen);
+  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), &*store);
   if (!end) return fail(end);
   return store;
 }
@@ -260,13 +297,60 @@ Result<> hand_to_host(backup::ImportedState state, host::EmbeddedHost& host, con
 
 Result<std::optional<std::string>> fingerprint_of(const DataDirectory& directory) {
   auto text = read_fingerprint(directory);
-  if (!text) return refusal_of_directory(text.error());
+  if (!text) return refusal_of(directory, text.error());
   return text;
+}
+
+bool is_in_use(const DataDirectory& directory) {
+  const Result<Input> database = open_read_only(directory.member + "/snap/db");
+  return !database && database.error().code == Code::busy;
+}
+
+Result<bool> has_run_since(const DataDirectory& directory, std::string_view fingerprint) {
+  const Result<Database> database = locked_database_of(directory);
+  if (!database && database.error().code == Code::not_found) return false;
+  if (!database && (database.error().code == Code::busy || database.error().code == Code::io)) return fail(database);
+  const Result<std::string> wal = fingerprint_of_wal(directory);
+  if (!wal) return fail(wal);
+  const std::string_view of_database = fingerprint.substr(0, fingerprint.find(" wal "));
+  const bool is_same_database = !database || of_database.ends_with(" " + std::to_string(database->applied().value));
+  if (is_same_database && fingerprint.ends_with(*wal)) return false;
+  if (wal->empty()) return database->store_bytes() != 0U;
+  const Result<DirectorySurvey> found = read_survey(directory, nullptr);
+  return !found || found->store_bytes != 0;
+}
+
+Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
+                               const std::function<bool()>& is_stopped) {
+  using Clock = std::chrono::steady_clock;
+  TrialImport trial;
+  Clock::time_point began = Clock::now();
+  const auto goes_on = [&is_stopped](const Input&, std::size_t) {
+    return is_stopped && is_stopped() ? fail(Code::cancelled, "the trial was stopped") : Result<>();
+  };
+  const auto compare = [&](const MemberFiles::Opened& files, const machines::MemoryStore& store) -> Result<> {
+    const Clock::time_point loaded = Clock::now();
+    trial.revision = store.revision().value;
+    for (const auto& [member, answer] : ask(trial.revision)) {
+      const auto is_same = has_hash_of(store, files.database, answer);
+      if (!is_same) return fail(is_same);
+      if (*is_same) trial.is_same_as[member] = **is_same;
+    }
+    const Result<std::uint64_t> bytes = files.database.database_bytes();
+    if (!bytes) return fail(bytes);
+    trial.database_bytes = *bytes;
+    began += Clock::now() - loaded;
+    return {};
+  };
+  const Result<machines::StoreImport> store = read_store(directory, goes_on, compare);
+  if (!store) return refusal_of(directory, store.error());
+  trial.import_time = Duration::nanoseconds(std::chrono::nanoseconds(Clock::now() - began).count());
+  return trial;
 }
 
 Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log) {
   Result<DirectorySurvey> found = read_survey(directory, log);
-  if (!found) return refusal_of_directory(found.error());
+  if (!found) return refusal_of(directory, found.error());
   return found;
 }
 
@@ -276,11 +360,15 @@ Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host,
   progress.say("reading " + directory.member);
   std::uint64_t bytes_read = 0;
   raft::Term term;
-  Result<machines::StoreImport> store = read_store(directory, term, [&](const Input& file, std::size_t bytes) {
+  const auto count = [&](const Input& file, std::size_t bytes) {
     bytes_read += bytes;
     return progress.step([&] { return std::to_string(bytes_read >> 20) + " MiB read, now in " + file.name; });
+  };
+  Result<machines::StoreImport> store = read_store(directory, count, [&term](const auto& files, const auto&) {
+    term = last_term_of(files.wal);
+    return Result<>();
   });
-  if (!store) return refusal_of_directory(store.error());
+  if (!store) return refusal_of(directory, store.error());
   const net::CheckPeer check{.group = peer.group, .peer = peer.peer, .backend = peer.backend};
   const net::Reply room = host.call(check, Duration::seconds(5));
   machines::StoreImport::Finished done = std::move(*store).finish(backup::quota_in(room));

@@ -6,8 +6,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
@@ -21,7 +23,13 @@ namespace zraft::etcd {
 
 struct DataDirectory {
   std::string member = {};  // the folder with `snap`
-  std::string wal = {};
+  std::string wal = {};     // empty: the folder `wal` in `member`
+  // etcd may run. The reader then takes no lock, and fails with `busy` if etcd has replaced what it was about to read.
+  bool may_be_in_use = false;
+
+  [[nodiscard]] std::string wal_folder() const { return wal.empty() ? member + "/wal" : wal; }
+  // What to move away so that nothing of the member remains, for messages.
+  [[nodiscard]] std::string places() const { return wal.empty() ? member : member + " and everything in " + wal; }
 };
 
 // What the directory holds after all entries of its WAL, committed or not.
@@ -32,14 +40,36 @@ struct DirectorySurvey {
   raft::Position last = {};       // the last position of etcd's log
   raft::Index committed = {};     // the commit index that this member knows
   std::uint64_t store_bytes = 0;  // memory for keys, leases and history, as the quota counts it
+  bool has_corruption = false;    // etcd has the alarm CORRUPT, for another member or for none in particular
 };
 
 // Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns
 // nothing if the directory has no file of etcd. The call is quick. Errors: busy (etcd runs), corrupt, io.
 [[nodiscard]] Result<std::optional<std::string>> fingerprint_of(const DataDirectory& directory);
 
-// Needs little memory. Errors: busy (etcd runs), corrupt, unsupported, io; the text names the commands to run next.
+[[nodiscard]] bool is_in_use(const DataDirectory& directory);  // by a running etcd
+
+// True if etcd has written to the directory since it had this fingerprint, and has keys or leases there. Without a
+// database it has none. A defragmentation does not count. Errors: busy (etcd runs), io.
+[[nodiscard]] Result<bool> has_run_since(const DataDirectory& directory, std::string_view fingerprint);
+
+// Needs little memory. Errors: busy (etcd runs), conflict (it has the alarm CORRUPT for this member), corrupt,
+// unsupported, io; the text names the commands to run next.
 [[nodiscard]] Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& log);
+
+struct TrialImport {
+  std::int64_t revision = 0;  // of the database
+  // The members whose hash at this revision could be compared, and whether it is that of the imported store.
+  std::map<std::string, bool> is_same_as = {};
+  std::uint64_t database_bytes = 0;  // what counts against a quota of etcd
+  Duration import_time = {};         // without the comparison
+};
+// Returns, for each running member that answers, its JSON for GET /members/hashkv at this revision.
+using AskForHashes = std::function<std::map<std::string, std::string>(std::int64_t revision)>;
+// Builds the store in memory as import_member() does, compares it with etcd's, and drops it. Errors: as survey(), and
+// cancelled.
+[[nodiscard]] Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
+                                             const std::function<bool()>& is_stopped);
 
 // Starts the first member of a new group on `host`, with the state that survey() describes: keys, revisions, history
 // and leases. The group has the latest version, and its terms follow those of etcd. Nothing remains of a call that

@@ -4,6 +4,7 @@
 #include "zraft/etcd/files/database.h"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 
 #include "zraft/etcd/files/account_records.h"
@@ -72,6 +73,7 @@ Result<Database> Database::open(Input file) {
   kv::Accounts accounts;
   const std::pair<std::string, std::function<bool(BytesView, BytesView)>> buckets[] = {
       {"meta", [&it](BytesView key, BytesView value) { return it.take_meta(key, value); }},
+      {"cluster", [&it](BytesView key, BytesView value) { return it.take_version(key, value); }},
       {"alarm", [&it](BytesView key, BytesView) { return it.take_alarm(key); }},
       {"members", [&it](BytesView, BytesView value) { return it.members_.add_stored(value); }},
       {"members_removed", [&it](BytesView key, BytesView) { return it.members_.add_removed(key); }},
@@ -114,6 +116,25 @@ bool Database::take_alarm(BytesView key) {
   if (!parse_into(alarm, key)) return false;
   guards_.alarms.emplace(alarm.alarm(), alarm.memberid());
   return true;
+}
+
+bool Database::take_version(BytesView key, BytesView value) {
+  if (key == "clusterVersion" && value.starts_with("3."))
+    std::from_chars(value.begin() + 2, value.end(), minor_version_);
+  return true;
+}
+
+Result<> Database::visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const {
+  return bolt_.visit("key", [&](BytesView key, BytesView value) {
+    if (kv::revision_of_version(bolt::number_at(key)) <= last) take(key, value);
+    return Result<>();
+  });
+}
+
+Result<> Database::read_changing_pages() const {
+  const bolt::Reader::Visit ignore = [](BytesView, BytesView) { return Result<>(); };
+  if (Result<> read = bolt_.visit("key", ignore, bolt::Reader::Pages::last); !read) return read;
+  return bolt_.visit("lease", ignore);
 }
 
 Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const {

@@ -8,6 +8,7 @@
 //   meta              consistent_index                             u64: the last entry of the WAL that it contains
 //                     scheduledCompactRev, finishedCompactRev      as a key of the bucket `key`
 //                     storageVersion                               only since etcd 3.6
+//   cluster           clusterVersion                               "3.5.0": no member runs an earlier minor version
 //   alarm             AlarmMember
 //   members           id, hexadecimal                              JSON (member_list.h)
 //   members_removed   the same
@@ -46,6 +47,8 @@ class Database {
   [[nodiscard]] const Guards& guards() const { return guards_; }
   [[nodiscard]] const MemberList& members() const { return members_; }
   [[nodiscard]] bool has_true_members() const { return has_storage_version_; }  // see member_list.h
+  // The etcd that wrote the file had at least this minor version, for example 5 for 3.5. 0: unknown.
+  [[nodiscard]] int minor_version() const { return minor_version_; }
 
   // Returns an upper bound for the memory that load() needs, as the quota counts it. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> store_bytes() const;
@@ -53,11 +56,16 @@ class Database {
   // result is too large while etcd has not finished a compaction. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> database_bytes() const;
   [[nodiscard]] Result<machines::StoreImport> load() const;
+  // Visits the items of the bucket `key` up to this revision, as they are stored.
+  [[nodiscard]] Result<> visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const;
+  // Reads the pages that a running etcd replaces with any write: those of the leases, and the last ones of the keys.
+  [[nodiscard]] Result<> read_changing_pages() const;
 
  private:
   explicit Database(bolt::Reader bolt) : bolt_(std::move(bolt)) {}
   [[nodiscard]] bool take_meta(BytesView key, BytesView value);
   [[nodiscard]] bool take_alarm(BytesView key);
+  [[nodiscard]] bool take_version(BytesView key, BytesView value);
   [[nodiscard]] Result<> visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const;
 
   bolt::Reader bolt_;
@@ -65,6 +73,7 @@ class Database {
   kv::Revision compacted_ = -1;
   kv::Revision removed_before_ = -1;  // the compaction that etcd has finished
   bool has_storage_version_ = false;
+  int minor_version_ = 0;
   Guards guards_;
   kv::AccountTable accounts_;
   MemberList members_;

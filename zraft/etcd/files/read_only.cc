@@ -54,13 +54,11 @@ class OpenFile {
   const std::string path_;
 };
 
-}  // namespace
-
-Result<Input> open_read_only(const std::string& path) {
+Result<Input> open_input(const std::string& path, bool locks) {
   const int descriptor = open_untouched(path, 0);
   if (descriptor < 0) return cannot_read(path);
   const auto file = std::make_shared<const OpenFile>(descriptor, path);
-  if (::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  if (locks && ::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return fail(Code::busy, "etcd has " + path + " open; stop etcd first");
   }
   struct stat about{};
@@ -69,6 +67,12 @@ Result<Input> open_read_only(const std::string& path) {
                .size = static_cast<std::uint64_t>(about.st_size),
                .read = [file](std::uint64_t offset, std::size_t length) { return file->read(offset, length); }};
 }
+
+}  // namespace
+
+Result<Input> open_read_only(const std::string& path) { return open_input(path, /*locks=*/true); }
+
+Result<Input> open_beside_etcd(const std::string& path) { return open_input(path, /*locks=*/false); }
 
 Result<std::vector<std::string>> names_in(const std::string& folder, const std::string& suffix) {
   std::vector<std::string> names;

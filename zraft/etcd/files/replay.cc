@@ -13,6 +13,7 @@
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/machines/account_rules.h"
 
 namespace zraft::etcd {
 namespace {
@@ -37,7 +38,7 @@ std::optional<kv::RevisionCommand> command_in(const etcdfiles::Request& request)
   return kv::GrantLease{.lease = grant.id(), .seconds = grant.ttl()};
 }
 
-// True if the alarm NOSPACE refuses the request. Like etcd, this checks both branches, but no nested transactions.
+// True if every etcd refuses the request under the alarm NOSPACE. Both branches count, whichever would run.
 bool needs_space(const etcdfiles::Request& request) {
   const auto has_put = [](const auto& branch) { return std::ranges::any_of(branch, &pb::RequestOp::has_request_put); };
   return request.has_put() || request.has_lease_grant() || has_put(request.txn().success()) ||
@@ -58,16 +59,6 @@ kv::Caller caller_of(const etcdfiles::Request& request) {
       .kind = kv::Caller::Kind::user, .name = request.header().user(), .revision = request.header().rights_revision()};
 }
 
-Result<> apply_request(const etcdfiles::Request& request, Guards& guards, const ApplyReplayed& apply) {
-  change_guards(guards, request);
-  if (std::optional<kv::ChangeAccounts> change = account_change_in(request)) {
-    return apply(std::move(*change), caller_of(request));
-  }
-  std::optional<kv::RevisionCommand> command = command_in(request);
-  if (!command || guards.has(pb::CORRUPT) || (guards.has(pb::NOSPACE) && needs_space(request))) return {};
-  return apply(std::move(*command), caller_of(request));
-}
-
 std::uint64_t growth_of_puts(const kv::Txn& operations) {  // NOLINT(misc-no-recursion): nested_messages_max
   std::uint64_t bytes = 0;
   for (const auto* branch : {&operations.then, &operations.otherwise}) {
@@ -83,10 +74,71 @@ std::uint64_t growth_of_puts(const kv::Txn& operations) {  // NOLINT(misc-no-rec
   return bytes;
 }
 
+std::uint64_t growth_of(const kv::RevisionCommand& command) {
+  if (const auto* operations = std::get_if<kv::Txn>(&command)) return growth_of_puts(*operations);
+  return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
+}
+
+// Returns the part of a transaction for which every etcd checks the rights.
+kv::Txn always_checked(kv::Txn operations) {
+  for (auto* branch : {&operations.then, &operations.otherwise}) {
+    std::erase_if(*branch, [](const kv::Operation& one) { return std::holds_alternative<kv::Txn>(one.what); });
+    for (kv::Operation& one : *branch) {
+      if (auto* put = std::get_if<kv::PutOperation>(&one.what)) *put = {.key = put->key};
+    }
+  }
+  return operations;
+}
+
+// What the releases that may have written the files do with a write: see the table in replay.h.
+enum class Outcome : std::uint8_t { carried_out, refused, in_doubt };
+
+Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand& command, bool lacks_space,
+                   const machines::MemoryStore& store, int minor_version) {
+  const kv::Caller caller = caller_of(request);
+  const kv::Accounts& accounts = store.accounts().accounts();
+  const auto is_allowed = [&](const kv::RevisionCommand& part) {
+    return !accounts.is_on || machines::check_command(store, {caller, encode(part)});
+  };
+  const bool is_early = minor_version <= 5;
+  if (!is_allowed(command)) {
+    const bool is_checked_less =
+        request.has_txn() && minor_version <= 6 && is_allowed(always_checked(std::get<kv::Txn>(command)));
+    return is_checked_less || (is_early && lacks_space) ? Outcome::in_doubt : Outcome::refused;
+  }
+  if (lacks_space && growth_of(command) != 0) return Outcome::in_doubt;
+  const bool is_outdated = accounts.is_on && caller.revision && *caller.revision < accounts.revision;
+  return is_early && is_outdated && request.has_lease_revoke() ? Outcome::in_doubt : Outcome::carried_out;
+}
+
+Result<> apply_request(const etcdfiles::Request& request, const Database& database, Replayed& now,
+                       machines::StoreImport* store) {
+  change_guards(now.guards, request);
+  if (store != nullptr) {
+    std::optional<kv::ChangeAccounts> change = account_change_in(request);
+    if (change) return store->apply(std::move(*change), caller_of(request));
+  }
+  std::optional<kv::RevisionCommand> command = command_in(request);
+  const bool lacks_space = now.guards.has(pb::NOSPACE);
+  if (!command || now.guards.has(pb::CORRUPT) || (lacks_space && needs_space(request))) return {};
+  now.growth += growth_of(*command);
+  if (store == nullptr) return {};
+  const Outcome outcome = outcome_of(request, *command, lacks_space, store->store(), database.minor_version());
+  if (outcome == Outcome::refused) return {};
+  const kv::Revision before = store->store().revision();
+  Result<> applied = store->apply(std::move(*command));
+  if (!applied || outcome == Outcome::carried_out || store->store().revision() == before) return applied;
+  return fail(
+      Code::unsupported,
+      "etcd was stopped before its database had the last requests of its WAL. Some releases of etcd refuse one "
+      "of them and others carry it out, and the files do not say which one ran here. Nothing was changed. Start "
+      "etcd again on all members, put or delete any key, stop etcd with SIGTERM, and swap again");
+}
+
 }  // namespace
 
 Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied, MembersAt members,
-                        const ApplyReplayed& apply) {
+                        machines::StoreImport* store) {
   Replayed now{.members = std::move(members.list), .guards = database.guards()};
   const Result<> read =
       wal.visit_after(std::min(applied, members.index), [&](const etcdfiles::Entry& entry) -> Result<> {
@@ -103,18 +155,13 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
           }
           if (parse_request(entry.data(), request)) {
             if (changes_members && request.has_publication()) now.members.apply(request.publication());
-            return entry.index() > applied.value ? apply_request(request, now.guards, apply) : Result<>();
+            return entry.index() > applied.value ? apply_request(request, database, now, store) : Result<>();
           }
         }
         return damaged("the WAL of " + database.name(), "its entry " + std::to_string(entry.index()) + " is invalid");
       });
   if (!read) return fail(read);
   return now;
-}
-
-std::uint64_t growth_of(const kv::RevisionCommand& command) {
-  if (const auto* operations = std::get_if<kv::Txn>(&command)) return growth_of_puts(*operations);
-  return std::holds_alternative<kv::GrantLease>(command) ? machines::lease_bytes : 0;
 }
 
 }  // namespace zraft::etcd

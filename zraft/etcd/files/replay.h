@@ -2,6 +2,18 @@
 //
 // Turns the entries of etcd's WAL into commands of the store, and into changes of the members. The alarms may reject a
 // request first. Then the store decides whether the request has an effect, as for a client.
+//
+// The WAL has requests and not their outcomes, and releases of etcd refuse different requests:
+//
+//   request                                                        carried out by           refused by
+//   under the alarm NOSPACE, a put in a nested transaction         the first of 3.4 to 3.7  later ones
+//   a transaction whose user lacks a right only for a nested       up to 3.4.43, 3.5.29     later ones
+//     transaction, or for the lease or `prev_kv` of a put            and 3.6.10
+//   under the alarm NOSPACE, a deletion without the right          the first of 3.4, 3.5    later ones
+//   a revocation by root, whose rights have just changed           later ones               the first of 3.4, 3.5
+//
+// etcd's files name at most a minor version. If that leaves a doubt, and the request would change a key, the replay
+// fails: either choice could lose an acknowledged write.
 #pragma once
 
 #include <functional>
@@ -21,16 +33,12 @@ struct MembersAt {
 struct Replayed {
   MemberList members = {};
   Guards guards = {};
+  std::uint64_t growth = 0;  // an upper bound for the bytes that the writes add, without values that a put keeps
 };
 
-using ApplyReplayed = std::function<Result<>(kv::RevisionCommand, const kv::Caller&)>;
-
-// Calls `apply` for each write after the entry `applied` that the guards allow. Errors: corrupt, unsupported, and those
-// of the files and of `apply`.
+// Applies the writes after the entry `applied` to `store`, which may be null. Errors: corrupt, unsupported, and those
+// of the files and of the store.
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
-                                      MembersAt members, const ApplyReplayed& apply);
-
-// Returns an upper bound for the bytes that the command adds to a store, not counting values that a put keeps.
-[[nodiscard]] std::uint64_t growth_of(const kv::RevisionCommand& command);
+                                      MembersAt members, machines::StoreImport* store);
 
 }  // namespace zraft::etcd

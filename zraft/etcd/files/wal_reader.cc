@@ -34,7 +34,8 @@ struct FrameSize {
   std::uint64_t whole = 0;
 };
 
-bool is_zero(BytesView bytes) { return bytes.find_first_not_of('\0') == BytesView::npos; }
+// Compares the bytes with their neighbours, which is fast enough for the 64 MB of zeros in a new segment.
+bool is_zero(BytesView bytes) { return bytes.empty() || (bytes[0] == '\0' && bytes.starts_with(bytes.substr(1))); }
 
 // True if a sector of these bytes is all zeros, which indicates a torn write.
 bool has_empty_sector(BytesView bytes, std::uint64_t offset) {

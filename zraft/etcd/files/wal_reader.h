@@ -28,6 +28,7 @@ class WalReader {
   [[nodiscard]] const etcdfiles::WalOwner& owner() const { return owner_; }
   [[nodiscard]] raft::Position last() const { return last_; }
   [[nodiscard]] raft::Index committed() const { return committed_; }
+  [[nodiscard]] bool has_first_entry() const { return !runs_.empty() && runs_.front().first == 1; }
   // The committed snapshots, oldest first.
   [[nodiscard]] const std::vector<raft::Position>& snapshots() const { return snapshots_; }
 

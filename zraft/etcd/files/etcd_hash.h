@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Computes etcd's hash of keys and history from an imported store, to compare it with that of a running etcd. The hash
+// is a CRC32C over the name of the bucket `key` and its items (database.h), up to a revision. Up to the compacted
+// revision, only the items count that are still current at the hashed one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "zraft/etcd/files/database.h"
+
+namespace zraft::etcd {
+
+// `store` is the result of `database.load()`. Only the numbers of the changes within compacted revisions come from
+// the database, because a store does not keep them. Requires: compacted >= store.compacted(). Errors: those of the
+// file.
+[[nodiscard]] Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Database& database,
+                                                 kv::Revision compacted);
+
+// Compares the store with `answer`, the JSON of a member of etcd for GET /members/hashkv. Returns nothing if the answer
+// is invalid, or is for another revision or an earlier compaction. Errors: those of the file.
+[[nodiscard]] Result<std::optional<bool>> has_hash_of(const machines::MemoryStore& store, const Database& database,
+                                                      BytesView answer);
+
+}  // namespace zraft::etcd
