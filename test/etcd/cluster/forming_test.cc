@@ -156,6 +156,28 @@ TEST(Forming, AnUnusedMemberGivesWayOnlyToAGroupOfTheSameData) {
   EXPECT_FALSE(gives_way(imported, twin, {twin, elected(imported)}));
 }
 
+TEST(Forming, AForcedNodeFoundsAloneUnlessTheOthersWereFirst) {
+  Candidacy forced = node_with_data(2, 5, 700);
+  forced.is_forced = true;
+  const Step alone = next_step(forced, {waiting(node_with_data(0, 5, 800))});
+  EXPECT_EQ(std::get<Found>(alone).membership.members.size(), 1U);
+  EXPECT_FALSE(std::get<Found>(alone).is_complete) << "it first listens for a member that still runs etcd";
+  const net::PeerStatus first = elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)));
+  EXPECT_TRUE(std::holds_alternative<Join>(next_step(forced, {first})));
+}
+
+TEST(Forming, ASnapshotThatIsRestoredAgainDoesNotJoinTheGroupOfItsFirstRestore) {
+  net::PeerStatus forgotten = elected(founder(node_with_data(0, 1, 3), node_with_data(1, 1, 3)));
+  for (Member member : members_of(forgotten.membership)) {
+    member.client_urls = {"http://" + member.name + ":2"};
+    ASSERT_TRUE(put_member(forgotten.membership, member, member.name));
+  }
+  const Candidacy again = node_with_data(1, 1, 3);
+  EXPECT_TRUE(std::holds_alternative<Found>(next_step(again, {forgotten, waiting(node_with_data(2, 1, 3))})));
+  forgotten.leader = forgotten.peer;
+  EXPECT_TRUE(why_it_waits(next_step(again, {forgotten})).contains("To join its cluster, move away"));
+}
+
 // Otherwise the group would replace the restored data by its own.
 TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
   Candidacy restored = node_with_data(2, 1, 3);

@@ -28,6 +28,7 @@ class Cluster {
     bool is_ready = false;
     std::string ending;
     std::string waits;
+    bool has_formed = false;
   };
 
   Cluster(std::size_t size, std::uint64_t seed) : random(seed), seed_(seed) {
@@ -66,6 +67,7 @@ class Cluster {
     host.options.seed = random.next();
     host.must_start();
     ClusterKeeper::Options options{.own_address = host.options.listen, .own = *candidacy_of(node.settings, name_of(n))};
+    options.store = store;
     options.announce = [this, &host](const auto& forming, const auto& then) {
       host.host().set_forming(forming);
       ClusterKeeper::Callers callers = host.host().callers();
@@ -73,6 +75,8 @@ class Cluster {
       then(callers);
     };
     options.on_ready = [&node](const net::PeerStatus&) { node.is_ready = true; };
+    options.on_formed = [&node] { node.has_formed = true; };
+    options.report = [&host](const std::string& problem) { host.host().set_problem("kv", problem); };
     options.on_end = [&node](const Error& why) { node.ending = why.text; };
     options.log = [&node](LogLevel, std::string_view text) { node.waits = text; };
     node.keeper.emplace(host.loop(), host.network(), std::move(options), random.fork());
@@ -143,6 +147,7 @@ class Cluster {
 
   Random random;
   std::string calling_etcd;
+  ClusterKeeper::StoreSettings store;
   std::deque<Node> nodes;
   std::set<raft::GroupId> led;  // the groups that have had a leader
 
@@ -194,6 +199,10 @@ TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.run_ms(61'000);
   for (const Cluster::Node& node : cluster.nodes) EXPECT_TRUE(node.waits.contains("other data")) << node.waits;
+  for (const std::size_t n : {0U, 1U, 2U}) EXPECT_TRUE(cluster.status(n).problem.contains("other data")) << n;
+  cluster.kill(0);
+  cluster.run_ms(4'000);
+  EXPECT_EQ(cluster.status(1).problem, "");
 }
 
 TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
@@ -211,6 +220,23 @@ TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   EXPECT_TRUE(cluster.nodes[2].waits.contains("has begun the cluster again")) << cluster.nodes[2].waits;
   EXPECT_EQ(cluster.status(2).group_id, before.group_id);
   EXPECT_FALSE(cluster.nodes[2].is_ready);
+  EXPECT_FALSE(cluster.nodes[2].waits.contains("ID mismatch")) << "Bitnami's image would delete the only data";
+}
+
+TEST(ClusterKeeper, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
+  Cluster cluster(3, 3);
+  ASSERT_TRUE(cluster.becomes_ready());
+  cluster.kill(2);
+  for (const std::size_t n : {0U, 1U}) {
+    cluster.wipe(n);
+    cluster.nodes[n].settings.initial_token = "second";
+  }
+  cluster.start(0);
+  cluster.start(1);
+  cluster.run_ms(5'000);
+  cluster.start(2);
+  cluster.run_ms(2'000);
+  EXPECT_TRUE(cluster.nodes[2].waits.contains("cluster ID mismatch")) << cluster.nodes[2].waits;
 }
 
 TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
@@ -254,12 +280,34 @@ TEST(ClusterKeeper, ALeaderThatStopsDoesNotHandOverToANodeThatHasJustStopped) {
   }
 }
 
+// Until it has applied its log, a member that has just started reports the version of its snapshot, or none.
+TEST(ClusterKeeper, ALeaderThatStillAppliesItsLogDoesNotSetTheRetentionOfAnEarlierVersion) {
+  Cluster cluster(3, 1);
+  const kv::Retention retention{.by = kv::Retention::By::revisions, .amount = 1};
+  cluster.store = {.now = {.retention = retention, .is_of_etcd = true}, .before_etcd_rules = {.retention = retention}};
+  // With these delays, the log is often applied between the keeper's look and its command.
+  for (const Cluster::Node& node : cluster.nodes) node.host->disk.set_settings({.slowness = 300});
+  cluster.nodes[0].host->fabric.set_settings({.delay_min = Duration::milliseconds(10), .peer_frames_in_order = true});
+  for (int start = 0; start < 30; ++start) {
+    ASSERT_TRUE(cluster.becomes_ready());
+    while (!cluster.put("key")) cluster.run_ms(100);
+    const net::Reply reply = cluster.nodes[0].host->told(
+        net::Query{"kv", net::Consistency::follower, encode(kv::RevisionQuery(kv::ReadOverview{}))});
+    const auto answer = kv::decode_revision_answer(std::get<net::Data>(reply.body).data);
+    ASSERT_EQ(std::get<kv::Overview>(*answer).compacted, -1) << "after start " << start;
+    for (std::size_t n = 0; n < 3; ++n) cluster.kill(n);
+  }
+}
+
 TEST(ClusterKeeper, ClientsAreToldToTryAgainWhileANodeWaits) {
   Cluster cluster(3, 5);
   cluster.start(0);
   cluster.run_ms(500);
   EXPECT_EQ(cluster.nodes[0].host->told(net::Propose{"kv", "any"}).error.code, Code::loading);
   EXPECT_TRUE(cluster.status(0).problem.contains("a majority"));
+  EXPECT_FALSE(cluster.nodes[0].has_formed);
+  ASSERT_TRUE(cluster.becomes_ready());
+  EXPECT_TRUE(std::ranges::all_of(cluster.nodes, &Cluster::Node::has_formed));
 }
 
 TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
@@ -268,6 +316,19 @@ TEST(ClusterKeeper, ANodeEndsWhenItsMemberIsRemoved) {
   const std::uint64_t id = cluster.status(1).self.value;
   ASSERT_TRUE(cluster.edit([id](const auto& leader) { return with_removed(leader, id, {.is_strict = false}); }));
   cluster.run_ms(3'000);
+  EXPECT_TRUE(cluster.nodes[1].ending.contains("permanently removed"));
+}
+
+TEST(ClusterKeeper, ANodeThatWasDownWhileItsMemberWasRemovedEndsAtOnce) {
+  Cluster cluster(3, 4);
+  ASSERT_TRUE(cluster.becomes_ready());
+  const std::uint64_t id = cluster.status(1).self.value;
+  cluster.kill(1);
+  cluster.run_ms(2'000);
+  ASSERT_TRUE(cluster.edit([id](const auto& leader) { return with_removed(leader, id, {.is_strict = false}); }));
+  cluster.run_ms(1'000);
+  cluster.start(1);
+  cluster.run_ms(300);
   EXPECT_TRUE(cluster.nodes[1].ending.contains("permanently removed"));
 }
 

@@ -24,9 +24,14 @@ void EventOrder::add(Events events) {
 std::vector<EventOrder::Events> EventOrder::take() {
   std::vector<Events> all = std::exchange(waiting_, {});
   bytes_ = 0;
-  std::ranges::stable_sort(all, {}, &Events::first);
+  // Also by position, because clang cannot compile stable_sort of this standard library.
+  std::vector<std::pair<kv::Revision, std::size_t>> order;
+  order.reserve(all.size());
+  for (const Events& events : all) order.emplace_back(events.first, order.size());
+  std::ranges::sort(order);
   std::vector<Events> merged;
-  for (Events& next : all) {
+  for (const auto& [first, position] : order) {
+    Events& next = all[position];
     if (merged.empty() || merged.back().watch != next.watch || next.wants_fragments) {
       merged.push_back(std::move(next));
       continue;

@@ -49,8 +49,7 @@ Health NodeHealth::now() {
   if (!group_.has_member()) {
     health.member = health.local_reads =
         "this node runs no member of the group " + group_.options().name + ": " +
-        (group_.absence().empty() ? "it is new, was removed, or has lost its data; see zraft health"
-                                  : group_.absence());
+        (group_.absence().empty() ? "it is new, was removed, or has lost its data; see its log" : group_.absence());
     return health;
   }
   const net::PeerStatus& member = group_.member();

@@ -52,29 +52,39 @@ bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
   return note.first_term == restored_term && note.imported_bytes == own.store_bytes;
 }
 
+// True if the same snapshot was restored here again, after this member had run in that group and told its client URLs.
+bool is_restored_again(const Candidacy& own, const raft::Membership& membership) {
+  const raft::Member* self = own_member(own, membership);
+  return own.last.term == restored_term && self != nullptr && !member_of(membership, *self).client_urls.empty();
+}
+
 bool is_own_group(const Candidacy& own, const net::PeerStatus& row) {
   if (is_candidate(row) || row.membership.members.empty()) return false;
   const ClusterNote note = cluster_note_of(row);
-  if (own.has_data) return note.id == own.cluster_id && has_same_origin(own, note);
+  if (own.has_data) {
+    return note.id == own.cluster_id && has_same_origin(own, note) && !is_restored_again(own, row.membership);
+  }
   return own.joins_only || note.id == own.cluster_id || note.initial_id == own.cluster_id;
 }
 
 Step step_into(const Candidacy& own, const net::PeerStatus& row) {
   const ClusterNote note = cluster_note_of(row);
   if (own.has_data && note.first_index < own.committed) {
-    return Error{Code::conflict,
-                 "etcd has acknowledged writes up to index " + std::to_string(own.committed.value) +
-                     " here, but the other nodes began with its data up to index " +
-                     std::to_string(note.first_index.value) +
-                     ". To give these writes up, move the folder member of this node away. To keep them, and give up "
-                     "all writes since the swap, stop all nodes, move member/zraft away on each, and start this node "
-                     "before the others"};
+    return Error{
+        Code::conflict,
+        "etcd has acknowledged writes up to index " + std::to_string(own.committed.value) +
+            " here, but the other nodes began with its data up to index " + std::to_string(note.first_index.value) +
+            ". To give these writes up, move away " + own.places +
+            ", and start this node again. To keep them, and give up all writes since the swap, stop the other "
+            "nodes and move their data away. Then start this node with --force-new-cluster, and add them again "
+            "with etcdctl member add"};
   }
   const raft::Member* self = own_member(own, row.membership);
+  if (self == nullptr && own.has_data && row.role == "leader") return removal_of(own.places);
   if (self == nullptr) {
     return Wait{"the cluster of " + row.peer + " has no member for this node. Add it with: etcdctl member add " +
                 own.self.name + " --peer-urls=" + own.self.peer_urls.front() +
-                (own.has_data ? ", and delete the folder member here" : "")};
+                (own.has_data ? ", and move away " + own.places : "")};
   }
   const bool is_incomplete = has_seen_election(row);
   if (!is_incomplete && raft::Position{note.first_term, note.first_index} < own.last) {
@@ -115,11 +125,12 @@ Step join(const Candidacy& own, const Rows& rows) {
 Step found(const Candidacy& own, const Rows& candidates, bool is_complete) {
   raft::Membership membership;
   for (const Member& member : own.members) {
+    if (own.is_forced && member.id != own.self.id) continue;
     const auto row = std::ranges::find(candidates, raft::NodeId{member.id}, &net::PeerStatus::self);
     const std::string node = row == candidates.end() ? "" : row->peer.substr(0, row->peer.find('@'));
     const Result<> put = put_member(membership, member, member.id == own.self.id ? own.node : node);
     if (!put) return put.error();
-    if (!member.is_learner) membership.voters.push_back({member.id});
+    if (!member.is_learner || own.is_forced) membership.voters.push_back({member.id});
   }
   std::ranges::sort(membership.voters);
   const raft::Position first = own.has_data ? own.last : first_entries;
@@ -152,6 +163,7 @@ Step elect(const Candidacy& own, const Rows& candidates) {
       missing += (missing.empty() ? "" : ", ") + member.name + " at " + member.peer_urls.front();
     }
   }
+  if (own.is_forced) return found(own, {}, /*is_complete=*/own.members.size() == 1);
   if (present <= voters / 2) {
     return Wait{own.has_data ? "a majority of the members must run zraft on their data of etcd. Missing: " + missing +
                                    ". If their data is lost, start this node with --force-new-cluster"
@@ -188,6 +200,13 @@ Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::strin
                    .joins_only = settings.initial_state == ClusterSettings::State::existing};
 }
 
+Error removal_of(const std::string& places) {
+  return {Code::not_found,
+          "the member has been permanently removed from the cluster, by etcdctl member remove or by "
+          "--force-new-cluster at another member. Its data is kept. To join again, move away " +
+              places + ", run etcdctl member add, and start this node with the flags that it prints"};
+}
+
 // The status has an empty membership, so that nobody mistakes a candidate for a member.
 net::PeerStatus status_of(const Candidacy& own, const std::string& group, bool is_founding) {
   net::PeerStatus status;
@@ -220,8 +239,23 @@ Step next_step(const Candidacy& own, const Rows& others) {
     }
   }
   if (!members.empty()) return join(own, members);
+  if (own.has_lost_data) {
+    return Wait{.why =
+                    "its data is gone, and no other node answers for the cluster. Bring the data back, or restore a "
+                    "snapshot. To begin empty, move away " +
+                    own.places + ", and start this node again",
+                .needs_operator = true};
+  }
   if (own.joins_only) return Wait{"the initial state is existing, but no node of the initial cluster has a member"};
   Step step = elect(own, candidates);
+  const auto running = std::ranges::find_if(others, [](const auto& row) { return !row.leader.empty(); });
+  if (own.has_data && running != others.end() && std::holds_alternative<Wait>(step)) {
+    return Wait{.why = (cluster_note_of(*running).id == own.cluster_id ? "" : "cluster ID mismatch: ") + running->peer +
+                       " has other data than the files of etcd here, and a leader. To join its cluster, move away " +
+                       own.places + ", and start this node with --initial-cluster-state existing. To go back to a " +
+                       "snapshot, restore it on all members",
+                .needs_operator = true};
+  }
   // Several nodes with the same new settings probably mean a fresh start. A single node has more likely lost its data.
   if (is_expected && own.members.size() == 1) step = Wait{"another cluster has a member at this address"};
   if (is_expected) strangers += ". To join that cluster, start with --initial-cluster-state existing";

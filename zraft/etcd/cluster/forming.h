@@ -30,11 +30,14 @@ struct Candidacy {
   std::string node = {};  // the name of the node
   std::uint64_t cluster_id = 0;
   Member self = {};
-  std::vector<Member> members = {};  // the initial members, or the members in etcd's data
-  bool joins_only = false;           // the node never founds the group, and does not know the cluster id
+  std::vector<Member> members = {};           // the initial members, or the members in etcd's data
+  bool joins_only = false;                    // the node never founds the group, and does not know the cluster id
+  bool has_lost_data = false;                 // its directory shows that it had a member. Requires: joins_only
+  std::string places = "its data directory";  // what to move away so that the node has no data, for messages
 
   // The following fields describe the data of etcd that the node imports.
   bool has_data = false;
+  bool is_forced = false;        // unless it finds the group, the node founds it alone, without the other `members`
   std::uint64_t initial_id = 0;  // the id that the cluster would have without etcd's data
   raft::Position last = {};
   raft::Index committed = {};
@@ -43,6 +46,9 @@ struct Candidacy {
 
 // Returns the candidacy of a node without data. Errors: bad_request.
 [[nodiscard]] Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::string& node);
+
+// Returns the error with which a node ends whose member is no longer in the cluster. Bitnami's image knows its start.
+[[nodiscard]] Error removal_of(const std::string& places);
 
 // Returns the status that this node reports to the others. `is_founding`: the node has decided to found the group.
 [[nodiscard]] net::PeerStatus status_of(const Candidacy& own, const std::string& group, bool is_founding);
@@ -57,6 +63,7 @@ struct Join {
 };
 struct Wait {
   std::string why = {};
+  bool needs_operator = false;  // waiting alone may not help
 };
 // An Error means that the node must not start.
 using Step = std::variant<Found, Join, Wait, Error>;

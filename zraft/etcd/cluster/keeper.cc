@@ -4,12 +4,14 @@
 #include "zraft/etcd/cluster/keeper.h"
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <utility>
 #include <variant>
 
 #include "zraft/etcd/cluster/membership_edit.h"
 #include "zraft/etcd/group/notes.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::etcd {
 namespace {
@@ -18,26 +20,11 @@ constexpr const char* counted_backend = "memory-counted";
 constexpr Duration quick_pause = Duration::milliseconds(20);
 constexpr Duration forming_pause = Duration::milliseconds(100);
 constexpr Duration keeping_pause = Duration::milliseconds(500);
-constexpr Duration answer_time = Duration::seconds(1);
 constexpr Duration start_time = Duration::seconds(60);
 constexpr Duration reminder_pause = Duration::seconds(30);
 // The wait before a node founds a group, so that slow nodes can answer. The wait also reveals members of an earlier
 // group that the settings do not name, because they connect to this node at least once a second.
 constexpr Duration founding_patience = Duration::milliseconds(1'100);
-
-std::vector<std::string> addresses_around(const net::PeerStatus& member, std::vector<std::string> addresses) {
-  for (const raft::Member& other : member.membership.members) {
-    if (other.id != member.self) addresses.push_back(address_of(other));
-  }
-  return addresses;
-}
-
-auto rival_of(const net::PeerStatus& member, const std::vector<net::PeerStatus>& rows) {
-  return std::ranges::find_if(rows, [&member](const net::PeerStatus& row) {
-    return !row.leader.empty() && row.group_id != member.group_id &&
-           cluster_note_of(row).id == cluster_note_of(member).id;
-  });
-}
 
 }  // namespace
 
@@ -69,47 +56,28 @@ void ClusterKeeper::look() {
     }
     if (std::exchange(is_announced_, false)) options_.announce(std::nullopt, [](const auto&) {});
     if (running != rows.end()) return keep(*running);
-    options_.on_end({Code::not_found,
-                     "the member has been permanently removed from the cluster. To join it again, delete the data "
-                     "directory of this node, and run etcdctl member add"});
+    options_.on_end(removal_of(options_.own.places));
   });
 }
 
-void ClusterKeeper::ask_all(std::vector<std::string> addresses,
-                            const std::function<void(Rows, std::vector<std::string>)>& then) {
-  struct Round {
-    std::size_t missing = 0;
-    Rows rows;
-    std::vector<std::string> silent;
-  };
-  std::ranges::sort(addresses);
-  addresses.erase(std::ranges::unique(addresses).begin(), addresses.end());
-  if (addresses.empty()) return then({}, {});
-  const auto round = std::make_shared<Round>();
-  round->missing = addresses.size();
-  for (const std::string& address : addresses) {
-    client_.ask(address, net::GetStatus{options_.group}, loop_.now() + answer_time,
-                [round, address, then](const net::Reply& reply) {
-                  if (const auto* status = std::get_if<net::Status>(&reply.body)) {
-                    round->rows.insert(round->rows.end(), status->peers.begin(), status->peers.end());
-                  } else if (reply.error.code != Code::not_found) {
-                    round->silent.push_back(address);
-                  }
-                  if (--round->missing > 0) return;
-                  std::ranges::sort(round->rows, {}, &net::PeerStatus::peer);  // keeps the text of a Wait stable
-                  then(std::move(round->rows), std::move(round->silent));
-                });
+void ClusterKeeper::ask_all(std::vector<std::string> addresses, const TakeStatus& then) {
+  ask_for_status(loop_, client_, options_.group, std::move(addresses), then);
+}
+
+std::vector<std::string> ClusterKeeper::addresses_in_settings() const {
+  std::vector<std::string> addresses;
+  for (const Member& member : options_.own.members) {
+    if (member.id != options_.own.self.id) addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
   }
+  return addresses;
 }
 
 // --- without a member ---
 
 void ClusterKeeper::form(const Callers& callers) {
-  std::vector<std::string> addresses = std::exchange(learnt_, {});
+  std::vector<std::string> addresses = addresses_in_settings();
+  std::ranges::move(std::exchange(learnt_, {}), std::back_inserter(addresses));
   addresses.insert(addresses.end(), callers.hosts.begin(), callers.hosts.end());
-  for (const Member& member : options_.own.members) {
-    if (member.id != options_.own.self.id) addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
-  }
   ask_all(std::move(addresses), [this, callers](const Rows& rows, const std::vector<std::string>& silent) {
     for (const net::PeerStatus& row : rows) {
       if (const auto leader = net::parse_peer(row.leader)) learnt_.push_back(leader->address);
@@ -124,6 +92,12 @@ void ClusterKeeper::form(const Callers& callers) {
       step = Wait{"this node has no data, but etcd at " + callers.etcd +
                   " takes it for a member. Swap the members that have data, or stop that etcd to begin empty"};
     }
+    if (std::holds_alternative<Found>(step) && options_.own.is_forced && !callers.etcd.empty()) {
+      step = Wait{.why = "force_new_cluster is set, but etcd at " + callers.etcd +
+                         " still takes this node for a member, so two clusters would take writes. Remove "
+                         "force_new_cluster, or stop that etcd",
+                  .needs_operator = true};
+    }
     if (!std::holds_alternative<Found>(step)) could_found_.reset();
     std::visit([this](const auto& any) { take(any); }, step);
   });
@@ -131,7 +105,8 @@ void ClusterKeeper::form(const Callers& callers) {
 
 void ClusterKeeper::take(const Wait& step) {
   if (step.why != told_ || loop_.now() - told_at_ >= reminder_pause) {
-    options_.log(step.why == told_ ? LogLevel::warning : LogLevel::info, "this node waits: " + step.why);
+    const bool warns = step.why == told_ || step.needs_operator;
+    options_.log(warns ? LogLevel::warning : LogLevel::info, "this node waits: " + step.why);
     told_ = step.why;
     told_at_ = loop_.now();
   }
@@ -153,6 +128,11 @@ void ClusterKeeper::take(const Found& step) {
                        .version = raft::version_newest};
   options_.log(LogLevel::info, "this node founds the cluster " + text_of_id(own.cluster_id) +
                                    (own.has_data ? ", with its data of etcd" : ""));
+  if (own.is_forced) {
+    options_.log(
+        LogLevel::warning,
+        "force_new_cluster: this member becomes the only one. Remove force_new_cluster before you add members");
+  }
   net::PeerStatus founding = status_of(own, options_.group, /*is_founding=*/true);
   founding.problem = "it founds its cluster";
   options_.announce(std::move(founding), [this, first](const auto& /*callers*/) {
@@ -188,10 +168,20 @@ void ClusterKeeper::start(net::StartPeer peer) {
 // --- with a member ---
 
 void ClusterKeeper::keep(const net::PeerStatus& member) {
+  if (member.role == "damaged" && loop_.now() - started_at_ > answer_time * 3) {
+    return take(
+        Wait{.why = "its member is damaged. If the others have a majority and it is not repaired soon, move away " +
+                    options_.own.places + ", and start this node again. Without them, restore a snapshot",
+             .needs_operator = true});
+  }
   if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
+  if (options_.on_formed && has_seen_election(member)) std::exchange(options_.on_formed, nullptr)();
   if (member.leader.empty()) return look_for_rivals(member);
   if (member.role == "leader" && configured_ != std::pair(member.term, member.version)) return configure_store(member);
-  if (is_ready_) return loop_.now() - compared_at_ < reminder_pause ? look_later(keeping_pause) : compare(member);
+  if (is_ready_) {
+    const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time : reminder_pause);
+    return is_due ? compare(member) : look_later(keeping_pause);
+  }
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
     // A group of an earlier version cannot store the introduction, so the member continues without it.
@@ -201,43 +191,62 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   });
 }
 
-// Logs an error if a second cluster has the same id, as when one node founded a new group during a partition.
+// Reports a second cluster with the same id, as when one node founded a new group during a partition, or two were
+// forced to be alone.
 void ClusterKeeper::compare(const net::PeerStatus& member) {
   compared_at_ = loop_.now();
   options_.announce(std::nullopt, [this, member](const Callers& callers) {
-    ask_all(addresses_around(member, callers.hosts), [this, member](const Rows& rows, const auto& /*silent*/) {
-      if (const auto rival = rival_of(member, rows); rival != rows.end()) {
-        options_.log(LogLevel::error, rival->peer +
-                                          " has this cluster's id, but other data and another leader. Stop the nodes "
-                                          "of the wrong one, delete their data, and start them with "
-                                          "--initial-cluster-state existing");
-      }
+    std::vector<std::string> addresses = addresses_of_others(member.membership, member.self);
+    std::ranges::move(addresses_in_settings(), std::back_inserter(addresses));
+    addresses.insert(addresses.end(), callers.hosts.begin(), callers.hosts.end());
+    ask_all(std::move(addresses), [this, member](const Rows& rows, const auto& /*silent*/) {
+      const net::PeerStatus* rival = rival_of(member, rows);
+      if (std::exchange(has_rival_, rival != nullptr) == (rival != nullptr)) return look_later(keeping_pause);
+      const std::string problem =
+          rival == nullptr
+              ? ""
+              : rival->peer + " has this cluster's id, but other data and another leader. Stop the nodes " +
+                    "of the wrong cluster and move their data away. Add those that etcdctl member list " +
+                    "lacks, and start them with --initial-cluster-state existing";
+      options_.log(has_rival_ ? LogLevel::error : LogLevel::info, has_rival_ ? problem : "the second cluster has gone");
+      if (options_.report) options_.report(problem);
       look_later(keeping_pause);
     });
   });
 }
 
-// If another group of the same cluster has a leader, this member's group will never elect its first leader.
+// If another group of the same cluster has a leader, this member's group will never elect its first leader. After the
+// words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident gets others.
 void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
-  ask_all(addresses_around(member, {}), [this, member](const Rows& rows, const std::vector<std::string>& /*silent*/) {
-    const auto rival = rival_of(member, rows);
-    if (rival == rows.end() && member.role == "incomplete" && loop_.now() - started_at_ > answer_time * 3) {
-      return take(
-          Wait{"it may have lost data, so it does not vote until the other members have elected a leader. If "
-               "too few of them have their data, restart one that has it with --force-new-cluster"});
-    }
-    if (rival == rows.end()) return look_later(is_ready_ ? keeping_pause : forming_pause);
-    if (!gives_way(member, *rival, rows)) {
-      return take(Wait{rival->peer +
-                       " has begun the cluster again, without the data of this node. To go on with this data, stop the "
-                       "nodes of that cluster and delete their data; if then no majority is left, restart this node "
-                       "with --force-new-cluster. To give it up, delete it"});
-    }
-    options_.own.joins_only = !options_.own.has_data;
-    learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};
-    client_.ask(options_.own_address, net::DestroyPeer{options_.group, member.group_id, member.self},
-                loop_.now() + start_time, [this](const net::Reply& /*reply*/) { look_later({}); });
-  });
+  ask_all(
+      addresses_of_others(member.membership, member.self), [this, member](const Rows& rows, const auto& /*silent*/) {
+        if (is_left_out(member, rows)) return take(removal_of(options_.own.places));
+        const net::PeerStatus* rival = rival_of(member, rows, /*is_any_id=*/true);
+        if (rival == nullptr && member.role == "incomplete" && loop_.now() - started_at_ > answer_time * 3) {
+          return take(Wait{
+              .why = "it may have lost data, so it does not vote until the other members have elected a leader. If "
+                     "too few of them have their data, restart one that has it with --force-new-cluster",
+              .needs_operator = true});
+        }
+        if (rival == nullptr || raft::continues(rival->membership, member.group_id)) {
+          return look_later(is_ready_ ? keeping_pause : forming_pause);
+        }
+        const ClusterNote theirs = cluster_note_of(*rival);
+        const bool is_same_id = theirs.id == cluster_note_of(member).id;
+        if (!is_same_id || !gives_way(member, *rival, rows)) {
+          return take(Wait{
+              .why = (!is_same_id || theirs.is_imported ? "cluster ID mismatch: " : "") + rival->peer +
+                     " has begun the cluster again, without the data of this node. To go on with this data, stop the "
+                     "nodes of that cluster and move their data away; if then no majority is left, restart this node "
+                     "with --force-new-cluster. To give it up, move away " +
+                     options_.own.places + ", and start this node with --initial-cluster-state existing",
+              .needs_operator = true});
+        }
+        options_.own.joins_only = !options_.own.has_data;
+        learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};
+        client_.ask(options_.own_address, net::DestroyPeer{options_.group, member.group_id, member.self},
+                    loop_.now() + start_time, [this](const net::Reply& /*reply*/) { look_later({}); });
+      });
 }
 
 void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then) {
@@ -251,6 +260,9 @@ void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::
 }
 
 void ClusterKeeper::configure_store(const net::PeerStatus& member) {
+  // Until a new leader has applied its log, it may report an earlier version, whose rules would drop history at once.
+  if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
+  if (member.applied < log_as_new_leader_.index) return look_later(quick_pause);
   const kv::Configure& wanted =
       member.version >= kv::version_of_etcd_rules ? options_.store.now : options_.store.before_etcd_rules;
   const std::pair state(member.term, member.version);
@@ -265,7 +277,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
                 if (is_final) options_.log(LogLevel::error, "cannot set quota and retention: " + reply.error.text);
-                // The store may deny the command if a new leader reported an old version. The next round retries.
+                // The store may deny the command if the version has risen meanwhile. The next round retries.
                 const auto* data = std::get_if<net::Data>(&reply.body);
                 const auto outcome = kv::decode_revision_outcome(data == nullptr ? BytesView() : BytesView(data->data));
                 const bool is_denied = outcome && std::holds_alternative<kv::Denied>(*outcome);

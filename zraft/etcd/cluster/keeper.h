@@ -14,6 +14,7 @@
 #include "zraft/client/async_client.h"
 #include "zraft/etcd/cluster/forming.h"
 #include "zraft/etcd/cluster/member_changes.h"
+#include "zraft/etcd/cluster/other_nodes.h"
 #include "zraft/host/host.h"
 #include "zraft/kv/revisions.h"
 
@@ -30,7 +31,8 @@ class ClusterKeeper {
   struct Options {
     std::string own_address = {};  // this node's "host:port"
     std::string group = "kv";
-    // If the node's directory has a member, only `node` and the name and client URLs of `self` are needed.
+    // If the node's directory has a member, only `node`, `places` and the name and client URLs of `self` are needed.
+    // The keeper then looks for a second cluster at `members` too.
     Candidacy own = {};
     StoreSettings store = {};
 
@@ -38,6 +40,10 @@ class ClusterKeeper {
     std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
+    // Called once, when the group has had an election. From then on it may have writes that etcd's files lack.
+    std::function<void()> on_formed = {};
+    // Calls Host::set_problem(), when a second cluster with the same id appears or goes.
+    std::function<void(const std::string& problem)> report = {};
     // Called once, when the member has caught up with a leader and the other members know of it.
     std::function<void(const net::PeerStatus& member)> on_ready = {};
     // Called when the node must stop, because it cannot have a member or its member was removed. No callback follows.
@@ -53,8 +59,8 @@ class ClusterKeeper {
 
   void look();
   void look_later(Duration pause);
-  // `then` gets the answers, and the addresses of the nodes that did not answer.
-  void ask_all(std::vector<std::string> addresses, const std::function<void(Rows, std::vector<std::string>)>& then);
+  void ask_all(std::vector<std::string> addresses, const TakeStatus& then);
+  [[nodiscard]] std::vector<std::string> addresses_in_settings() const;
 
   // The steps while this node has no member.
   void form(const Callers& callers);
@@ -80,13 +86,15 @@ class ClusterKeeper {
   std::optional<Instant> could_found_;  // since when this node could have founded the group, without a break
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
-  Instant compared_at_;
+  std::optional<Instant> compared_at_;
   Instant started_at_ = loop_.now();  // when the member started
   bool is_announced_ = true;          // starts true, because the owner of this object may have announced
+  bool has_rival_ = false;
   bool is_introduced_ = false;
   bool is_ready_ = false;
   // The term in which this member, as the leader, configured the store, and the version of the group then.
   std::pair<raft::Term, std::uint16_t> configured_;
+  raft::Position log_as_new_leader_;  // the end of its log when this member was first seen to lead that term
 };
 
 }  // namespace zraft::etcd
