@@ -13,7 +13,7 @@ target_link_libraries(zraft_server PUBLIC zraft_host zraft_machines PRIVATE ${YA
 target_compile_definitions(zraft_server PRIVATE TOML_EXCEPTIONS=0)
 zraft_use_tcmalloc(zraft_server)
 
-add_executable(zraftd cluster_start.cc main.cc)
+add_executable(zraftd cluster_start.cc forced_start.cc main.cc rehearsal.cc running_etcd.cc)
 target_link_libraries(zraftd PRIVATE zraft_server zraft_etcd zraft_http zraft_rocksdb)
 # Debug builds, including those with sanitizers, check the invariants after every step.
 target_compile_definitions(zraftd PRIVATE

@@ -4,13 +4,19 @@
 #include "server/cluster_start.h"
 
 #include <algorithm>
+#include <chrono>
+#include <condition_variable>
 #include <filesystem>
+#include <mutex>
 #include <string>
 #include <utility>
 
+#include "server/forced_start.h"
 #include "server/memory_limit.h"
+#include "server/rehearsal.h"
 #include "zraft/directories/stopped_hosts.h"
-#include "zraft/etcd/files/data_directory.h"
+#include "zraft/etcd/cluster/initial_cluster.h"
+#include "zraft/etcd/files/old_files.h"
 #include "zraft/host/host.h"
 #include "zraft/net/system_seed.h"
 
@@ -20,20 +26,26 @@ namespace {
 constexpr const char* etcd_group = "kv";
 constexpr const char* origin_file = "etcd_origin";
 constexpr std::size_t origin_bytes_max = 4096;
+constexpr Duration wait_before_rehearsal = Duration::seconds(3);  // in a quick swap, it would only take time
 
-std::string megabytes_of(std::uint64_t bytes) { return std::to_string((bytes >> 20) + 1) + " MiB"; }
-
-etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster) {
-  return {.member = cluster.etcd_data, .wal = cluster.etcd_wal.empty() ? cluster.etcd_data + "/wal" : cluster.etcd_wal};
-}
-
-Result<directories::Directories> open_own(const host::EmbedOptions& host) {
-  return directories::open_directories({host.data_dir}, {host.log_dir}, {host.snapshot_dir});
+// What to move away so that the node has no data.
+std::string places_of(const Settings& settings) {
+  const host::EmbedOptions& host = settings.host;
+  if (settings.is_from_etcd_flags) return etcd_directory_of(settings.cluster).places();
+  std::string places = host.data_dir;
+  for (const std::string& other : {host.log_dir, host.snapshot_dir}) {
+    if (other != host.data_dir) places += ", " + other;
+  }
+  return places;
 }
 
 Result<bool> has_member(const host::EmbedOptions& host) {
   std::error_code error;
   if (!std::filesystem::exists(host.data_dir, error) && !error) return false;
+  if (error) {
+    return fail(Code::io, "cannot open " + host.data_dir + ": " + error.message() +
+                              ". Give the data directory and all in it to the user of this node, with chown -R");
+  }
   // Opens only the data directory, because the directories for the log and the snapshots may not exist yet.
   const auto own = directories::open_directories({host.data_dir}, {}, {});
   if (!own) return fail(own);
@@ -64,36 +76,37 @@ Result<> with_files(const std::string& directory, const std::function<Result<>(s
   return files ? use(**files) : fail(files);
 }
 
-Result<> check_origin(const Settings& settings, const std::string& fingerprint) {
+// Fails if the files of etcd have writes that the member of this node lacks.
+Result<> check_origin(const Settings& settings) {
   return with_files(settings.host.data_dir, [&](storage::Files& files) -> Result<> {
     const auto saved = storage::read_file(files, origin_file, origin_bytes_max);
     if (!saved && saved.error().code != Code::not_found) return fail(saved);
-    if (saved && *saved == fingerprint) return {};
     const etcd::DataDirectory theirs = etcd_directory_of(settings.cluster);
+    const Result<bool> has_run = etcd::has_run_since(theirs, saved.value_or(""));
+    if (!has_run || !*has_run) return has_run ? Result<>() : fail(has_run);
+    const host::EmbedOptions& ours = settings.host;
     return fail(Code::conflict, "etcd has run on " + theirs.member +
-                                    " since zraft began there, so each has writes that the other lacks. To go on with "
-                                    "the data of zraft, move away " +
-                                    theirs.member + "/snap and the files of etcd in " + theirs.wal +
-                                    ". To begin again with the data of etcd, stop all nodes and move away " +
-                                    settings.host.data_dir + " on each");
+                                    " since zraft began there, or its files were restored there, so each has writes "
+                                    "that the other lacks. To go on with the data of zraft, move away " +
+                                    theirs.member + "/snap/db and " + theirs.wal_folder() +
+                                    "/*.wal. To go on with the data of etcd, stop all nodes, and on each move away " +
+                                    ours.data_dir + (ours.log_dir == ours.data_dir ? "" : " and " + ours.log_dir));
   });
 }
 
-Result<> force_alone(const Settings& settings, const LogSink& log) {
-  auto own = open_own(settings.host);
-  if (!own) return fail(own);
-  auto survey = directories::survey(own->hosts, etcd_group);
-  if (!survey) return fail(survey);
-  const auto chosen = directories::choose(*survey, {});
-  if (!chosen) return fail(chosen);
-  const directories::GroupCopy& copy = survey->copies[*chosen];
-  const bool is_alone = copy.membership.members.size() == 1 && copy.membership.is_voter(copy.entry.self);
-  if (is_alone && !copy.log.hard_state.is_incomplete) return {};
-  log(LogLevel::warning,
-      "force_new_cluster: this member becomes the only one. Writes that had not reached it are lost. Remove this "
-      "setting before you add members, and never start the others with their old data");
-  const auto made = directories::recover_now(*own, std::move(*survey), *chosen);
-  return made ? Result<>() : fail(made);
+// The fingerprint goes too: if the same files appear again, an operator has restored them.
+void set_files_of_etcd_aside(const Settings& settings, const LogSink& log) {
+  const etcd::DataDirectory directory = etcd_directory_of(settings.cluster);
+  const Result<bool> has_moved = etcd::set_old_files_aside(directory);
+  std::error_code ignored;
+  if (has_moved) std::filesystem::remove(settings.host.data_dir + "/" + origin_file, ignored);
+  if (!has_moved) {
+    log(LogLevel::error, "the old files of etcd lack the writes from now on, but cannot be set aside: " +
+                             has_moved.error().text + ". Let this user write there, and restart this node");
+  } else if (*has_moved) {
+    log(LogLevel::info, "the old files of etcd are now in the folders before-zraft of " + directory.member +
+                            "/snap and " + directory.wal_folder() + ". zraft does not need them");
+  }
 }
 
 Result<etcd::Candidacy> candidacy_with_data(const Settings& settings, const LogSink& log) {
@@ -101,33 +114,20 @@ Result<etcd::Candidacy> candidacy_with_data(const Settings& settings, const LogS
   log(LogLevel::info, "zraftd reads the data of etcd in " + directory.member);
   const auto found = etcd::survey(directory, log);
   if (!found) return fail(found);
-  if (const std::uint64_t room = settings.host.host.quota_bytes; room != 0 && found->store_bytes > room) {
-    return fail(Code::no_space, "the data of etcd needs " + megabytes_of(memory_for_store(found->store_bytes)) +
-                                    " of memory in zraft, and this process may use " +
-                                    megabytes_of(memory_for_store(room)) +
-                                    ". Nothing was changed. Give it more, or start etcd and make the data smaller: "
-                                    "etcdctl compact");
-  }
+  if (const Result<> fits = check_room_for(found->store_bytes, settings); !fits) return fail(fits);
   const auto self = std::ranges::find(found->members, found->member_id, &etcd::Member::id);
-  if (self == found->members.end()) {
-    return fail(Code::not_found,
-                "the member has been permanently removed from the cluster of etcd. To join it again, "
-                "delete the data directory of this node, and run etcdctl member add");
-  }
+  if (self == found->members.end()) return std::unexpected(etcd::removal_of(places_of(settings)));
   const auto initial = etcd::candidacy_of(settings.cluster, settings.host.host.name);
   etcd::Candidacy own{.node = settings.host.host.name,
                       .cluster_id = found->cluster_id,
                       .self = *self,
                       .members = found->members,
                       .has_data = true,
+                      .is_forced = settings.cluster.is_forced_alone,
                       .initial_id = initial ? initial->cluster_id : 0,
                       .last = found->last,
                       .committed = found->committed,
                       .store_bytes = found->store_bytes};
-  if (settings.cluster.is_forced_alone) {
-    own.self.is_learner = false;
-    own.members = {own.self};
-  }
   return own;
 }
 
@@ -135,15 +135,25 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
   const etcd::ClusterSettings& cluster = settings.cluster;
   const auto is_member = has_member(settings.host);
   if (!is_member) return fail(is_member);
-  const auto fingerprint =
-      cluster.etcd_data.empty() ? std::optional<std::string>() : etcd::fingerprint_of(etcd_directory_of(cluster));
-  if (!fingerprint) return fail(fingerprint);
   if (*is_member) {
-    Result<> good = *fingerprint ? check_origin(settings, **fingerprint) : Result<>();
-    if (good && cluster.is_forced_alone) good = force_alone(settings, log);
+    Result<> good = cluster.etcd_data.empty() ? Result<>() : check_origin(settings);
+    if (good && cluster.is_forced_alone) good = force_alone(settings, etcd_group, log);
     if (!good) return fail(good);
-    return etcd::Candidacy{.node = settings.host.host.name, .joins_only = true};
+    // The initial cluster may be outdated or invalid by now.
+    const auto first = etcd::parse_initial_cluster(cluster.initial_cluster, cluster.initial_token);
+    return etcd::Candidacy{
+        .node = settings.host.host.name, .members = first.value_or(std::vector<etcd::Member>()), .joins_only = true};
   }
+  if (cluster.etcd_data.empty()) return etcd::candidacy_of(cluster, settings.host.host.name);
+  const etcd::DataDirectory theirs = etcd_directory_of(cluster);
+  const auto fingerprint = etcd::fingerprint_of(theirs);
+  if (!fingerprint) return fail(fingerprint);
+  if (!*fingerprint && etcd::has_trace_of_zraft(theirs)) {
+    auto own = etcd::candidacy_of(cluster, settings.host.host.name);
+    if (own) own->joins_only = own->has_lost_data = true;
+    return own;
+  }
+  if (const Result<> admitted = etcd::admit_etcd(theirs); !admitted) return fail(admitted);
   if (!*fingerprint) return etcd::candidacy_of(cluster, settings.host.host.name);
   auto own = candidacy_with_data(settings, log);
   if (!own) return own;
@@ -165,8 +175,8 @@ etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, c
   if (chosen != 0) earlier.chosen_quota = room == 0 ? chosen : std::min(chosen, room);
   if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();
   if (room != 0 && chosen > room) {
-    log(LogLevel::warning, "the store is full at " + megabytes_of(room) + " or earlier, because zraft keeps its data " +
-                               "in memory; the chosen quota needs at least " + megabytes_of(memory_for_store(chosen)) +
+    log(LogLevel::warning, "the store is full at " + mebibytes_of(room) + " or earlier, because zraft keeps its data " +
+                               "in memory; the chosen quota needs at least " + mebibytes_of(memory_for_store(chosen)) +
                                " of memory");
   }
   return {.now = wanted, .before_etcd_rules = earlier};
@@ -174,11 +184,37 @@ etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, c
 
 }  // namespace
 
+etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster) {
+  return {.member = cluster.etcd_data, .wal = cluster.etcd_wal};
+}
+
+Result<> check_room_for(std::uint64_t store_bytes, const Settings& settings) {
+  const std::uint64_t room = settings.host.host.quota_bytes;
+  if (room == 0 || store_bytes <= room) return {};
+  return fail(Code::no_space, "the data of etcd needs " + mebibytes_of(memory_for_store(store_bytes)) +
+                                  " of memory in zraft, and this process may use " +
+                                  mebibytes_of(memory_for_store(room)) +
+                                  ". Nothing was changed. Give it more, or make the data smaller while etcd runs: "
+                                  "etcdctl compact");
+}
+
+std::string with_advice(const Error& why, const Settings& settings) {
+  const bool is_damage = why.code == Code::corrupt || why.code == Code::wrong_owner;
+  if (!is_damage || settings.cluster.initial_cluster.empty() || why.text.contains("etcdutl")) return why.text;
+  return why.text.substr(0, why.text.find(". Nothing was changed")) +
+         ". Nothing was changed. Check that the disks are mounted, and that log_dir is as at the last start. If files "
+         "are lost or damaged and the other members have a majority, move away " +
+         places_of(settings) +
+         ", and start this node again: it then gets the data from them. Otherwise restore a snapshot on all members, "
+         "with etcdutl snapshot restore";
+}
+
 Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log) {
   if (Result<> good = check_not_of_etcd(settings); !good) return fail(good);
   if (settings.cluster.initial_cluster.empty()) return etcd::Candidacy();
   auto own = candidacy_in_directories(settings, log);
   if (!own) return own;
+  own->places = places_of(settings);
   own->self.name = settings.cluster.member_name.empty() ? own->node : settings.cluster.member_name;
   own->self.client_urls = settings.cluster.client_urls;
   std::ranges::sort(own->self.client_urls);
@@ -198,21 +234,30 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
   if (!loop) return fail(loop);
   std::unique_ptr<ClusterThread> made(new ClusterThread(std::move(*loop)));
   ClusterThread& it = *made;
+  if (own.has_data) it.rehearse_while_waiting(settings, callbacks.log);
   etcd::ClusterKeeper::Options options{.own_address = host.address(),
                                        .group = etcd_group,
                                        .own = std::move(own),
                                        .store = store_settings_of(settings, callbacks.log),
                                        .on_ready = std::move(callbacks.on_ready),
                                        .log = callbacks.log};
-  options.announce = [&host, loop = it.loop_](const std::optional<net::PeerStatus>& forming, const auto& then) {
-    host.post([loop, forming, then](host::Host& running) {
+  options.announce = [&host, &it](const std::optional<net::PeerStatus>& forming, const auto& then) {
+    if (!forming) it.rehearsal_.request_stop();
+    host.post([loop = it.loop_, forming, then](host::Host& running) {
       running.set_forming(forming);
       loop->post([then, callers = running.callers()] { then(callers); });
     });
   };
   options.import = [&host, &it, directory = etcd_directory_of(settings.cluster),
                     log = callbacks.log](const net::RestorePeer& first) {
+    it.rehearsal_.request_stop();
     return etcd::import_member(directory, host, first, [&it] { return it.is_stopped_.load(); }, log);
+  };
+  if (!settings.cluster.etcd_data.empty()) {
+    options.on_formed = [settings, log = callbacks.log] { set_files_of_etcd_aside(settings, log); };
+  }
+  options.report = [&host](const std::string& problem) {
+    host.post([problem](host::Host& running) { running.set_problem(etcd_group, problem); });
   };
   options.on_end = [&host, &it](const Error& why) {
     if (!it.is_stopped_) it.ending_ = std::unexpected(why);
@@ -226,9 +271,25 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
   return made;
 }
 
+void ClusterThread::rehearse_while_waiting(const Settings& settings, const LogSink& log) {
+  rehearsal_ = std::jthread([settings, log](const std::stop_token& stop) {
+    std::mutex unshared;
+    std::unique_lock lock(unshared);
+    const auto is_stopped = [&stop] { return stop.stop_requested(); };
+    const std::chrono::nanoseconds wait(wait_before_rehearsal.ns);
+    if (std::condition_variable_any().wait_for(lock, stop, wait, is_stopped)) return;
+    const auto tell = [&log](const Finding& finding) {
+      const LogLevel level = finding.kind == Finding::Kind::good ? LogLevel::info : LogLevel::warning;
+      log(finding.kind == Finding::Kind::problem ? LogLevel::error : level, "rehearsal: " + finding.text);
+    };
+    rehearse(settings, tell, is_stopped);
+  });
+}
+
 Result<> ClusterThread::stop() {
   is_stopped_ = true;
   thread_.reset();
+  rehearsal_.request_stop();
   return ending_;
 }
 

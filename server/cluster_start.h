@@ -4,20 +4,32 @@
 // thread on which the node then finds its cluster (etcd/cluster/keeper.h).
 //
 // If the node has data of etcd, the file `etcd_origin` in the data directory holds the fingerprint of etcd's files from
-// the time when this node read them.
+// the time when this node read them. Both go when the cluster has formed (etcd/files/old_files.h).
 #pragma once
 
 #include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
+#include <thread>
 
 #include "server/settings.h"
 #include "zraft/etcd/cluster/keeper.h"
+#include "zraft/etcd/files/data_directory.h"
 #include "zraft/host/embedded_network.h"
 #include "zraft/net/event_loop.h"
 
 namespace zraft::server {
+
+[[nodiscard]] etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster);
+
+// Fails if data of etcd with this size does not fit into the memory. Errors: no_space.
+[[nodiscard]] Result<> check_room_for(std::uint64_t store_bytes, const Settings& settings);
+
+// Returns the text of an error with which a node cannot start. If the node's own files are damaged and it finds its
+// cluster by itself, the text names the steps for such a node.
+[[nodiscard]] std::string with_advice(const Error& why, const Settings& settings);
 
 // Looks at the directories of zraft and etcd, and does what force_new_cluster asks for. Blocks. After an error, the
 // node must not start. Without initial_cluster, the result is empty. Requires: the settings are those in force, and fit
@@ -45,12 +57,14 @@ class ClusterThread {
 
  private:
   explicit ClusterThread(std::shared_ptr<net::EventLoop> loop) : loop_(std::move(loop)) {}
+  void rehearse_while_waiting(const Settings& settings, const LogSink& log);
 
   std::shared_ptr<net::EventLoop> loop_;  // shared, because tasks of the host may still post to the loop
   std::optional<host::EmbeddedNetwork> network_;
   std::optional<etcd::ClusterKeeper> keeper_;
   std::atomic<bool> is_stopped_ = false;
   Result<> ending_;
+  std::jthread rehearsal_;  // is asked to stop when the node has its member, or imports
   std::optional<net::LoopThread> thread_;
 };
 

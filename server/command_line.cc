@@ -25,6 +25,7 @@ constexpr const char* about =
     "Run a node that stores replicated groups and serves clients.\n"
     "Every setting can be a flag or a key in a settings file. Flags override the file.\n"
     "As `zraftd etcd`, or under the name etcd, it takes the settings of etcd instead.\n"
+    "`zraftd rehearse PID` tells whether zraftd can take the place of this running etcd, and changes nothing.\n"
     "Exit status: 0 stopped by SIGTERM or SIGINT, 1 the node could not start or its disk failed, 2 invalid settings.";
 
 // Accepts --election-timeout for --election_timeout.

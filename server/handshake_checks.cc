@@ -4,6 +4,7 @@
 #include "server/handshake_checks.h"
 
 #include <optional>
+#include <utility>
 
 #include "server/certificates.h"
 #include "server/wording.h"
@@ -17,6 +18,7 @@ namespace zraft::server {
 namespace {
 
 constexpr Duration probe_timeout = Duration::seconds(5);
+constexpr Duration answer_timeout = Duration::seconds(30);  // etcd may have to read its whole database
 
 Result<> check_peer_certificate(const host::EmbedOptions& host, bool has_peers) {
   if (!host.tls.is_on() || is_automatic(host.tls, host.tls_rules)) return {};
@@ -38,6 +40,16 @@ Bytes question_for_any_peer() {
   const Bytes body = net::encode(hello);
   const net::FrameHeader header = net::frame_header(node::FrameKind::hello, {piece_of(body)});
   return Bytes(header.data(), header.size()) + body;
+}
+
+net::PeerProbe probe_of(const host::EmbedOptions& host, const net::Url& url, Bytes question, Duration timeout) {
+  net::PeerProbe probe{
+      .url = url, .files = host.tls, .rules = host.tls_rules, .question = std::move(question), .timeout = timeout};
+  if (is_automatic(host.tls, host.tls_rules)) {
+    probe.files = {};
+    probe.rules.trusts_any_server = true;
+  }
+  return probe;
 }
 
 }  // namespace
@@ -64,18 +76,23 @@ std::vector<std::string> check_handshake_with(const Settings& settings, const st
             ", but zraft uses one scheme between all members; give all the same one, in --listen-peer-urls and with "
             "etcdctl member update"};
   }
-  net::PeerProbe probe{.url = *url,
-                       .files = host.tls,
-                       .rules = host.tls_rules,
-                       .question = question_for_any_peer(),
-                       .timeout = probe_timeout};
-  if (is_automatic(host.tls, host.tls_rules)) {
-    probe.files = {};
-    probe.rules.trusts_any_server = true;
-  }
-  const Result<> good = net::check_with_peer(probe);
+  const Result<> good = net::check_with_peer(probe_of(host, *url, question_for_any_peer(), probe_timeout));
   if (good) return {};
   return {in_terms_of(settings, good.error().text)};
+}
+
+// With HTTP/1.0, the answer has no chunks, and ends with the connection. With a whole URL, a node of zraft does not
+// take the request for one of etcd.
+std::optional<std::string> get_from_peer(const Settings& settings, const std::string& peer_url, const std::string& path,
+                                         const std::string& body) {
+  const auto url = net::parse_url(peer_url);
+  if (!url) return std::nullopt;
+  const Bytes request =
+      "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+  const Bytes answer = net::ask_peer(probe_of(settings.host, *url, request, answer_timeout)).value_or("");
+  const std::size_t end_of_head = answer.find("\r\n\r\n");
+  if (!answer.starts_with("HTTP/1.0 200") || end_of_head == Bytes::npos) return std::nullopt;
+  return answer.substr(end_of_head + 4);
 }
 
 }  // namespace zraft::server

@@ -5,6 +5,7 @@
 // the settings (wording.h). The settings need not be in_force(), but must not have been through prepare_certificates().
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,5 +20,9 @@ namespace zraft::server {
 // Connects to a running member of etcd or zraft, for at most 5 seconds, and checks that each side accepts the other as
 // server and as caller. Without TLS, it only connects.
 [[nodiscard]] std::vector<std::string> check_handshake_with(const Settings& settings, const std::string& peer_url);
+
+// Sends GET with this body to a running member of etcd, as its peers do. Returns the body of an answer with status 200.
+[[nodiscard]] std::optional<std::string> get_from_peer(const Settings& settings, const std::string& peer_url,
+                                                       const std::string& path, const std::string& body);
 
 }  // namespace zraft::server

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <csignal>
 #include <cstdio>
@@ -25,7 +26,9 @@
 #include "server/log_lines.h"
 #include "server/memory_limit.h"
 #include "server/port_keeper.h"
+#include "server/rehearsal.h"
 #include "server/reload.h"
+#include "server/running_etcd.h"
 #include "server/systemd.h"
 #include "server/wording.h"
 #include "zraft/etcd/front_end.h"
@@ -152,11 +155,6 @@ void say_ready(const net::PeerStatus& member, const LogSink& log) {
   log(LogLevel::info, "ready to serve client requests (zraft " ZRAFT_VERSION ")");
 }
 
-int cannot_start(const Error& why, const LogSink& log) {
-  log(LogLevel::error, "zraftd cannot start: " + why.text);
-  return exit_failed;
-}
-
 // Stops a node whose disk works.
 void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) {
   if (ends.etcd != nullptr) ends.etcd->send_away();
@@ -171,19 +169,23 @@ void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) 
 int serve(server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
           const LogSink& log) {
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
+  const auto cannot_start = [&](const Error& why) {
+    log(LogLevel::error, "zraftd cannot start: " + server::with_advice(why, settings));
+    return exit_failed;
+  };
   auto candidacy = server::prepare_cluster(settings, log);
-  if (!candidacy) return cannot_start(candidacy.error(), log);
+  if (!candidacy) return cannot_start(candidacy.error());
   auto etcd_tls = server::prepare_certificates(settings, log);
-  if (!etcd_tls) return cannot_start(etcd_tls.error(), log);
+  if (!etcd_tls) return cannot_start(etcd_tls.error());
   auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
-  if (!started) return cannot_start(started.error(), log);
+  if (!started) return cannot_start(started.error());
   host::EmbeddedHost& host = **started;
   if (has_cluster) server::announce_candidacy(*candidacy, host);
   std::atomic<bool> is_ready = !has_cluster;
   FrontEnds ends;
   ends.etcd_tls = std::move(*etcd_tls);
   if (const auto opened = start_front_ends(ends, given, host, recent_log, log); !opened) {
-    return cannot_start(opened.error(), log);
+    return cannot_start(opened.error());
   }
   const auto on_ready = [&](const net::PeerStatus& member) {
     auto tell = [&is_ready, &log, member] {
@@ -196,19 +198,19 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   };
   auto cluster = has_cluster ? server::ClusterThread::start(settings, std::move(*candidacy), host, {on_ready, log})
                              : std::unique_ptr<server::ClusterThread>();
-  if (!cluster) return cannot_start(cluster.error(), log);
+  if (!cluster) return cannot_start(cluster.error());
   const server::HeapTrimmer trimmer;
   const std::jthread systemd = server::notify_systemd(host, is_ready);
   const Result<> ended = host.wait();
   const Result<> kept = has_cluster ? (*cluster)->stop() : Result<>();
   ends.keeper.reset();
-  if (!kept) log(LogLevel::error, "zraftd cannot go on: " + kept.error().text);
   if (ended) {
     stop_gently(ends, host, log);
   } else {
     log(LogLevel::error, "zraftd stops, because its disk failed: " + ended.error().text);
   }
   host.stop();
+  if (!kept) log(LogLevel::error, "zraftd cannot go on: " + kept.error().text);  // last, where people look
   // A supervisor should not restart a node whose member was removed.
   return ended && (kept || kept.error().code == Code::not_found) ? 0 : exit_failed;
 }
@@ -249,12 +251,36 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   return serve(settings, given, recent_log, log);
 }
 
+int rehearse(const CommandLine& asked, std::uint64_t memory) {
+  std::signal(SIGPIPE, SIG_IGN);
+  server::Settings settings = server::with_room_for_etcd(server::in_force(asked.settings));
+  server::fit_into_memory(settings.host.host, memory);
+  const auto tell = [](const server::Finding& finding) {
+    constexpr std::array<const char*, 3> labels{"ok       ", "warning  ", "PROBLEM  "};
+    print(labels.at(static_cast<std::size_t>(finding.kind)) + finding.text + "\n");
+    std::fflush(stdout);
+  };
+  for (const std::string& note : asked.notes) tell({server::Finding::Kind::warning, note});
+  return server::rehearse(settings, tell) ? 0 : exit_failed;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   net::reserve_standard_descriptors();
   std::vector<std::string> arguments(argv + 1, argv + argc);
-  if (std::filesystem::path(argv[0]).filename() == "etcd") arguments.insert(arguments.begin(), "etcd");
+  std::optional<std::uint64_t> memory_of_etcd;
+  if (!arguments.empty() && arguments.front() == "rehearse") {
+    if (arguments.size() != 2) return refuse({"rehearse takes the id of one running etcd: zraftd rehearse PID"});
+    server::yield_memory_to_etcd();
+    auto running = server::imitate_process(arguments.back());
+    if (!running) return refuse({running.error().text});
+    arguments = {"etcd", "--rehearse"};
+    arguments.insert(arguments.end(), running->flags.begin(), running->flags.end());
+    memory_of_etcd = running->memory;
+  } else if (std::filesystem::path(argv[0]).filename() == "etcd") {
+    arguments.insert(arguments.begin(), "etcd");
+  }
   CommandLine asked = server::parse_command_line(arguments);
   if (asked.action == CommandLine::Action::show_help) {
     print(asked.help);
@@ -273,6 +299,9 @@ int main(int argc, char** argv) {
   switch (asked.action) {
     case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;
+    case CommandLine::Action::rehearse:
+      server::yield_memory_to_etcd();
+      return rehearse(asked, memory_of_etcd.value_or(server::usable_memory()));
     default: return run(arguments, asked);
   }
 }

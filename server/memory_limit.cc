@@ -22,6 +22,7 @@ constexpr std::uint64_t snapshot_interval_share = 16;
 constexpr std::uint64_t uncommitted_share = 32;
 // The address space for the code and the thread stacks, which use hardly any physical memory.
 constexpr std::uint64_t mapped_bytes = std::uint64_t{256} << 20;
+constexpr const char* own_cgroups = "/proc/self/cgroup";
 
 std::string contents_of_file(const std::string& path) {
   std::ostringstream text;
@@ -35,7 +36,7 @@ std::string contents_of_file(const std::string& path) {
 // read too: in a container, the path may be the machine's, while the root cgroup has the limit.
 std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
   std::optional<std::uint64_t> least;
-  std::istringstream lines(read("/proc/self/cgroup"));
+  std::istringstream lines(read(own_cgroups));
   for (std::string number, kinds, path;
        std::getline(std::getline(std::getline(lines, number, ':'), kinds, ':'), path);) {
     if (!kinds.empty() && !("," + kinds + ",").contains(",memory,")) continue;
@@ -51,17 +52,31 @@ std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
   return least;
 }
 
-std::uint64_t usable_memory() {
+std::uint64_t usable_memory(int pid) {
+  const auto of_process = [pid](const std::string& path) {
+    return contents_of_file(pid != 0 && path == own_cgroups ? "/proc/" + std::to_string(pid) + "/cgroup" : path);
+  };
   auto memory = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE));
-  memory = std::min(memory, limit_of_cgroups(contents_of_file).value_or(memory));
+  memory = std::min(memory, limit_of_cgroups(of_process).value_or(memory));
   for (const auto kind : {RLIMIT_AS, RLIMIT_DATA}) {
     rlimit limit{};
-    if (::getrlimit(kind, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
+    if (::prlimit(pid, kind, nullptr, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
     memory =
         std::min<std::uint64_t>(memory, limit.rlim_cur - std::min<std::uint64_t>(mapped_bytes, limit.rlim_cur / 2));
   }
   return memory;
 }
+
+std::uint64_t available_memory() {
+  std::istringstream lines(contents_of_file("/proc/meminfo"));
+  std::uint64_t kibibytes = 0;
+  for (std::string word; lines >> word;) {
+    if (word == "MemAvailable:" && lines >> kibibytes) return kibibytes << 10;
+  }
+  return usable_memory();
+}
+
+std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (1U << 20) - 1) >> 20) + " MiB"; }
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
 

@@ -2,10 +2,13 @@
 #
 # Nodes with the settings of etcd form their cluster, change its members, and take over from the program in
 # REAL_ETCD.
+import contextlib
+import http.client
 import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import unittest
@@ -13,17 +16,19 @@ import unittest
 import wait
 from processes import BIN, Node, SystemTest, die_with_parent, free_ports
 
+QUOTA = 1 << 20
 READY = "ready to serve client requests"
 REAL_ETCD = os.environ.get("REAL_ETCD")
 README = pathlib.Path(__file__).parents[2] / "README.md"
+PRINTED = re.compile(r'ETCD_(INITIAL_CLUSTER\w*)="(.*)"')
 ZRAFT = [str(BIN / "zraftd"), "etcd"]
 
 
 class Member(Node):
-    def __init__(self, name, place):
+    def __init__(self, name, place, scheme="http"):
         peer, client = free_ports(2)
         super().__init__(name, peer, place)
-        self.peer_url, self.url = f"http://localhost:{peer}", f"http://localhost:{client}"
+        self.peer_url, self.url = f"{scheme}://localhost:{peer}", f"http://localhost:{client}"
         self.program = ZRAFT
         self.environment = dict(os.environ)
         self.logged = 0
@@ -45,6 +50,23 @@ class Member(Node):
     def says(self, text):
         wait.until(f"{self.name} says {text}", lambda: text in self.log()[self.logged :])
 
+    def follows_advice(self):
+        """Moves away what the last message names."""
+        advice = re.findall(r"move away (/\S+?)(?: and everything in (/\S+?))?[,.] ", self.log()[self.logged :])
+        member, wal = advice[-1]
+        for path in (member, *(pathlib.Path(wal).iterdir() if wal else ())):
+            shutil.rmtree(path, ignore_errors=True)
+            pathlib.Path(path).unlink(missing_ok=True)
+
+    def probe(self, path):
+        with contextlib.closing(http.client.HTTPConnection(self.url.removeprefix("http://"))) as connection:
+            connection.request("GET", f"/{path}")
+            return connection.getresponse().status
+
+    def rehearse(self):
+        command = [BIN / "zraftd", "rehearse", str(self.process.pid)]
+        return subprocess.run(command, capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
+
     def run(self, *words):
         command = ["etcdctl", "--endpoints", self.url, "-w", "json", *words]
         return subprocess.run(command, capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
@@ -59,8 +81,19 @@ class Member(Node):
 
 
 class EtcdClusterTest(SystemTest):
-    def cluster(self, count, *flags):
-        members = [Member(f"m{number}", self.place) for number in range(count)]
+    def flags_of_usual_certificate(self):
+        """Go takes this certificate for peers. By OpenSSL's own rules, its key is too short and may not sign."""
+        extensions = ["subjectAltName=DNS:localhost,IP:127.0.0.1,IP:::1", "keyUsage=keyEncipherment"]
+        extensions += ["extendedKeyUsage=serverAuth,clientAuth", "basicConstraints=CA:false"]
+        for name, more in (("ca", []), ("peer", ["-CA", "ca.crt", "-CAkey", "ca.key"])):
+            words = f"openssl req -x509 -newkey rsa:1024 -nodes -keyout {name}.key -out {name}.crt -subj /CN={name}"
+            more += [word for one in extensions if more for word in ("-addext", one)]
+            subprocess.run([*words.split(), *more], cwd=self.place, capture_output=True, check=True)
+        files = {"cert": "peer.crt", "key": "peer.key", "trusted-ca": "ca.crt"}
+        return ["--peer-client-cert-auth", *(f"--peer-{kind}-file={self.place / name}" for kind, name in files.items())]
+
+    def cluster(self, count, *flags, scheme="http"):
+        members = [Member(f"m{number}", self.place, scheme) for number in range(count)]
         for member in members:
             member.flags = ["--initial-cluster=" + ",".join(f"{one.name}={one.peer_url}" for one in members), *flags]
         self.nodes += members
@@ -93,6 +126,76 @@ class EtcdClusterTest(SystemTest):
         self.assertEqual(second.members(), [listed])
         header = second.ask("put", "a", "2")["header"]
         self.assertEqual((header["cluster_id"], header["revision"]), (cluster, 3))
+
+    def test_members_that_a_forced_start_has_left_out_stop_for_good(self):
+        forced, *others = members = self.cluster(3)
+        self.start_all(members)
+        forced.ask("put", "a", "1")
+        for member in members:
+            member.kill()
+        forced.start("--force-new-cluster")
+        forced.says(READY)
+        others[0].start()
+        others[1].start("--force-new-cluster")
+        for member in others:
+            self.assertEqual(member.ended(), 0)
+        forced.stop()
+        others[0].start()
+        others[1].start("--force-new-cluster")
+        for member in others:
+            self.assertEqual(member.ended(), 0)
+            member.says("permanently removed")
+
+        self.start_all([forced])
+        second = others[0]
+        second.follows_advice()
+        printed = forced.run("member", "add", second.name, "--peer-urls", second.peer_url, "-w", "simple").stdout
+        second.flags = [f"--{name.lower().replace('_', '-')}={value}" for name, value in PRINTED.findall(printed)]
+        self.start_all([second])
+        self.assertEqual(second.ask("get", "a")["count"], 1)
+
+    def test_two_members_that_were_forced_apart_are_not_ready(self):
+        members = self.cluster(2)
+        self.start_all(members)
+        for member in members:
+            member.kill()
+        for member in members:
+            member.start("--force-new-cluster")
+            member.says(READY)
+            member.stop()
+        self.start_all(members[:1])
+        self.start_all(members[1:])
+        members[1].says("has this cluster's id")
+        wait.until("the probe fails", lambda: members[1].probe("readyz") == 503)
+        self.assertEqual(members[1].probe("livez"), 200)
+
+    def test_the_advice_for_damaged_files_works_with_a_wal_dir(self):
+        *_, hurt = members = self.cluster(3)
+        wal = self.place / "wal"
+        hurt.flags.append(f"--wal-dir={wal}")
+        self.start_all(members)
+        hurt.ask("put", "a", "1")
+        for lost in (hurt.data / "member", wal / "zraft", wal / "zraft/log/wal-0000000000000001"):
+            hurt.stop()
+            lost.rename(self.place / f"lost-{lost.name}")
+            hurt.start()
+            self.assertEqual(hurt.ended(), 1)
+            self.assertNotRegex(hurt.log()[hurt.logged :], "log.dir|snapshot.dir")
+            hurt.follows_advice()
+            self.start_all([hurt])
+            self.assertEqual(hurt.ask("get", "a")["count"], 1)
+
+    def test_a_single_member_whose_folder_is_gone_does_not_begin_empty_unasked(self):
+        (node,) = self.cluster(1)
+        self.start_all([node])
+        node.stop()
+        shutil.rmtree(node.data / "member/zraft")
+        for _ in range(2):
+            node.start()
+            node.says("its data is gone")
+            node.stop()
+        node.follows_advice()
+        self.start_all([node])
 
     def test_an_explicit_quota_raises_the_alarm_and_systemd_hears_of_the_start(self):
         (node,) = self.cluster(1, "--quota-backend-bytes=50000")
@@ -131,16 +234,25 @@ class EtcdClusterTest(SystemTest):
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_the_swap_of_the_readme(self):
         """Stands in for apt and systemd; test/packages_test.sh installs the real packages."""
-        members = self.cluster(3)
+        members = self.cluster(3, f"--quota-backend-bytes={QUOTA}", *self.flags_of_usual_certificate(), scheme="https")
         for member in members:
             member.program = [REAL_ETCD]
         self.start_all(members)
         members[0].ask("put", "a", "1")
+        while members[0].ask("endpoint", "status")[0]["Status"]["dbSize"] < QUOTA * 0.9:
+            lease = members[0].ask("lease", "grant", "600")["ID"]
+            members[0].ask("put", f"{lease}", "v" * 30_000, f"--lease={lease:x}")
+            members[0].run("snapshot", "save", str(self.place / "flushed.db"))  # etcd's size lags until it commits
         before = members[0].ask("get", "a")["kvs"]
         block = re.search(r"If you run etcd.*?\n\n(.*?)\n\n", README.read_text(), re.DOTALL)[1]
         environment = os.environ | {"ETCDCTL_ENDPOINTS": members[0].url}
         for command in (line.partition("#")[0].strip() for line in block.splitlines()):
-            if command.startswith("make packages && apt install "):
+            if command.endswith("zraftd rehearse $(pidof etcd)"):
+                for member in members:
+                    rehearsed = member.rehearse()
+                    self.assertEqual(rehearsed.returncode, 0, rehearsed.stdout + rehearsed.stderr)
+                    self.assertIn("it has the hash of etcd", rehearsed.stdout)
+            elif command.startswith("apt install "):
                 for member in members:
                     member.program = ZRAFT
             elif command == "systemctl restart etcd":
@@ -158,9 +270,10 @@ class EtcdClusterTest(SystemTest):
             self.assertIn(member.url, said)
             self.assertTrue((member.data / "member/zraft").is_dir())
             self.assertEqual(member.ask("get", "a")["kvs"], before)
+            member.ask("put", "b", "2")
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
-    def test_zraft_takes_over_from_members_that_differ_and_only_once(self):
+    def test_zraft_takes_over_from_members_that_differ_and_keeps_etcd_out(self):
         members = self.cluster(3)
         for member in members:
             member.program = [REAL_ETCD]
@@ -178,15 +291,51 @@ class EtcdClusterTest(SystemTest):
         self.assertGreater(after["header"].pop("raft_term"), before["header"].pop("raft_term"))
         self.assertEqual((after, members[0].members()), (before, listed))
 
-        members[0].stop()
-        members[0].program = [REAL_ETCD]
-        members[0].start()
-        members[0].says("serving peer traffic")
-        members[0].kill()
-        members[0].program = ZRAFT
-        members[0].start()
-        self.assertEqual(members[0].ended(), 1)
-        members[0].says("etcd has run on")
+        member = members[0]
+        member.stop()
+        self.assertFalse((member.data / "member/snap/db").exists())
+        for _ in range(2):
+            member.program = [REAL_ETCD]
+            member.start()
+            self.assertNotEqual(member.ended(), 0)
+            member.says(".touch")
+            shutil.rmtree(member.data / "member/snap")
+        member.program = ZRAFT
+        self.start_all([member])
+
+        member = members[1]
+        member.stop()
+        for folder in (member.data / "member/snap", member.data / "member/wal"):
+            shutil.copytree(folder / "before-zraft", folder, dirs_exist_ok=True)
+        member.start()
+        self.assertEqual(member.ended(), 1)
+        member.says("its files were restored there")
+
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
+    def test_a_swapped_minority_rehearses_and_can_go_back(self):
+        first, *_ = members = self.cluster(3)
+        for member in members:
+            member.program = [REAL_ETCD]
+        self.start_all(members)
+        first.ask("put", "a", "1")
+        first.stop()
+        first.program = ZRAFT
+        first.start()
+        first.says("verdict: this member will serve")
+        first.says("it has the hash of etcd")
+        first.stop()
+        first.start("--force-new-cluster")
+        first.says("still takes this node for a member")
+        first.says("verdict: do not swap")
+        first.stop()
+        first.program = [REAL_ETCD]
+        self.start_all([first])
+        self.assertEqual(first.ask("get", "a")["count"], 1)
+
+        members[2].stop()
+        rehearsed = first.rehearse()
+        self.assertEqual(rehearsed.returncode, 1)
+        self.assertRegex(rehearsed.stdout, f"PROBLEM +{members[2].peer_url} cannot be reached")
 
 
 if __name__ == "__main__":

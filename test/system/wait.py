@@ -15,7 +15,10 @@ def until(what, happened, patience=PATIENCE):
     """Calls `happened` until it returns a true value, and returns that. `what` is for the error message."""
     end = time.monotonic() + patience
     while True:
-        found = happened()
+        try:
+            found = happened()
+        except FileNotFoundError:  # a node has removed a directory while the condition listed it
+            found = None
         if found:
             return found
         if time.monotonic() > end:

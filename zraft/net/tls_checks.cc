@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -42,24 +43,33 @@ class ProbeSocket {
     return fail(Code::io, "cannot be reached: " + why + "; check that this member runs, and the network");
   }
 
-  // Sends all that the BIO holds. A closed connection shows at the next receive(), after an alert that came before.
-  void send(BIO* from) {
-    char* bytes = nullptr;
-    const long size = BIO_get_mem_data(from, &bytes);
-    for (BytesView rest(bytes, static_cast<std::size_t>(size)); !rest.empty() && waits_for(POLLOUT);) {
+  // A closed connection shows at the next receive(), after an alert that came before.
+  void send(BytesView rest) {
+    while (!rest.empty() && waits_for(POLLOUT)) {
       const ssize_t sent = ::send(socket_, rest.data(), rest.size(), MSG_NOSIGNAL);
       if (sent < 0 && errno != EAGAIN) break;
       rest.remove_prefix(static_cast<std::size_t>(std::max<ssize_t>(sent, 0)));
     }
+  }
+  void send(BIO* from) {
+    char* bytes = nullptr;
+    const long size = BIO_get_mem_data(from, &bytes);
+    send(BytesView(bytes, static_cast<std::size_t>(size)));
     static_cast<void>(BIO_reset(from));
   }
 
-  // Returns false at the end of the connection.
-  Result<bool> receive(BIO* into) {
+  // Both return false at the end of the connection.
+  Result<bool> receive(std::span<char> into, int& size) {
     if (!waits_for(POLLIN)) return fail(Code::io, "does not answer in time; check this member, and the network");
+    size = static_cast<int>(::recv(socket_, into.data(), into.size(), 0));
+    return size > 0;
+  }
+  Result<bool> receive(BIO* into) {
     std::array<char, 4096> bytes{};
-    const ssize_t size = ::recv(socket_, bytes.data(), bytes.size(), 0);
-    return size > 0 && BIO_write(into, bytes.data(), static_cast<int>(size)) == size;
+    int size = 0;
+    Result<bool> has_more = receive(bytes, size);
+    if (!has_more || !*has_more) return has_more;
+    return BIO_write(into, bytes.data(), size) == size;
   }
 
   [[nodiscard]] std::string own_ip() const { return local_endpoint(socket_).to_address().host; }
@@ -148,20 +158,33 @@ std::string why_closed(const SSL* ssl, const std::string& own_ip) {
   return "closed the connection, probably because tls_crl there revokes our certificate; the log there says why";
 }
 
-Result<> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket) {
-  Handshake handshake{.is_connecting = true, .server = parse_address(probe.url.address).value_or(Address()).host};
-  const Owned<SSL> owned = new_connection(loaded, probe.files, probe.rules, handshake);
+Handshake handshake_with(const Url& url) {
+  return {.is_connecting = true, .server = parse_address(url.address).value_or(Address()).host};
+}
+
+// Shakes hands, and sends the question. `handshake` must outlive the result.
+Result<Owned<SSL>> begin_talk(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket,
+                              Handshake& handshake) {
+  Owned<SSL> owned = new_connection(loaded, probe.files, probe.rules, handshake);
   SSL* const ssl = owned.get();
   if (ssl != nullptr) SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
   if (ssl == nullptr || SSL_get_rbio(ssl) == nullptr || SSL_get_wbio(ssl) == nullptr) {
     return fail(Code::io, "cannot be tried: OpenSSL has no memory");
   }
-  auto is_done = completes(ssl, socket, [ssl] { return SSL_connect(ssl); });
+  const auto is_done = completes(ssl, socket, [ssl] { return SSL_connect(ssl); });
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::io, "closed the connection during the TLS handshake; check that TLS is on there");
   SSL_write(ssl, probe.question.data(), static_cast<int>(probe.question.size()));
+  return owned;
+}
+
+Result<> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket) {
+  Handshake handshake = handshake_with(probe.url);
+  const auto owned = begin_talk(probe, loaded, socket, handshake);
+  if (!owned) return fail(owned);
+  SSL* const ssl = owned->get();
   char first = 0;
-  is_done = completes(ssl, socket, [ssl, &first] { return SSL_read(ssl, &first, 1); });
+  const auto is_done = completes(ssl, socket, [ssl, &first] { return SSL_read(ssl, &first, 1); });
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::wrong_owner, why_closed(ssl, socket.own_ip()));
   // If this node has a second certificate for its calls, the peer probably has one too, which only a call would show.
@@ -226,6 +249,27 @@ Result<> check_with_peer(const PeerProbe& probe) {
   if (good && probe.url.has_tls) good = talk_with_peer(probe, *loaded, socket);
   if (good) return {};
   return fail(good.error().code, to_text(probe.url) + " " + good.error().text);
+}
+
+Result<Bytes> ask_peer(const PeerProbe& probe) {
+  constexpr std::size_t answer_bytes_max = std::size_t{64} << 10;
+  const auto loaded = probe.url.has_tls ? load_for_probe(probe) : LoadedFiles();
+  if (!loaded) return fail(loaded);
+  ProbeSocket socket(probe.timeout);
+  if (const Result<> connected = socket.connect(probe.url); !connected) return fail(connected);
+  Handshake handshake = handshake_with(probe.url);
+  const auto ssl = probe.url.has_tls ? begin_talk(probe, *loaded, socket, handshake) : Owned<SSL>();
+  if (!ssl) return fail(ssl);
+  if (*ssl == nullptr) socket.send(probe.question);
+  Bytes answer;
+  std::array<char, 4096> part{};
+  for (int size = 1; size > 0 && answer.size() < answer_bytes_max;) {
+    const auto read = [&] { return size = SSL_read(ssl->get(), part.data(), static_cast<int>(part.size())); };
+    const Result<bool> has_more = *ssl == nullptr ? socket.receive(part, size) : completes(ssl->get(), socket, read);
+    if (!has_more) return fail(has_more);
+    if (size > 0) answer.append(part.data(), static_cast<std::size_t>(size));
+  }
+  return answer;
 }
 
 }  // namespace zraft::net

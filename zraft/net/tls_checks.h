@@ -34,4 +34,7 @@ struct PeerProbe {
 // Whether this node and the running peer accept each other. The text of an error begins with the URL or a setting.
 [[nodiscard]] Result<> check_with_peer(const PeerProbe& probe);
 
+// Sends the question, also without TLS, and returns what the peer sends until it closes the connection, at most 64 KiB.
+[[nodiscard]] Result<Bytes> ask_peer(const PeerProbe& probe);
+
 }  // namespace zraft::net

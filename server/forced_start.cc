@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See forced_start.h.
+#include "server/forced_start.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/certificates.h"
+#include "zraft/directories/stopped_hosts.h"
+#include "zraft/etcd/cluster/other_nodes.h"
+#include "zraft/net/system_seed.h"
+#include "zraft/net/tcp_network.h"
+#include "zraft/net/tls.h"
+#include "zraft/raft/lineage.h"
+
+namespace zraft::server {
+namespace {
+
+// True if the node of another member has a group that continues this one. Nodes that do not answer count as lost.
+bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net::EventLoop& loop) {
+  if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;  // the start fails later
+  const host::EmbedOptions& host = settings.host;
+  const auto tls = net::TlsContext::load(host.tls, host.host.name, nullptr, host.tls_rules);
+  std::vector<std::string> addresses = etcd::addresses_of_others(copy.membership, copy.entry.self);
+  if (!tls || addresses.empty()) return false;
+  net::TcpNetwork network(loop, {.tls = *tls, .is_unix = host.uses_unix_sockets});
+  client::AsyncClient client(loop, network,
+                             {.hosts = addresses, .group = copy.entry.group, .name = net::etcd_front_end},
+                             Random(net::seed_of_the_system()));
+  bool is_continued = false;
+  etcd::ask_for_status(loop, client, copy.entry.group, std::move(addresses), [&](const auto& rows, const auto&) {
+    is_continued = std::ranges::any_of(
+        rows, [&copy](const net::PeerStatus& row) { return raft::continues(row.membership, copy.entry.group_id); });
+    loop.stop();
+  });
+  loop.run();
+  return is_continued;
+}
+
+}  // namespace
+
+Result<> force_alone(const Settings& settings, const std::string& group, const LogSink& log) {
+  const host::EmbedOptions& host = settings.host;
+  auto own = directories::open_directories({host.data_dir}, {host.log_dir}, {host.snapshot_dir});
+  auto survey = own ? directories::survey(own->hosts, group) : fail(own);
+  if (!survey && survey.error().code == Code::not_found)
+    return fail(Code::corrupt, "there is no log in " + host.log_dir);
+  if (!survey) return fail(survey);
+  const auto decline = [&log] {
+    log(LogLevel::warning, "force_new_cluster has no effect, because the cluster has gone on without this member");
+    return Result<>();
+  };
+  if (std::ranges::all_of(survey->copies, [](const auto& copy) { return copy.entry.is_removed; })) return decline();
+  const auto chosen = directories::choose(*survey, {});
+  if (!chosen) return fail(chosen);
+  const directories::GroupCopy& copy = survey->copies[*chosen];
+  const bool is_alone = copy.membership.members.size() == 1 && copy.membership.is_voter(copy.entry.self);
+  if (is_alone && !copy.log.hard_state.is_incomplete) return {};
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  if (was_left_behind(settings, copy, **loop)) return decline();
+  log(LogLevel::warning,
+      "force_new_cluster: this member becomes the only one. Writes that had not reached it are lost. The others stop "
+      "for good when they reach it. Remove force_new_cluster before you add members");
+  const auto made = directories::recover_now(*own, std::move(*survey), *chosen);
+  return made ? Result<>() : fail(made);
+}
+
+}  // namespace zraft::server

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See rehearsal.h.
+#include "server/rehearsal.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "server/cluster_start.h"
+#include "server/handshake_checks.h"
+#include "server/memory_limit.h"
+#include "server/wording.h"
+#include "zraft/directories/catalogue.h"
+#include "zraft/etcd/files/data_directory.h"
+
+namespace zraft::server {
+namespace {
+
+using Kind = Finding::Kind;
+
+constexpr int reading_attempts = 4;  // a compaction of the running etcd may replace pages while they are read
+constexpr std::uint64_t log_room_bytes = std::uint64_t{128} << 20;
+constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/operations.md
+
+// After every member has read its files, one imports them, and writes and loads a snapshot. The others then copy and
+// load that. The factors are measured with bench/swap_pause.py, with three members on one disk.
+Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, Duration election_timeout) {
+  constexpr std::uint64_t copied_per_millisecond = 100'000;
+  const auto copying = Duration::milliseconds(static_cast<std::int64_t>(bytes / copied_per_millisecond));
+  return election_timeout * 3 + survey * 2 + import * 3 + copying;
+}
+
+class Rehearsal {
+ public:
+  Rehearsal(const Settings& settings, const std::function<void(const Finding&)>& tell,
+            const std::function<bool()>& is_stopped)
+      : settings_(settings), tell_(tell), is_stopped_(is_stopped), directory_(etcd_directory_of(settings.cluster)) {
+    directory_.may_be_in_use = true;
+  }
+
+  bool run() {
+    const std::optional<etcd::DirectorySurvey> found = read_files();
+    const bool has_peers = !found || found->members.size() > 1;
+    tell_all(check_own_certificates(settings_, has_peers), "the settings and certificates of this member work");
+    if (found) {
+      check_members(*found);
+      check_disk(found->store_bytes);
+      if (check_memory(found->store_bytes)) check_import(*found);
+    }
+    if (is_stopped()) return false;
+    if (problems_ != 0) {
+      tell_({Kind::problem, "verdict: do not swap this member. Mend the problems above, and rehearse again"});
+    } else {
+      tell_({Kind::good, "verdict: this member will serve after the swap"});
+    }
+    return problems_ == 0;
+  }
+
+ private:
+  [[nodiscard]] bool is_stopped() const { return is_stopped_ && is_stopped_(); }
+
+  void say(Kind kind, const std::string& text) {
+    if (is_stopped()) return;
+    problems_ += kind == Kind::problem ? 1 : 0;
+    tell_({kind, in_terms_of(settings_, text)});
+  }
+
+  void tell_all(const std::vector<std::string>& problems, const std::string& otherwise) {
+    for (const std::string& problem : problems) say(Kind::problem, problem);
+    if (problems.empty()) say(Kind::good, otherwise);
+  }
+
+  std::optional<etcd::DirectorySurvey> read_files() {
+    std::error_code error;
+    if (!std::filesystem::exists(directory_.member + "/snap/db", error) && !error) {
+      const std::string place = std::filesystem::absolute(directory_.member, error);
+      const bool is_swapped =
+          std::filesystem::exists(settings_.host.data_dir + "/" + directories::catalogue_path, error);
+      if (is_swapped) {
+        say(Kind::problem, "zraft has taken over " + place + " already, so there is nothing to rehearse");
+      } else {
+        say(Kind::problem, "there is no data of etcd in " + place +
+                               ", so zraft would begin without it. Use the flags, variables and working directory of "
+                               "etcd, in its container if it has one");
+      }
+      return std::nullopt;
+    }
+    for (int attempt = 1;; ++attempt) {
+      std::vector<std::string> warnings;
+      const auto began = std::chrono::steady_clock::now();
+      auto found =
+          etcd::survey(directory_, [&warnings](LogLevel, std::string_view text) { warnings.emplace_back(text); });
+      survey_time_ = Duration::nanoseconds(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
+      if (!found && attempt < reading_attempts && !is_stopped()) continue;
+      for (const std::string& warning : warnings) say(Kind::warning, warning);
+      if (found) return std::move(*found);
+      say(Kind::problem, found.error().text);
+      return std::nullopt;
+    }
+  }
+
+  void check_members(const etcd::DirectorySurvey& found) {
+    if (std::ranges::count(found.members, found.member_id, &etcd::Member::id) == 0) {
+      return say(Kind::problem, etcd::removal_of(directory_.places()).text);
+    }
+    if (settings_.cluster.is_forced_alone && found.members.size() > 1) {
+      say(Kind::problem,
+          "force_new_cluster is set, so the next start would cut this member off from the others. Remove it");
+    }
+    if (found.has_corruption) {
+      say(Kind::problem,
+          "etcd has the alarm CORRUPT, and the swap gives all members the data of one. First replace those that differ "
+          "in `etcdctl endpoint hashkv --cluster`, and run etcdctl alarm disarm");
+    }
+    for (const etcd::Member& member : found.members) {
+      if (member.peer_urls.empty() || is_stopped()) continue;
+      const std::string& url = member.peer_urls.front();
+      const bool is_self = member.id == found.member_id;
+      if (!is_self || etcd::is_in_use(directory_)) urls_.push_back(url);
+      if (is_self) continue;
+      tell_all(check_handshake_with(settings_, url), "this member and " + url + " accept each other");
+    }
+  }
+
+  void check_disk(std::uint64_t store_bytes) {
+    for (const std::string& folder : {directory_.member, directory_.member + "/snap", directory_.wal_folder()}) {
+      if (::access(folder.c_str(), W_OK) == 0) continue;
+      return say(Kind::problem,
+                 "this user cannot write to " + folder + ". Rehearse, and run zraft, as the user of etcd");
+    }
+    std::error_code error;
+    const std::uint64_t free = std::filesystem::space(directory_.member, error).available;
+    const std::uint64_t free_for_log = std::filesystem::space(directory_.wal_folder(), error).available;
+    const std::uint64_t wanted = store_bytes * snapshots_on_disk + log_room_bytes;
+    const std::string has = "the disk of " + directory_.member + " has " + mebibytes_of(free) + " free";
+    if (free_for_log < log_room_bytes) {
+      say(Kind::problem, "zraft needs " + mebibytes_of(log_room_bytes) + " for its log in " + directory_.wal_folder() +
+                             ", and there are " + mebibytes_of(free_for_log) + ". Free space there");
+    } else if (free < wanted) {
+      say(free < store_bytes + log_room_bytes ? Kind::problem : Kind::warning,
+          has + ", and zraft needs up to " + mebibytes_of(wanted) + " besides the files of etcd. Free space there");
+    } else {
+      say(Kind::good, has + "; zraft needs up to " + mebibytes_of(wanted));
+    }
+  }
+
+  // Returns true if the import can be tried.
+  bool check_memory(std::uint64_t store_bytes) {
+    if (const Result<> fits = check_room_for(store_bytes, settings_); !fits) {
+      say(Kind::problem, fits.error().text);
+      return false;
+    }
+    const std::uint64_t room = settings_.host.host.quota_bytes;
+    const std::string text = "data and history take " + mebibytes_of(store_bytes) + " of the " + mebibytes_of(room) +
+                             " that the memory allows";
+    if (store_bytes > room / 5 * 4 || settings_.cluster.quota_bytes > room) {
+      say(Kind::warning, text + ", which is a quarter of it. There zraft refuses writes, whatever the quota: give it " +
+                             "more memory if the data may grow so far");
+    } else {
+      say(Kind::good, text);
+    }
+    if (store_bytes + store_bytes / 2 <= available_memory()) return true;
+    say(Kind::problem, "only " + mebibytes_of(available_memory()) +
+                           " of memory are free, too little to try the import " +
+                           "beside etcd. Free some, or rehearse on another machine with a restored snapshot");
+    return false;
+  }
+
+  [[nodiscard]] std::map<std::string, std::string> ask_for_hashes(std::int64_t revision) const {
+    const std::string question = R"({"revision":)" + std::to_string(revision) + "}";
+    std::map<std::string, std::string> answers;
+    for (const std::string& url : urls_) {
+      if (is_stopped()) break;
+      if (auto answer = get_from_peer(settings_, url, "/members/hashkv", question)) answers[url] = std::move(*answer);
+    }
+    return answers;
+  }
+
+  // All members are compared, because the swap gives all the data of one, and so would spread a silent corruption.
+  void check_import(const etcd::DirectorySurvey& found) {
+    Result<etcd::TrialImport> trial;
+    std::string same;
+    std::string different;
+    for (int attempt = 0; attempt < reading_attempts && (same.empty() || !different.empty()); ++attempt) {
+      trial = etcd::try_import(directory_, [this](std::int64_t at) { return ask_for_hashes(at); }, is_stopped_);
+      same = different = "";
+      for (const auto& [url, is_same] : trial.value_or(etcd::TrialImport()).is_same_as) {
+        (is_same ? same : different) += " " + url;
+      }
+    }
+    if (!trial) return say(Kind::problem, trial.error().text);
+    const std::string imported = "the data can be imported, and at revision " + std::to_string(trial->revision);
+    if (!different.empty()) {
+      say(Kind::problem, imported + " it differs from that of etcd at" + different +
+                             ". Compare the members with `etcdctl endpoint hashkv --cluster`, and replace one that "
+                             "differs. If none does, report this as a fault of zraft");
+    } else if (same.empty()) {
+      say(Kind::warning, imported +
+                             " no etcd gave a hash to compare it with. To compare, rehearse while etcd runs on this "
+                             "member and has a key that was written after its last compaction");
+    } else {
+      say(Kind::good, imported + " it has the hash of etcd at" + same);
+    }
+    check_quota(trial->database_bytes);
+    const Duration pause =
+        expected_pause(survey_time_, trial->import_time, found.store_bytes, settings_.host.host.election_timeout);
+    say(Kind::good, "expect about " + std::to_string(pause.to_milliseconds() / 1000 + 1) +
+                        " seconds without writes, from the end of etcd on a majority");
+  }
+
+  void check_quota(std::uint64_t bytes) {
+    const std::uint64_t quota = settings_.cluster.quota_bytes;
+    if (quota == 0) return;
+    const std::string text = "the store counts " + mebibytes_of(bytes) + " of its quota of " + mebibytes_of(quota);
+    if (bytes < quota) return say(Kind::good, text);
+    say(Kind::problem, text + ", so it would take no writes. Run etcdctl compact, or raise --quota-backend-bytes");
+  }
+
+  const Settings& settings_;
+  const std::function<void(const Finding&)>& tell_;
+  const std::function<bool()>& is_stopped_;
+  etcd::DataDirectory directory_;
+  std::vector<std::string> urls_;  // the first peer URL of each member
+  Duration survey_time_;
+  int problems_ = 0;
+};
+
+}  // namespace
+
+bool rehearse(const Settings& settings, const std::function<void(const Finding&)>& tell,
+              const std::function<bool()>& is_stopped) {
+  return Rehearsal(settings, tell, is_stopped).run();
+}
+
+}  // namespace zraft::server

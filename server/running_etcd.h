@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// For `zraftd rehearse PID`: takes the settings from a running etcd, so that nobody has to collect them from a unit, a
+// manifest and their files. Call these functions before any thread starts.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "zraft/base/result.h"
+
+namespace zraft::server {
+
+struct RunningEtcd {
+  std::vector<std::string> flags = {};
+  std::uint64_t memory = 0;  // that it may use
+};
+
+// Gives this process the variables, the working directory and the user of the other one. Errors: bad_request; the text
+// says what to do.
+[[nodiscard]] Result<RunningEtcd> imitate_process(const std::string& pid);
+
+// Makes this process the first that the kernel kills when the memory runs out, so that etcd survives.
+void yield_memory_to_etcd();
+
+}  // namespace zraft::server
