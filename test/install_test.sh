@@ -129,7 +129,7 @@ expect_compiled() {
 # The counter of README.md. Without packages, CMake names those of the README. With them, it compiles no server.
 write_counter "$parent"
 ln -s "$source_dir" "$parent/zraft"
-packages=$(line_of_readme 'apt install' | sed 's/.* make //')
+packages=$(line_of_readme 'apt install g++' | sed 's/.* make //')
 if said=$(configure_parent "${confined[@]}") || [[ $(xargs <<<"$said") != *"install: $packages "* ]]; then
   echo "install_test: without packages, CMake said: $said" >&2
   exit 1

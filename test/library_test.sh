@@ -47,7 +47,7 @@ END
 eval "$build"
 build/core
 
-eval "$(line_of_readme 'apt install') git"
+eval "$(line_of_readme 'apt install g++') git"
 write_counter /src/counter
 cd /src/counter
 { echo 'set(ZRAFT_URL file:///src/zraft)' && block_of docs/reference.md cmake; } >fetch.cmake

@@ -3,9 +3,10 @@
 #
 # Moves the data of a real etcd into zraft: from the directory of one that was killed under load, from a snapshot file,
 # and from a directory that etcdutl has restored. zraft must serve what etcd itself serves from the same files.
+# Rehearses beside each etcd, and replays random requests of users, with alarms, that only the WAL has.
 #
-#   test/etcd/move_in.py [DIRECTORY [ETCD...]]      DIRECTORY has etcd and etcdutl; default: builds them.
-#                                                   ETCD: further versions of the server
+#   test/etcd/move_in.py [DIRECTORY [ETCD...]]      DIRECTORY has etcd and etcdutl; ETCD: other versions of etcd.
+#                                                   Default: Debian's 3.4, and builds of 3.5, 3.6 and 3.7
 import contextlib
 import hashlib
 import http.client
@@ -22,13 +23,15 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from nodes import processes, wait
-from restore import ALL, build_programs, call, count, encoded
+from nodes import need, processes, wait
+from restore import ALL, BUILT, build_programs, call, count, encoded
 
 WRITERS = 4
 REVISIONS = 1500
 LEASES = (1, 2, 3, -4)
 KEYS = 40
+EARLIER = ("v3.5.21", "v3.6.4")
+REPLAYS = 6  # for each version; every second has requests on which the releases of etcd disagree
 
 
 class Member:
@@ -136,22 +139,29 @@ def expect_same(what: str, expected: dict[str, Any], found: dict[str, Any]) -> N
     print(f"move_in: {what}: revisions {found['compacted']} to {found['revision']} are the same", flush=True)
 
 
-def files_in(folder: pathlib.Path) -> dict[pathlib.Path, tuple[int, str]]:
-    files = [*folder.glob("snap/*"), *folder.glob("wal/*")]
-    return {path: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).hexdigest()) for path in files}
+def files_in(folder: pathlib.Path, below: str = ".") -> dict[str, tuple[int, str]]:
+    files = [*folder.glob(f"snap/{below}/*"), *folder.glob(f"wal/{below}/*")]
+    return {path.name: (path.stat().st_mtime_ns, hashlib.sha256(path.read_bytes()).hexdigest()) for path in files}
+
+
+def rehearse(what: str, etcd: subprocess.Popen[bytes]) -> None:
+    said = need([processes.BIN / "zraftd", "rehearse", etcd.pid])
+    print(f"move_in: {what}: {next(line for line in said.splitlines() if 'hash' in line)}", flush=True)
 
 
 def check_directory(what: str, member: Member, etcd: str, data: str) -> dict[str, Any]:
     """Leaves a snapshot of etcd, and returns its contents."""
     shutil.copytree(member.place / data, member.place / f"{data}.copy")
-    with member.running([etcd], f"{data}.copy"):
+    with member.running([etcd], f"{data}.copy") as process:
+        rehearse(what, process)
         expected, expected_members = contents(member.client), members(member.client)
         save = ["etcdctl", "--endpoints", member.client, "snapshot", "save", str(member.place / "snapshot")]
         subprocess.run(save, check=True, capture_output=True)
     before = files_in(member.place / data / "member")
     with member.running([str(processes.BIN / "zraftd"), "etcd"], data):
         expect_same(what, expected | expected_members, contents(member.client) | members(member.client))
-    if files_in(member.place / data / "member") != before:
+        wait.until("the files are set aside", lambda: not any((member.place / data).glob("member/wal/*.wal")))
+    if files_in(member.place / data / "member", "before-zraft") != before:
         sys.exit(f"move_in: {what}: the files of etcd have changed")
     return expected
 
@@ -230,12 +240,97 @@ def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
     print("move_in: users, roles and passwords are the same, there and back", flush=True)
 
 
+class Users:
+    """root may do everything, and alice may write the first half of the keys."""
+
+    def __init__(self, endpoint: str) -> None:
+        self.endpoint = endpoint
+        self.tokens: dict[str, str] = {}
+
+    def create(self) -> None:
+        for name in ("root", "alice"):
+            call(self.endpoint, "auth/user/add", name=name, password=name)
+            call(self.endpoint, "auth/role/add", name=name)
+            call(self.endpoint, "auth/user/grant", user=name, role=name)
+        half = {"permType": "WRITE", "key": encoded("key"), "range_end": encoded(f"key{KEYS // 2}")}
+        call(self.endpoint, "auth/role/grant", name="alice", perm=half)
+        call(self.endpoint, "auth/enable")
+
+    def call(self, user: str, path: str, **request: Any) -> dict[str, Any]:
+        if user not in self.tokens:
+            self.tokens[user] = call(self.endpoint, "auth/authenticate", name=user, password=user)["token"]
+        url, headers = f"http://{self.endpoint}/v3/{path}", {"Authorization": self.tokens[user]}
+        with contextlib.suppress(urllib.error.HTTPError):
+            sent = urllib.request.Request(url, json.dumps(request).encode(), headers)
+            with urllib.request.urlopen(sent, timeout=wait.PATIENCE) as answer:
+                return dict(json.load(answer))
+        return {}
+
+    def keys(self) -> dict[str, Any]:
+        answer = self.call("root", "kv/range", **ALL)
+        return {"compacted": 0, "revision": answer["header"]["revision"], "keys": answer.get("kvs")}
+
+
+def write_as_users(users: Users, draw: random.Random, has_disputed: bool) -> None:
+    for _ in range(60):
+        path, request = random_request(draw, 1)
+        if path == "kv/txn":  # releases differ in whether a range that fails keeps the members from writing
+            request["failure"] = request["failure"][1:]
+        if draw.random() < 0.04:
+            path, request = "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
+        if has_disputed and path == "kv/put" and draw.random() < 0.3:
+            put = {"success": [{"request_put": request | {"prev_kv": True}}]}
+            path, request = "kv/txn", draw.choice((put, {"success": [{"request_txn": put}]}))
+        is_of_alice = path in ("kv/put", "kv/txn") and draw.random() < 0.5
+        users.call("alice" if is_of_alice and (has_disputed or path == "kv/put") else "root", path, **request)
+
+
+def check_replay(etcd: str, place: pathlib.Path, seed: int) -> None:
+    """zraft serves what the clients of etcd saw last. If it refuses to guess, its advice leads there."""
+    member, data = Member(place), f"replay{seed}"
+    with member.running([etcd], data) as process:
+        Users(member.client).create()
+        process.terminate()
+        process.wait()
+    with member.running([etcd, "--backend-batch-interval", "1h"], data):
+        write_as_users(users := Users(member.client), random.Random(seed), has_disputed=seed % 2 == 0)
+        expected = users.keys()
+    flags = [*member.identity(data), "--listen-peer-urls", f"http://{member.peer}"]
+    trial = [processes.BIN / "zraftd", "etcd", "--rehearse", *flags]
+    said = subprocess.run(trial, capture_output=True, text=True, check=False).stdout
+    is_refused = "stop etcd with SIGTERM" in said
+    if is_refused:
+        with member.running([etcd], data) as process:
+            users = Users(member.client)
+            users.call("root", "maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
+            users.call("root", "kv/put", key=encoded("any"))
+            expected = users.keys()
+            process.terminate()
+            process.wait()
+    if is_refused and seed % 2 == 1:
+        sys.exit(f"move_in: replay {seed} has no request in doubt, but: {said}")
+    with member.running([str(processes.BIN / "zraftd"), "etcd"], data):
+        expect_same(f"replay {seed}{', after the advice' * is_refused}", expected, Users(member.client).keys())
+
+
+def earlier_etcds() -> list[str]:
+    """Debian's is only unpacked, so that no service starts."""
+    debian = BUILT / "debian"
+    if not (debian / "usr").exists():
+        debian.mkdir(parents=True, exist_ok=True)
+        need(["sh", "-c", "apt-get -qq download etcd-server && dpkg -x ./*.deb ."], cwd=debian)
+    built = [build_programs(version, only_server=True) / "etcd" for version in EARLIER]
+    return [str(program) for program in (debian / "usr/bin/etcd", *built)]
+
+
 def main() -> None:
     programs = pathlib.Path(sys.argv[1]) if sys.argv[1:] else build_programs()
-    for etcd in (str(programs / "etcd"), *sys.argv[2:]):
+    for etcd in (str(programs / "etcd"), *(sys.argv[2:] if sys.argv[1:] else earlier_etcds())):
         with tempfile.TemporaryDirectory() as place:
             check_version(etcd, programs / "etcdutl", pathlib.Path(place))
             check_users(etcd, programs / "etcdutl", pathlib.Path(place))
+            for seed in range(REPLAYS):
+                check_replay(etcd, pathlib.Path(place), seed)
 
 
 if __name__ == "__main__":

@@ -25,13 +25,13 @@ SIZES = [0, 1, 2, 3, *(full * CHILDREN + more for full in (1, 2, 3) for more in 
 ALL = {"key": "AA==", "range_end": "AA=="}
 
 
-def build_programs() -> pathlib.Path:
-    place = BUILT / f"programs-{clusters.ETCD}"
-    if not (place / "etcdutl").exists():
+def build_programs(version: str = clusters.ETCD, only_server: bool = False) -> pathlib.Path:
+    place = BUILT / f"programs-{version}"
+    modules = {"etcd": "go.etcd.io/etcd/server/v3"} | ({} if only_server else {"etcdutl": "go.etcd.io/etcd/etcdutl/v3"})
+    if not all((place / name).exists() for name in modules):
         place.mkdir(parents=True, exist_ok=True)
         (place / "go.mod").write_text("module programs\n")
-        modules = {"etcd": "go.etcd.io/etcd/server/v3", "etcdutl": "go.etcd.io/etcd/etcdutl/v3"}
-        subprocess.run(["go", "get", *(f"{one}@{clusters.ETCD}" for one in modules.values())], cwd=place, check=True)
+        subprocess.run(["go", "get", *(f"{one}@{version}" for one in modules.values())], cwd=place, check=True)
         for name, module in modules.items():
             subprocess.run(["go", "build", "-mod=mod", "-o", name, module], cwd=place, check=True)
     return place

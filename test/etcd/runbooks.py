@@ -85,9 +85,9 @@ def describe(steps: list[Step], faults: list[str], outcome: Outcome, place: path
     return "\n".join(lines)
 
 
-def compare(steps: list[Step], place: pathlib.Path) -> tuple[list[str], bool]:
-    """A report for each run that fails, and whether that is a verdict on zraft. It is none if etcd fails or differs
-    from itself, or if an election leaves the outcome of a call unknown."""
+def compare(steps: list[Step], place: pathlib.Path) -> tuple[list[str], bool, bool]:
+    """A report for each run that fails, whether etcd has worked and agreed with itself, and whether only an election
+    has left the outcome of a call unknown."""
     with ThreadPoolExecutor(len(RUNS)) as pool:
         outcomes = dict(zip(RUNS, pool.map(lambda run: run_once(run, steps, place / run), RUNS)))
     reports, failed = [], []
@@ -100,21 +100,22 @@ def compare(steps: list[Step], place: pathlib.Path) -> tuple[list[str], bool]:
                 failed.append(found)
                 break
     is_etcd_steady = all(one["system"] != "etcd" for one in failed)
-    return reports, is_etcd_steady and not all(one.get("is_uncertain") for one in failed)
+    return reports, is_etcd_steady, all(one.get("is_uncertain") for one in failed)
 
 
-def check(seed: int, operations: int) -> bool:
+def check(seed: int, operations: int) -> bool | None:
+    """Nothing if etcd itself fails each time, because that says nothing about zraft."""
     steps, place = plan(seed, operations), BUILT / "runbooks" / str(seed)
     began = time.monotonic()
     for attempt in range(1, ATTEMPTS + 1):
-        reports, is_verdict = compare(steps, place)
-        if not reports or is_verdict or attempt == ATTEMPTS:
+        reports, is_etcd_steady, is_uncertain = compare(steps, place)
+        if not reports or (is_etcd_steady and not is_uncertain) or attempt == ATTEMPTS:
             break
         print("\n".join([f"seed {seed}: no verdict, so it runs again", *reports]))
     if reports:
         again = f"ZRAFT_BIN={processes.BIN} {os.path.relpath(__file__)} --seed {seed} --operations {operations}"
         print("\n".join(f"seed {seed}: {text}" for text in (*reports, f"to repeat it: {again}")))
-        return False
+        return False if is_etcd_steady else None
     shutil.rmtree(place)
     done = " ".join(step["do"] for step in steps if step["do"] != "write")
     print(f"seed {seed}: the same in {time.monotonic() - began:.0f} s: {done}")
@@ -137,9 +138,11 @@ def main() -> int:
     seeds = range(arguments.seed, arguments.seed + arguments.rounds)
     with ThreadPoolExecutor(arguments.jobs) as pool:
         passed = list(pool.map(lambda seed: check(seed, arguments.operations), seeds))
-    failed = [seed for seed, has_passed in zip(seeds, passed) if not has_passed]
-    print(f"runbooks: {sum(passed)} of {len(seeds)} seeds pass" + (f"; these fail: {failed}" if failed else ""))
-    return 1 if failed else 0
+    print(f"runbooks: {passed.count(True)} of {len(seeds)} seeds pass")
+    for outcome, label in ((False, "these fail"), (None, "etcd itself fails these")):
+        if outcome in passed:
+            print(f"runbooks: {label}: {[seed for seed, own in zip(seeds, passed) if own is outcome]}")
+    return 1 if False in passed or True not in passed else 0
 
 
 if __name__ == "__main__":

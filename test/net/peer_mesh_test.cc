@@ -378,7 +378,8 @@ TEST_F(PeerMeshTest, DialsAgainUntilTheNameLeadsToTheRightNode) {
   }
   agree(b());
   EXPECT_EQ(events_, (std::vector<std::string>{"b:1 down: b:1 leads to the node c, and not to b; if DNS does not "
-                                               "follow soon, correct the address with `zraft replace`",
+                                               "follow soon, correct the address with `zraft replace` or "
+                                               "`etcdctl member update`",
                                                "b:1 up"}));
 }
 

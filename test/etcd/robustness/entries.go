@@ -159,7 +159,10 @@ func requestsOf(entries []entry) (requests []model.EtcdRequest, repeated int, er
 
 // --- commands ---
 
-const revisionCommand = 6
+const revisionCommand, signedCommand = 6, 7
+
+// A kind of kv::Caller.
+const nodeCaller = 1
 
 // The alternatives of kv::RevisionCommand.
 const (
@@ -182,7 +185,12 @@ const (
 
 // Returns nil for a command that changes nothing in the model. One that etcd's traffic cannot cause is a problem.
 func requestOf(r *reader) (request *model.EtcdRequest) {
-	r.check(r.u8() == revisionCommand, "not a command with revisions")
+	tag := r.u8()
+	if tag == signedCommand { // The leader signs the settings of the store.
+		r.check(r.u8() == nodeCaller && r.text() == "" && !r.boolean(), "a command of a user")
+		tag = r.u8()
+	}
+	r.check(tag == revisionCommand, "not a command with revisions")
 	switch kind := r.u8(); kind {
 	case operationsCommand:
 		request = &model.EtcdRequest{Type: model.Txn, Txn: &model.TxnRequest{Conditions: listOf(r, conditionOf),
