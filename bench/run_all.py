@@ -27,6 +27,7 @@ COMMANDS = {
     "bench/etcd_costs.py": "bench/etcd_costs.py",
     "bench/snapshot_costs.py": "bench/snapshot_costs.py",
     "bench/large_store.py": "bench/large_store.py",
+    "bench/swap_pause.py": "bench/swap_pause.py",
 }
 
 
