@@ -32,6 +32,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/net/read_choice.h
   zraft/net/status.h
   zraft/net/tls_files.h
+  zraft/node/disk_state_machine.h
   zraft/node/settings.h
   zraft/node/state_machine.h
   zraft/raft/membership.h

@@ -4,6 +4,7 @@
 //
 //   KvClient, Lock, Election   use the key-value store of a cluster (client/kv_client.h, client/lock.h)
 //   StateMachine, Node         run your own replicated state machine (node/state_machine.h, host/embed.h)
+//   DiskStateMachine           a state machine that keeps its state on disk (node/disk_state_machine.h)
 //   Client                     send commands and queries to any state machine (client/client.h)
 //
 // Link zraft::client for the clients, and zraft::host for Node. docs/client.md and docs/state_machine.md are guides,
@@ -15,6 +16,7 @@
 #include "zraft/client/kv_client.h"
 #include "zraft/client/lock.h"
 #include "zraft/host/embed.h"
+#include "zraft/node/disk_state_machine.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft {
@@ -28,13 +30,18 @@ using client::NewGroup;
 using Node = host::EmbeddedHost;         // short name of host::EmbeddedHost
 using NodeOptions = host::EmbedOptions;  // short name of host::EmbedOptions
 using host::Backends;
+using host::MemberEvent;
 
 using node::Applied;
 using node::Command;
+using node::DiskStateMachine;
+using node::MachinePlace;
 using node::Queried;
+using node::SessionId;
 using node::snapshot_of;
 using node::SnapshotReader;
 using node::SnapshotTask;
+using node::SnapshotWriter;
 using node::state_of;
 using node::StateMachine;
 

@@ -80,6 +80,8 @@ class FieldWriter {
     if (first != 0 || second != 0) put(first);
     if (second != 0) put(second);
   }
+  // Two booleans in one byte, the first in its lowest bit.
+  void flags(bool first, bool second) { put(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0))); }
   // Bytes without a length, at the end of a message.
   void rest(BytesView bytes) { out_.raw(bytes); }
   // States a condition on the preceding fields. Only FieldReader enforces the condition.
@@ -148,6 +150,12 @@ class FieldReader {
   void endings(std::uint64_t& first, std::uint64_t& second) {
     ending(first, [this](std::uint64_t number) { return number != 0 || in_.left() != 0; });
     ending(second, [](std::uint64_t number) { return number != 0; });
+  }
+  void flags(bool& first, bool& second) {
+    const std::uint8_t bits = in_.u8();
+    check(bits <= 3);
+    first = (bits & 1) != 0;
+    second = (bits & 2) != 0;
   }
   // The bytes are a view of the input.
   void rest(BytesView& bytes) { bytes = in_.raw(in_.left()); }

@@ -13,9 +13,11 @@
 #include "zraft/directories/log_check.h"
 #include "zraft/directories/places.h"
 #include "zraft/raft/lineage.h"
+#include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/recovery.h"
+#include "zraft/storage/snapshot_files.h"
 #include "zraft/storage/snapshot_store.h"
 #include "zraft/storage/wal.h"
 
@@ -51,6 +53,23 @@ Result<> find_snapshot(const StoppedHost& host, GroupCopy& copy, std::vector<std
   return {};
 }
 
+Result<bool> has_machine(const StoppedHost& host, raft::GroupId log) {
+  const auto mark = snapshots::read_machine_mark(host.snapshot_files, log);
+  if (!mark) return fail(mark);
+  return *mark == snapshots::MachineMark::whole ? host.files.exists(snapshots::machine_directory_of(log)) : false;
+}
+
+// Gives each file below `from` a second name below `to`, durably.
+Result<> link_tree(storage::Files& files, const std::string& from, const std::string& to) {
+  const auto names = files.list(from);
+  if (!names) return files.link(from, to);
+  if (Result<> made = files.make_directory(to); !made) return made;
+  for (const std::string& name : *names) {
+    if (Result<> linked = link_tree(files, storage::join(from, name), storage::join(to, name)); !linked) return linked;
+  }
+  return files.sync_directory(to);
+}
+
 // Like raft::Core at a start: entries that do not continue from the snapshot were never committed, and are dropped.
 void take_over(const raft::SnapshotMeta& snapshot, GroupCopy& copy) {
   copy.log.snapshot = snapshot;
@@ -71,10 +90,13 @@ Result<GroupCopy> copy_of(std::size_t number, const StoppedHost& host, const Cat
                  .membership_index = {}};
   if (Result<> found = find_snapshot(host, copy, story); !found) return fail(found);
   const raft::Index base = copy.log.snapshot_min();
+  const auto on_disk = has_machine(host, entry.log);
+  if (!on_disk) return fail(on_disk);
+  copy.has_machine = *on_disk;
   if (copy.snapshot) {
     take_over(copy.snapshot->meta, copy);
     if (Result<> good = raft::check(copy.log); !good) copy.problem = good.error().text;
-  } else if (base != raft::Index{}) {
+  } else if (base != raft::Index{} && !(copy.has_machine && base == copy.log.base.last.index)) {
     copy.problem = "its log begins after index " + std::to_string(base.value) + ", but no intact snapshot in " +
                    snapshots::snapshot_directory_of(entry.log) +
                    " reaches this index, so earlier data is missing. Restore these files, or pass the "
@@ -168,7 +190,9 @@ class Recovering {
     do {
       new_log_ = {draw()};
     } while (wal_->has(new_log_));
-    if (Result<> copied = copy_snapshot(); !copied) {
+    Result<> copied = copy_snapshot();
+    if (copied) copied = copy_machine();
+    if (!copied) {
       forget_snapshot();
       return end(fail(copied));
     }
@@ -191,8 +215,18 @@ class Recovering {
                                   *chosen_.snapshot, snapshots::snapshot_directory_of(new_log_), made_.id);
   }
 
+  Result<> copy_machine() {
+    if (!chosen_.has_machine) return {};
+    const Result<> linked = link_tree(host().files, snapshots::machine_directory_of(chosen_.entry.log),
+                                      snapshots::machine_directory_of(new_log_));
+    return linked ? snapshots::write_machine_mark(host().snapshot_files, new_log_, snapshots::MachineMark::whole)
+                  : linked;
+  }
+
   // Errors are ignored: the next start of the host removes the rest.
   void forget_snapshot() {
+    if (chosen_.has_machine)
+      static_cast<void>(storage::remove_tree(host().files, snapshots::machine_directory_of(new_log_)));
     static_cast<void>(storage::remove_all_snapshots(host().snapshot_files, snapshots::snapshot_directory_of(new_log_)));
   }
 

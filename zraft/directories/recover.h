@@ -10,7 +10,8 @@
 //
 // After a crash before the catalogue is written, the old group is unchanged. The next start of the host removes the
 // unused log and snapshots. After success, it removes the old ones in the same way. A state machine that keeps its
-// state on disk begins with an empty directory and is restored from the snapshot.
+// state on disk begins with an empty directory and is restored from the snapshot. A DiskStateMachine may have no
+// snapshot, so its files get hard links in the directory for the new log.
 #pragma once
 
 #include <functional>
@@ -48,6 +49,7 @@ struct GroupCopy {
   // messages it accepts.
   raft::Membership membership;
   raft::Index membership_index;
+  bool has_machine = false;  // the log continues from the files of a DiskStateMachine
 
   [[nodiscard]] bool is_empty() const { return last() == raft::Position{}; }
   [[nodiscard]] raft::Position last() const {

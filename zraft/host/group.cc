@@ -15,6 +15,7 @@ namespace zraft::host {
 namespace {
 
 constexpr std::uint64_t recent_ms = 300'000;
+constexpr Duration stalled_after = Duration::seconds(30);
 
 LogLevel level_of(raft::Event::Kind kind) {
   using Kind = raft::Event::Kind;
@@ -92,7 +93,7 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
       removed_(std::move(callbacks.removed)),
       told_stopped_(std::move(callbacks.stopped)),
       watch_told_(std::move(callbacks.watch_told)),
-      leadership_(std::move(callbacks.leadership)),
+      tell_(std::move(callbacks.tell)),
       measurements_(callbacks.measurements),
       slow_requests_(callbacks.slow_requests),
       loop_(loop),
@@ -117,9 +118,31 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
     role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read));
     node_.set_awaited(true);  // new roles are in force at once
   }
+  tell_program_version();
 }
 
-Group::~Group() { watches_.end_all({Code::stopped, entry_.peer + " was stopped or destroyed on this node"}); }
+Group::~Group() {
+  watches_.end_all({Code::stopped, entry_.peer + " was stopped or destroyed on this node"});
+  end_leadership();
+}
+
+// The first entry of a term follows all entries that earlier leaders have acknowledged (thesis 6.4).
+void Group::begin_leadership(raft::Term applied) {
+  if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
+  told_term_ = applied;
+  tell_({.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
+}
+
+void Group::end_leadership() {
+  const std::optional<raft::Term> term = std::exchange(told_term_, std::nullopt);
+  if (term) tell_({.what = MemberEvent::What::leadership_end, .group = entry_.group, .term = *term});
+}
+
+void Group::tell_program_version() {
+  const std::uint32_t version = parts_.machine->program_version();
+  if (std::exchange(told_program_version_, version) == version) return;
+  tell_({.what = MemberEvent::What::program_version, .group = entry_.group, .program_version = version});
+}
 
 std::string Group::peer_of(std::optional<raft::NodeId> id) const {
   if (!id) return {};
@@ -154,6 +177,7 @@ net::PeerStatus Group::status(Instant now) const {
   const raft::Core& core = node_.core();
   const auto& snapshots = parts_.snapshots->complete();
   const storage::SnapshotManifest* newest = snapshots.empty() ? nullptr : &snapshots.back();
+  const raft::Index written = newest == nullptr ? raft::Index{} : newest->meta.last.index;
   return {.group = entry_.group,
           .group_id = entry_.group_id,
           .backend = entry_.backend,
@@ -168,7 +192,7 @@ net::PeerStatus Group::status(Instant now) const {
           .commit = core.commit(),
           .applied = core.applied(),
           .log_bytes = core.log().bytes(),
-          .snapshot = core.snapshot().last.index,
+          .snapshot = node_.runner().can_sync() ? written : core.snapshot().last.index,
           .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
           .is_saving = node_.runner().is_saving(),
           .fetching = fetching_of(parts_.snapshots->fetching()),
@@ -181,7 +205,8 @@ net::PeerStatus Group::status(Instant now) const {
           .version = parts_.machine->version(),
           .data_bytes = node_.runner().usage().counted_bytes,
           .history_bytes = node_.runner().usage().history_bytes,
-          .quota_bytes = store_keeper_.quota()};
+          .quota_bytes = store_keeper_.quota(),
+          .program_version = parts_.machine->program_version()};
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {
@@ -208,10 +233,23 @@ std::string Group::problem() const {
   const std::size_t largest = core.config().command_bytes_max;
   if (!parts_.log->has_room(largest)) return "the disk of its log is full, so it refuses writes: free space there";
   if (core.log().bytes() + largest > core.config().log_bytes_max) {
+    if (core.log().bytes_after(core.applied()) > core.log().bytes() / 2 && core.applied() < core.commit()) {
+      const std::string why = stall(core.config().election_timeout);
+      return "its log is full (log_bytes_max), so it refuses writes: " +
+             (why.empty() ? "its state machine applies the commands too slowly" : why);
+    }
     return "its log is full (log_bytes_max), so it refuses writes: see its log output for the reason why no "
            "snapshot frees it";
   }
-  return difference();
+  const std::string why = stall(stalled_after);
+  return why.empty() ? difference() : why;
+}
+
+std::string Group::stall(Duration at_least) const {
+  const auto& call = node_.runner().call();
+  if (!call || loop_.now() - call->since < at_least) return {};
+  return std::string(call->function) + " of its state machine has not returned for " +
+         std::to_string((loop_.now() - call->since).to_milliseconds()) + " ms";
 }
 
 std::string Group::difference() const {
@@ -269,8 +307,8 @@ void Group::on_event(const raft::Event& event) {
   if (const bool leads = node_.core().is_leader(); leads != std::exchange(leads_, leads)) {
     keeper_.on_leadership(leads);
     if (!leads) watches_.end_all({Code::leader_changed, entry_.peer + " is no longer the leader"});
-    if (leadership_) leadership_(entry_.group, leads);
   }
+  if (!leads_ || told_term_ != node_.core().term()) end_leadership();
   if (!is_of_traces(event.kind)) on_members_may_differ();
   if (watcher_ != nullptr) watcher_->on_event(entry_, event);
   if (is_of_traces(event.kind)) return;
@@ -278,7 +316,9 @@ void Group::on_event(const raft::Event& event) {
   const Instant heard = node_.core().leader_heard();
   if (const auto cause = history_.on_event(event, entry_.peer, peer, heard, loop_.now())) measurements_.count(*cause);
   if (!log_sink_) return;
-  std::string what = raft::describe(event);
+  const bool is_sync = event.kind == raft::Event::Kind::saves_snapshot && node_.runner().saved() < event.position.index;
+  std::string what = is_sync ? "has synced its state machine up to index " + std::to_string(event.position.index.value)
+                             : raft::describe(event);
   if (!peer.empty()) {
     const std::string id = std::to_string(event.peer.value);
     if (const std::size_t at = what.find(id); at != std::string::npos) what.replace(at, id.size(), peer);
@@ -302,6 +342,8 @@ void Group::on_applied(const raft::Record& record, node::Outcome effects) {
     keeper_.on_ended(effects.ended);
   }
   if (effects.digest) comparison_.on_digest({record.index(), *effects.digest});
+  if (record.type() == raft::EntryType::version) tell_program_version();
+  begin_leadership(record.term());
   if (record.type() != raft::EntryType::session) return;
   const auto leaders = session::compare_of(record.payload());
   if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
@@ -338,6 +380,7 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
   watches_.on_installed(snapshot.last.index);
   answer_waiting();
   comparison_.on_installed();
+  tell_program_version();
   store_keeper_.on_applied();
   if (role_reader_ != nullptr) role_reader_->on_changed();
   if (watcher_ != nullptr) watcher_->on_installed(entry_, snapshot);
@@ -365,6 +408,7 @@ void Group::on_removed() {
 }
 
 void Group::on_stopped(const Error& why) {
+  end_leadership();
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
   told_stopped_(why);

@@ -13,6 +13,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/options.h"
 #include "zraft/host/store_keeper.h"
 #include "zraft/monitoring/leader_history.h"
 #include "zraft/monitoring/measurements.h"
@@ -73,8 +74,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::function<void()> removed;             // this member was removed from the group
     std::function<void(const Error&)> stopped;  // the log or the state machine of this member has failed
     std::function<void(WatchTold)> watch_told;
-    std::function<void(const std::string& group, bool leads)> leadership;  // may be null
-    roles::RoleReader::Report roles_read;                                  // null: this is not the group `_roles`
+    std::function<void(const MemberEvent&)> tell;  // all but failures
+    roles::RoleReader::Report roles_read;          // null: this is not the group `_roles`
     monitoring::Measurements& measurements;  // of the shard; outlives the group, like the next one
     monitoring::SlowRequests& slow_requests;
   };
@@ -147,6 +148,10 @@ class Group final : private node::Observer, private session::Watches::Sink {
                  node::Reply reply, Watched answer);
   void add_watch(session::WatchId watch, session::Wanted wanted, node::Reply reply, Watched answer);
 
+  void begin_leadership(raft::Term applied);
+  void end_leadership();
+  void tell_program_version();
+  [[nodiscard]] std::string stall(Duration at_least) const;
   void answer_waiting();
   void end_watches_of_former_rights();
   void on_members_may_differ();
@@ -161,7 +166,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   const std::function<void()> removed_;
   const std::function<void(const Error&)> told_stopped_;
   const std::function<void(WatchTold)> watch_told_;
-  const std::function<void(const std::string&, bool)> leadership_;
+  const std::function<void(const MemberEvent&)> tell_;
   monitoring::Measurements& measurements_;
   monitoring::SlowRequests& slow_requests_;
   node::Loop& loop_;
@@ -176,6 +181,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   StoreKeeper store_keeper_;
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
+  std::optional<raft::Term> told_term_;  // the program knows that this member leads in it
+  std::optional<std::uint32_t> told_program_version_;
   struct Waiting {
     Bytes query;
     Instant until;

@@ -69,6 +69,7 @@ void Host::Inbound::on_closed(const Error& why) {
 
 void Host::Inbound::close() {
   host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
+  load_->is_closed = true;
   watches_.end_all();
   if (fetch_ != nullptr) fetch_->give_up();
   fetch_.reset();
@@ -183,6 +184,7 @@ void Host::Inbound::serve(net::Request&& request) {
   }
   roles::sign(rights_, link_->principal(), request.body);
   request.outsider = outsider_;
+  tie_to_link(request.body, load_);
   const bool is_watch = std::holds_alternative<net::Watch>(request.body);
   if (!is_placed_ && (is_watch || is_for_member(request.body))) place(host_.shard_of(roles::group_of(request.body)));
   ++load_->requests;

@@ -11,6 +11,10 @@
 
 namespace zraft::host {
 
+void tie_to_link(net::RequestBody& request, const std::shared_ptr<LinkLoad>& load) {
+  if (auto* query = std::get_if<net::Query>(&request)) query->is_abandoned = {load, &load->is_closed};
+}
+
 bool is_for_member(const net::RequestBody& request) {
   return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::Query>(request) ||
          std::holds_alternative<net::QueryChanges>(request) || std::holds_alternative<net::OpenSession>(request) ||

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 
 #include "zraft/net/wire.h"
 
@@ -17,7 +18,11 @@ struct LinkLoad {
   std::atomic<std::size_t> bytes_to_host = 0;  // bytes of frames in transit between the two loops
   std::atomic<std::size_t> bytes_to_shard = 0;
   std::atomic<std::size_t> queued_bytes = 0;  // a recent size of the send queue at the shard
+  std::atomic<bool> is_closed = false;
 };
+
+// Lets a query learn that its connection has closed.
+void tie_to_link(net::RequestBody& request, const std::shared_ptr<LinkLoad>& load);
 
 constexpr const char* roles_have_changed = "the roles of its client have changed";
 constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_queue_bytes_max is reached)";

@@ -139,6 +139,7 @@ bool Host::MovedLink::serve(net::Request& request) {
   if (!may_serve(request.body)) return false;
   roles::sign(known_.rights, link_->principal(), request.body);
   request.outsider = known_.outsider;
+  tie_to_link(request.body, known_.load);
   ++known_.load->requests;
   Answer done = [this, id = request.id, life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;

@@ -14,21 +14,18 @@
 
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/node/disk_state_machine.h"
 #include "zraft/node/settings.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/replication_limits.h"
 
 namespace zraft::host {
 
-// For state machines with their own storage. Each member has its own directory, which exists as long as the member. The
-// state machine must create it. Empty in the simulator, which has no real directories.
-struct MachinePlace {
-  std::string directory = {};  // path
-};
+using MachinePlace = node::MachinePlace;
 
 // Creates state machines. A new state machine is empty, unless it has its own storage and finds its previous state
-// there. Converts from a function that takes a MachinePlace or nothing, and returns a std::unique_ptr or a Result of
-// one. Several threads may call this function at the same time.
+// there. Converts from a function that takes a MachinePlace or nothing, and returns a std::unique_ptr of a StateMachine
+// or a DiskStateMachine, or a Result of one. Several threads may call this function at the same time.
 class Factory {
  public:
   // The result of make().
@@ -39,9 +36,9 @@ class Factory {
     requires(!std::is_same_v<std::decay_t<Make>, Factory>)
   Factory(Make make) {  // implicit, so that Backends can be a list of functions
     if constexpr (std::is_invocable_v<Make, const MachinePlace&>) {
-      make_ = std::move(make);
+      make_ = [make = std::move(make)](const MachinePlace& place) mutable { return made_of(make(place)); };
     } else {
-      make_ = [make = std::move(make)](const MachinePlace&) -> Made { return make(); };
+      make_ = [make = std::move(make)](const MachinePlace&) { return made_of(make()); };
     }
   }
   // Creates a state machine. Errors: those of the function, and unsupported (there is none).
@@ -51,6 +48,16 @@ class Factory {
   }
 
  private:
+  template <class Any>
+  static Made made_of(Any made) {
+    if constexpr (std::is_convertible_v<Any, Made>) {
+      return made;
+    } else {
+      Result<std::unique_ptr<node::DiskStateMachine>> on_disk = std::move(made);
+      return on_disk ? Made(node::as_state_machine(std::move(*on_disk))) : fail(on_disk);
+    }
+  }
+
   std::function<Made(const MachinePlace&)> make_;
 };
 
@@ -63,6 +70,23 @@ enum class Audit : std::uint8_t {
   none,
   admin,   // changes of groups, members and roles
   writes,  // also writes of keys
+};
+
+// What has happened to a member of this host.
+struct MemberEvent {
+  enum class What : std::uint8_t {
+    leadership_start,  // it leads, and has applied all entries of earlier terms
+    leadership_end,    // follows each start, also if the member fails, is removed or destroyed, or the host stops
+    failed,            // it has stopped, or cannot start; the other members of the host go on
+    program_version,   // it starts, or the version of the program that its group has reached was raised
+  };
+  What what = What::failed;
+  std::string group = {};             // name
+  raft::Term term = {};               // of the leadership
+  Error why = {};                     // of a failure. An attempt that fails for the same reason is not reported again
+  bool was_running = false;           // of a failure; false: the member cannot start
+  bool is_retried = false;            // of a failure: the member starts again by itself when that is possible
+  std::uint32_t program_version = 0;  // see Options::program_version
 };
 
 // Options of a host.
@@ -138,19 +162,27 @@ struct Options {
   bool lease_reads = false;
   bool check_laws = false;  // checks the invariants of Raft after each step, for tests
 
-  // --- callbacks; they must not block or throw, and may be null ---
+  // --- callbacks; they may be null. They run on the loops of the host, so they must not block. A callback that is slow
+  // or throws is reported in the log. They are also called while the host stops, so what they use must outlive it ---
 
-  // Called when this host begins or ceases to lead a group, on the thread of the group.
+  // Called for the events leadership_start and leadership_end of `on_member`.
   std::function<void(const std::string& group, bool leads)> on_leadership = {};
   // Called once, when all members of this host run, or with the reason why the host cannot run and should end.
   std::function<void(const Result<>&)> on_loaded = {};
-  // Called once, if the disk fails. The host then acknowledges no more writes and should end.
+  // Called once, if the disk of the log fails. The host then acknowledges no more writes and should end. Unless
+  // `on_member` is set, a Node also calls this when a member fails, and the other members go on (embed.h).
   std::function<void(const Error&)> on_failed = {};
 
   // The "host:port" at which hosts that do not know this one yet answer it. Empty: the address of `listen`.
   std::string advertised = {};
   // true: `listen` serves only other hosts. Clients can read the status and upgrade a group, and nothing else.
   bool serves_only_peers = false;
+
+  // Called on the thread of the group, like the other callbacks.
+  std::function<void(const MemberEvent&)> on_member = {};
+  // The latest version of your own commands and snapshots that this program supports. A group begins with 0. An upgrade
+  // raises it to the latest version of all its members. A member does not run in a program that is too old for it.
+  std::uint32_t program_version = 0;
 };
 
 // Returns all problems of the options. A host with any of them does not start.

@@ -4,10 +4,14 @@
 #include "zraft/host/peer_start.h"
 
 #include <algorithm>
-#include <functional>
+#include <span>
 #include <utility>
 
+#include "zraft/base/digest.h"
 #include "zraft/node/guarded.h"
+#include "zraft/node/own_storage.h"
+#include "zraft/session/records_check.h"
+#include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
 
@@ -31,55 +35,199 @@ Result<> find(storage::Files& files, const std::string& directory, PreparedPeer&
   return {};
 }
 
-Result<> restore(storage::Files& files, const std::string& directory, const storage::SnapshotManifest& manifest,
-                 const storage::Cancelled& is_cancelled, node::Machine& machine) {
-  auto reader = storage::open_snapshot(files, directory, manifest.meta.last, is_cancelled);
-  if (!reader) return fail(reader);
-  return node::guarded([&] { return machine.restore(**reader); });
+bool has_commands(const PreparedPeer& peer) {
+  const auto is_command = [](const raft::Record& record) {
+    return record.type() == raft::EntryType::command || record.type() == raft::EntryType::session;
+  };
+  return peer.recovered.snapshot_min() != raft::Index{} || std::ranges::any_of(peer.recovered.entries, is_command);
 }
 
-// Skips a snapshot that cannot be restored, if the log reaches back to the one before it. `renew` replaces the state
-// machine, because a failed restoration may have changed a part of its state.
-Result<> restore_newest(storage::Files& files, const std::string& directory, const directories::CatalogueEntry& entry,
-                        const std::function<Result<>()>& renew, const storage::Cancelled& is_cancelled,
-                        PreparedPeer& peer) {
-  raft::Index held = peer.machine->durable();
-  const raft::Index base = peer.recovered.snapshot_min();
-  std::string why;
-  // A skipped snapshot is removed from the list. It is not offered to others, and does not count as a backup.
-  for (; !peer.snapshots.empty(); peer.snapshots.pop_back()) {
-    const storage::SnapshotManifest* manifest = &peer.snapshots.back();
-    if (manifest->meta.last.index < base) break;
-    if (manifest->group != entry.group_id || manifest->backend != entry.backend) {
-      why = name_of(*manifest) + " belongs to another group or backend";
-    } else if (manifest->meta.last.index <= held) {
-      peer.recovered.snapshot = manifest->meta;
-      peer.recovered.applied = held;
-      return {};
-    } else if (Result<> restored = restore(files, directory, *manifest, is_cancelled, *peer.machine); !restored) {
-      // Another snapshot does not help.
-      if (restored.error().code == Code::unsupported || is_cancelled()) return restored;
-      why = name_of(*manifest) + " cannot be restored: " + restored.error().text;
-      if (restored.error().code == Code::corrupt) peer.damaged.push_back(manifest->meta.last);
-      if (Result<> renewed = renew(); !renewed) return renewed;
-      held = peer.machine->durable();
-    } else {
-      peer.recovered.snapshot = manifest->meta;
-      return {};
+// Creates the state machine of a member, and brings it to a state from which the log continues.
+class MachineStart {
+ public:
+  MachineStart(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
+               const Options& options, const storage::Cancelled& is_cancelled, PreparedPeer& peer)
+      : files_(files), entry_(entry), factory_(factory), options_(options), is_cancelled_(is_cancelled), peer_(peer) {}
+
+  Result<> run() {
+    if (Result<> made = renew(); !made) return made;
+    if (peer_.machine->can_sync() && continues_from_disk()) return mark(snapshots::MachineMark::whole);
+    if (mark_ == snapshots::MachineMark::whole) {
+      if (Result<> unmarked = mark(snapshots::MachineMark::none); !unmarked) return unmarked;
     }
-    peer.story.push_back(why);
+    return restore_newest();
   }
-  if (base == raft::Index{}) {
-    peer.recovered.applied = held;
+
+ private:
+  // A new DiskStateMachine is opened twice, because its bookmark might be only in its memory.
+  Result<> renew() {
+    Result<> made = open(/*may_have_history=*/true);
+    if (made && peer_.machine->is_new()) made = open(false);
+    if (made && peer_.machine->is_new()) {
+      made = fail(Code::corrupt, session::breach("after open(), bookmark() does not find the bookmark that commit() "
+                                                 "has got before; store it with the state"));
+    }
+    if (!made) return fail(made.error().code, "the group " + entry_.group + ": " + made.error().text);
+    held_ = peer_.machine->durable();
+    doubt_ = peer_.machine->doubt();
     return {};
   }
-  peer.lacks_snapshot = true;
-  return fail(Code::corrupt,
-              "the group " + entry.group + ": its log begins after index " + std::to_string(base.value) +
-                  ", but no intact snapshot reaches this index" + (why.empty() ? "" : " (" + why + ")") +
-                  ". Nothing was changed. Restore the files of " + directory +
-                  ", or replace this member with a new one");
-}
+
+  Result<> open(bool may_have_history) {
+    peer_.machine.reset();  // closes its files first
+    const std::string own = snapshots::machine_directory_of(entry_.log);
+    const MachinePlace place{.directory = files_.data.system_path(own).value_or(""), .group = entry_.group};
+    const bool has_files = !place.directory.empty() && !files_.data.list(own).value_or(Names()).empty();
+    auto machine = factory_.make(place);
+    if (!machine) return fail(machine);
+    if (*machine == nullptr) {
+      return fail(Code::bad_request, "the factory of the backend " + entry_.backend +
+                                         " returned a null pointer instead of a state machine");
+    }
+    session::MachineHome home{.program_version = options_.program_version, .has_commands = has_commands(peer_)};
+    if (node::disk_machine_of(**machine) != nullptr) {
+      if (Result<> made = files_.data.make_directory(own); !made) return made;
+      const auto found = snapshots::read_machine_mark(files_.snapshots, entry_.log);
+      if (!found) return fail(found);
+      mark_ = *found;
+      // Neither part of the owner changes when the group is recovered.
+      home.disk = {.place = place,
+                   .owner = mix(entry_.self.value, entry_.group),
+                   .has_history = may_have_history && has_files && home.has_commands,
+                   .is_restoring = mark_ == snapshots::MachineMark::restoring,
+                   .set_restoring = [&files = files_.snapshots, log = entry_.log](bool is_restoring) {
+                     using Mark = snapshots::MachineMark;
+                     return snapshots::write_machine_mark(files, log, is_restoring ? Mark::restoring : Mark::whole);
+                   }};
+    }
+    auto with_sessions = session::SessionMachine::open(std::move(*machine), options_.entries_compared, options_.version,
+                                                       std::move(home));
+    if (!with_sessions) return fail(with_sessions);
+    peer_.machine = std::move(*with_sessions);
+    return {};
+  }
+
+  Result<> mark(snapshots::MachineMark wanted) {
+    if (std::exchange(mark_, wanted) == wanted) return {};
+    return snapshots::write_machine_mark(files_.snapshots, entry_.log, wanted);
+  }
+
+  [[nodiscard]] bool is_own(const storage::SnapshotManifest& manifest) const {
+    return manifest.group == entry_.group_id && manifest.backend == entry_.backend;
+  }
+
+  // For a machine that can sync: its state stands for a snapshot at the base of the log. A snapshot that it contains
+  // may have replaced the log.
+  bool continues_from_disk() {
+    raft::Recovered& log = peer_.recovered;
+    raft::SnapshotMeta newest = log.base;
+    for (const storage::SnapshotManifest& manifest : peer_.snapshots) {
+      const raft::Index last = manifest.meta.last.index;
+      if (is_own(manifest) && newest.last.index < last && last <= held_) newest = manifest.meta;
+    }
+    if (doubt_ || held_ < newest.last.index || newest.last.index < log.snapshot_min()) return false;
+    log.snapshot = std::move(newest);
+    log.applied = held_;
+    return true;
+  }
+
+  // Whether the log can continue from what the machine has stored. `manifest`: the snapshot before that; null: none.
+  bool is_trusted(const storage::SnapshotManifest* manifest) {
+    if (doubt_ || held_ == raft::Index{} || peer_.machine->can_sync()) return !doubt_;
+    const raft::Recovered& log = peer_.recovered;
+    const std::span<const raft::Record> all = log.later.empty() ? log.entries : log.later;
+    const raft::Index after = manifest == nullptr ? raft::Index{} : manifest->meta.last.index;
+    const std::span entries(std::ranges::upper_bound(all, after, {}, &raft::Record::index),
+                            std::ranges::upper_bound(all, held_, {}, &raft::Record::index));
+    if (entries.size() != held_ - after) return true;  // raft::check() tells what is missing
+    Result<std::unique_ptr<node::SnapshotReader>> reader = nullptr;
+    if (manifest != nullptr) reader = storage::open_snapshot(files_.snapshots, directory_, manifest->meta.last);
+    auto check = reader ? session::check_records(peer_.machine->table(), peer_.machine->machine().is_on_disk(),
+                                                 reader->get(), entries)
+                        : fail(reader);
+    if (!check) {
+      peer_.story.push_back("the session records of its state machine cannot be checked: " + check.error().text);
+    } else if (check->instead && peer_.machine->set_table(std::move(*check->instead))) {
+      peer_.story.push_back(*check->breach);
+    } else {
+      doubt_ = check->breach;
+    }
+    return !doubt_;
+  }
+
+  Result<> restore(const storage::SnapshotManifest& manifest) {
+    if (doubt_) peer_.story.push_back(*doubt_ + ". It is restored from " + name_of(manifest));
+    auto reader = storage::open_snapshot(files_.snapshots, directory_, manifest.meta.last, is_cancelled_);
+    if (!reader) return fail(reader);
+    return node::restore_machine(*peer_.machine, **reader, manifest.meta.last.index);
+  }
+
+  // Skips a snapshot that cannot be restored, if the log reaches back to the one before it. The state machine is then
+  // replaced, because a failed restoration may have changed a part of its state.
+  Result<> restore_newest() {
+    const raft::Index base = peer_.recovered.snapshot_min();
+    std::string why;
+    // A skipped snapshot is removed from the list. It is not offered to others, and does not count as a backup.
+    for (; !peer_.snapshots.empty(); peer_.snapshots.pop_back()) {
+      const storage::SnapshotManifest& manifest = peer_.snapshots.back();
+      if (manifest.meta.last.index < base) break;
+      if (!is_own(manifest)) {
+        why = name_of(manifest) + " belongs to another group or backend";
+      } else if (manifest.meta.last.index <= held_ && is_trusted(&manifest)) {
+        peer_.recovered.snapshot = manifest.meta;
+        peer_.recovered.applied = held_;
+        return {};
+      } else if (Result<> restored = restore(manifest); !restored) {
+        // Another snapshot does not help.
+        if (restored.error().code == Code::unsupported || is_cancelled_()) return restored;
+        why = name_of(manifest) + " cannot be restored: " + restored.error().text;
+        if (restored.error().code == Code::corrupt) peer_.damaged.push_back(manifest.meta.last);
+        if (Result<> renewed = renew(); !renewed) return renewed;
+      } else {
+        peer_.recovered.snapshot = manifest.meta;
+        return {};
+      }
+      peer_.story.push_back(why);
+    }
+    if (base == raft::Index{} && is_trusted(nullptr)) {
+      peer_.recovered.applied = held_;
+      return {};
+    }
+    peer_.lacks_snapshot = true;
+    return fail(Code::corrupt,
+                "the group " + entry_.group + ": " + what_lacks(base, why.empty() ? "" : " (" + why + ")"));
+  }
+
+  [[nodiscard]] std::string what_lacks(raft::Index base, const std::string& why) const {
+    const std::string begins = "its log begins after index " + std::to_string(base.value);
+    const std::string own = snapshots::machine_directory_of(entry_.log);
+    const std::string waits = ". This member waits for a snapshot of another one" + why;
+    if (doubt_ && base == raft::Index{}) {
+      return *doubt_ + waits + ". Its log has all commands: to apply them again, remove " + own +
+             " and restart the node";
+    }
+    if (doubt_) return *doubt_ + waits;
+    if (peer_.machine->can_sync()) {
+      return begins + ", but its state machine has only the entries up to " + std::to_string(held_.value) +
+             ": the files in " + own + " were lost, or sync() has not made them durable" + waits;
+    }
+    return begins + ", but no intact snapshot reaches this index" + why +
+           ". Nothing was changed. Restore the files of " + directory_ + ", or replace this member with a new one";
+  }
+
+  using Names = std::vector<std::string>;
+
+  const PeerFiles files_;
+  const directories::CatalogueEntry& entry_;
+  const Factory& factory_;
+  const Options& options_;
+  const storage::Cancelled& is_cancelled_;
+  PreparedPeer& peer_;
+  const std::string directory_ = snapshots::snapshot_directory_of(entry_.log);
+  snapshots::MachineMark mark_ = snapshots::MachineMark::none;
+  raft::Index held_;                  // the last entry that the machine has on its disk
+  std::optional<std::string> doubt_;  // why that state must be replaced
+};
 
 Result<> remove_tree(storage::Files& files, const std::string& path) {
   if (const auto names = files.list(path)) {
@@ -117,29 +265,12 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
     if (record.type() != raft::EntryType::version) continue;
     const auto supported = session::check_version(raft::decode_version(record.payload()), options.version);
     if (!supported) return supported;
+    const std::uint32_t of_program = raft::decode_program_version(record.payload());
+    if (Result<> known = session::check_program_version(of_program, options.program_version); !known) return known;
   }
-  const std::string directory = snapshots::snapshot_directory_of(entry.log);
-  if (Result<> found = find(files.snapshots, directory, peer); !found) return found;
-  const std::string place = files.data.system_path(machine_directory_of(entry.log)).value_or("");
-  const auto renew = [&]() -> Result<> {
-    peer.machine.reset();  // closes its files first
-    auto machine = factory.make({.directory = place});
-    if (!machine) return fail(machine.error().code, "the group " + entry.group + ": " + machine.error().text);
-    if (*machine == nullptr) {
-      return fail(Code::bad_request, "the group " + entry.group + ": the factory of the backend " + entry.backend +
-                                         " returned a null pointer instead of a state machine");
-    }
-    auto with_sessions = session::SessionMachine::open(std::move(*machine), options.entries_compared, options.version);
-    if (!with_sessions) {
-      return fail(with_sessions.error().code, "the group " + entry.group + ": " + with_sessions.error().text);
-    }
-    peer.machine = std::move(*with_sessions);
-    return {};
-  };
-  if (Result<> made = renew(); !made) return made;
-  if (Result<> restored = restore_newest(files.snapshots, directory, entry, renew, is_cancelled, peer); !restored) {
-    return restored;
-  }
+  if (Result<> found = find(files.snapshots, snapshots::snapshot_directory_of(entry.log), peer); !found) return found;
+  if (Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(); !started)
+    return started;
   if (Result<> good = raft::check(peer.recovered); !good) {
     return fail(good.error().code, "the group " + entry.group + ": " + good.error().text);
   }
@@ -147,10 +278,6 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
 }
 
 }  // namespace
-
-std::string machine_directory_of(raft::GroupId log) {
-  return storage::join(machines_directory, storage::hex(log.value));
-}
 
 PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
                           const Options& options, raft::Recovered recovered, const storage::Cancelled& is_cancelled) {
@@ -169,13 +296,13 @@ PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& en
 
 void remove_peer(PeerFiles files, const directories::CatalogueEntry& entry) {
   static_cast<void>(remove_if_there(files.snapshots, snapshots::snapshot_directory_of(entry.log)));
-  static_cast<void>(remove_if_there(files.data, machine_directory_of(entry.log)));
+  static_cast<void>(remove_if_there(files.data, snapshots::machine_directory_of(entry.log)));
 }
 
 Result<> remove_left_over(PeerFiles files, const directories::Catalogue& catalogue) {
   if (Result<> removed = remove_others(files.snapshots, snapshots::snapshots_directory, catalogue); !removed)
     return removed;
-  return remove_others(files.data, machines_directory, catalogue);
+  return remove_others(files.data, snapshots::machines_directory, catalogue);
 }
 
 }  // namespace zraft::host

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Prepares a member before it can run. This may block: it finds the snapshots, creates the state machine, and restores
-// it from the newest snapshot from which the log continues (P69 in test/pitfalls.md).
+// it from the newest snapshot from which the log continues (P69 in test/pitfalls.md). A machine with its own storage is
+// restored only if it lacks entries that the log has dropped, or if what it has stored is in doubt.
 #pragma once
 
 #include <memory>
@@ -29,10 +30,6 @@ struct PreparedPeer {
   std::optional<Error> problem;
   bool lacks_snapshot = false;  // a snapshot of another member would repair it
 };
-
-// The directories of state machines that keep their state on disk. Each member has one, named after its log.
-constexpr const char* machines_directory = "machines";
-[[nodiscard]] std::string machine_directory_of(raft::GroupId log);
 
 struct PeerFiles {
   storage::Files& data;       // the directories of the state machines

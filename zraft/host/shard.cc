@@ -11,11 +11,13 @@
 #include "zraft/directories/places.h"
 #include "zraft/host/creations.h"
 #include "zraft/net/peer_mesh.h"
+#include "zraft/node/guarded.h"
 
 namespace zraft::host {
 namespace {
 
 constexpr std::size_t starts_at_once = 64;
+constexpr Duration closing_pause = Duration::milliseconds(100);
 
 }  // namespace
 
@@ -122,7 +124,8 @@ Result<> Shard::begin(Result<storage::Wal::Contents> contents) {
                                                             .queue_bytes_max = options_.link_queue_bytes_max,
                                                             .run = around_.run,
                                                             .lost_after = options_.election_timeout,
-                                                            .version = options_.version},
+                                                            .version = options_.version,
+                                                            .program_version = options_.program_version},
                                           random_.fork(), on_link, on_turned_away);
   beat();
   return run_catalogue(std::move(log.groups));
@@ -200,10 +203,23 @@ void Shard::prepare(const directories::CatalogueEntry& entry, raft::Recovered re
 void Shard::run_or_set_aside(const directories::CatalogueEntry& entry, PreparedPeer prepared) {
   if (!prepared.problem) return run_peer(entry, std::move(prepared));
   say(LogLevel::error, "group " + entry.group + ": " + entry.peer + " cannot run: " + prepared.problem->text);
+  tell_failure({entry.group_id, entry.self},
+               {.group = entry.group,
+                .why = *prepared.problem,
+                .is_retried = prepared.lacks_snapshot || Quarantine::may_pass(prepared.problem->code)});
   quarantine_.add(entry, std::move(prepared));
 }
 
 void Shard::start_again(const directories::CatalogueEntry& entry, raft::Recovered recovered) {
+  if (auto closing = closing_.extract({entry.group_id, entry.self}); closing && !closing.mapped().expired()) {
+    closing_.insert(std::move(closing));
+    seams_.loop.wake_at(seams_.loop.now() + closing_pause,
+                        [this, life = lifetime_.watch(), entry, recovered = std::move(recovered)]() mutable {
+                          if (life.is_over() || std::ranges::find(catalogue_, entry) == catalogue_.end()) return;
+                          start_again(entry, std::move(recovered));
+                        });
+    return;
+  }
   prepare(entry, std::move(recovered), [this, entry](PreparedPeer prepared) {
     if (std::ranges::find(catalogue_, entry) == catalogue_.end()) return;  // it was destroyed in the meantime
     if (!prepared.problem) {
@@ -232,6 +248,27 @@ Result<> Shard::check(const directories::CatalogueEntry& entry, const raft::Reco
 
 void Shard::say(LogLevel level, const std::string& text) const {
   if (around_.log_sink) around_.log_sink(level, text);
+}
+
+void Shard::tell(const MemberEvent& event) const {
+  const auto call = [&](const char* name, const std::function<void()>& callback) {
+    const Instant begun = seams_.loop.now();
+    const Result<> returned = node::guarded([&] { return callback(), Result<>(); }, name);
+    const Duration took = seams_.loop.now() - begun;
+    if (!returned) say(LogLevel::error, "group " + event.group + ": " + returned.error().text);
+    if (took < options_.election_timeout / 2) return;
+    say(LogLevel::error, "group " + event.group + ": " + name + " has blocked the loop of all groups for " +
+                             std::to_string(took.to_milliseconds()) + " ms; do its work on another thread");
+  };
+  if (options_.on_member) call("on_member", [&] { options_.on_member(event); });
+  const bool leads = event.what == MemberEvent::What::leadership_start;
+  if (options_.on_leadership && (leads || event.what == MemberEvent::What::leadership_end)) {
+    call("on_leadership", [&] { options_.on_leadership(event.group, leads); });
+  }
+}
+
+void Shard::tell_failure(directories::PeerKey key, const MemberEvent& event) {
+  if (std::exchange(failures_[key], event).why != event.why) tell(event);
 }
 
 // The log has failed, which stops all groups. A state machine that fails stops only its own group.

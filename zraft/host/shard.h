@@ -100,6 +100,8 @@ class Shard {
   // `link`: the connection of the request, for watches. Requests that create or remove a member require that the shard
   // is loaded.
   void serve(net::Request&& request, Answer answer, std::uint64_t link = 0);
+  // Answers with Data::index when the member here has applied every write that was acknowledged before the call.
+  void read_barrier(const std::string& group, Duration timeout, Answer answer);
   // Serves a ChangeMembers, unless it would add one of `without_roles` to the group.
   void change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer);
   // Cancels a watch. Events that were sent before may still arrive.
@@ -175,6 +177,8 @@ class Shard {
   [[nodiscard]] Result<> check(const directories::CatalogueEntry& entry, const raft::Recovered& recovered) const;
   void say(LogLevel level, const std::string& text) const;
   void on_failed(const Error& why);
+  void tell(const MemberEvent& event) const;
+  void tell_failure(directories::PeerKey key, const MemberEvent& event);
 
   // --- shard_messages.cc ---
   void beat();
@@ -194,6 +198,7 @@ class Shard {
   void save_snapshot(const std::string& group, Answer answer);
   [[nodiscard]] static bool lacks_state(const Group& group);
   void on(net::UpgradeGroup&& body, Instant deadline, Answer answer);
+  void upgrade_program(Group& group, Instant deadline, Answer answer);
   void on(net::QueryChanges&& body, Instant deadline, Answer answer);
   void on(net::OpenSession&& body, Instant deadline, Answer answer);
   void on(net::SessionWrite&& body, Instant deadline, Answer answer);
@@ -213,6 +218,7 @@ class Shard {
   [[nodiscard]] std::string next_of_left(const std::string& group);
   // The latest version that the host of this member supports. Empty: this host is not connected to it.
   [[nodiscard]] std::optional<raft::Version> version_of(const Group& group, const raft::Member& member) const;
+  [[nodiscard]] std::optional<std::uint32_t> program_version_of(const Group& group, const raft::Member& member) const;
 
   // --- shard_members.cc ---
   [[nodiscard]] node::Node::Options node_options(const directories::CatalogueEntry& entry) const;
@@ -263,6 +269,9 @@ class Shard {
   std::map<directories::PeerKey, std::unique_ptr<Group>> peers_;
   Quarantine quarantine_;
   std::map<directories::PeerKey, EndedPeer> retired_;  // removed from their groups, but not destroyed yet
+  std::map<directories::PeerKey, MemberEvent> failures_;  // the last one that the program was told
+  // Of members that have failed. A job may still use the machine, and its successor must not open the same files.
+  std::map<directories::PeerKey, std::weak_ptr<session::SessionMachine>> closing_;
   // By group: the other members, as a member here knew them when it was removed.
   std::map<std::string, std::vector<std::string>> left_;
   std::unique_ptr<Handover> handover_;  // null: this host is not about to stop

@@ -103,8 +103,15 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   };
   const KeyFinder keys = prepared.machine->machine().key_finder();
   around_.member_runs(entry.group, keys);
+  if (const auto told = failures_.find(key); told != failures_.end() && !told->second.was_running)
+    failures_.erase(told);
+  const bool can_sync = prepared.machine->can_sync();
+  snapshots::PeerSnapshots::Found found{.complete = std::move(prepared.snapshots),
+                                        .damaged = std::move(prepared.damaged),
+                                        .index_min = can_sync ? prepared.recovered.base.last.index : raft::Index{},
+                                        .can_sync = can_sync};
   Group::Parts parts{.machine = std::move(prepared.machine),
-                     .snapshots = snapshots_of(entry, {std::move(prepared.snapshots), std::move(prepared.damaged)}),
+                     .snapshots = snapshots_of(entry, std::move(found)),
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),
                      .log = wal_->log_of(entry.log),
                      .keys = keys,
@@ -114,7 +121,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                              .removed = [this, key] { retire(key); },
                              .stopped = [this, key](const Error& why) { start_again_later(key, why); },
                              .watch_told = tell_watch_,
-                             .leadership = options_.on_leadership,
+                             .tell = [this](const MemberEvent& event) { tell(event); },
                              .roles_read = entry.group == roles::roles_group ? around_.roles_read : nullptr,
                              .measurements = measurements_,
                              .slow_requests = slow_requests_};
@@ -147,6 +154,8 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
 // Removes a member's files as soon as no task of the state machine or of the snapshots uses them. If the process ends
 // first, its next start removes the files.
 void Shard::remove_files(const directories::CatalogueEntry& entry, EndedPeer ended) {
+  failures_.erase({entry.group_id, entry.self});
+  if (const auto closing = closing_.extract({entry.group_id, entry.self})) ended.machine = closing.mapped();
   if (!ended.machine.expired()) {
     seams_.loop.wake_at(seams_.loop.now() + look_again,
                         [this, life = lifetime_.watch(), entry, ended = std::move(ended)]() mutable {
@@ -205,11 +214,13 @@ void Shard::free_log(directories::PeerKey key, raft::Index to) {
 // works. So the member is closed, and starts again when the failure has passed, as after a restart of the process. Each
 // step is posted, because the caller is the member that will be destroyed.
 void Shard::start_again_later(directories::PeerKey key, const Error& why) {
-  if (!Quarantine::may_pass(why.code)) return;
   seams_.loop.post([this, key, why, life = lifetime_.watch()] {
     if (life.is_over() || has_failed_) return;
     const auto found = peers_.find(key);
     if (found == peers_.end()) return;
+    const bool may_pass = Quarantine::may_pass(why.code);
+    tell_failure(key, {.group = found->second->entry().group, .why = why, .was_running = true, .is_retried = may_pass});
+    if (!may_pass) return;
     found->second->node().hand_on([this, key, why, life](Result<raft::Recovered> state) {
       if (!state) return;  // the log has failed, so the host stops
       seams_.loop.post([this, key, why, life, state = std::move(*state)]() mutable {
@@ -223,7 +234,7 @@ void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovere
   const auto found = peers_.find(key);
   if (found == peers_.end()) return;  // the member was destroyed in the meantime
   const directories::CatalogueEntry entry = found->second->entry();
-  static_cast<void>(end_peer(key));
+  closing_[key] = end_peer(key).machine;
   PreparedPeer stopped;
   stopped.recovered = std::move(state);
   stopped.problem = why;

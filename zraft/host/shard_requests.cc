@@ -193,9 +193,14 @@ void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
   if (body.consistency == net::Consistency::after && group->needs_leader_for(body.after)) {
     body.consistency = net::Consistency::follower;
   }
-  group->node().query(std::move(body.data), mode_of(body.consistency), deadline,
-                      reply_later(*group, std::move(answer)), Duration::milliseconds(body.staleness_max_ms),
-                      body.after);
+  group->node().query(std::move(body.data), mode_of(body.consistency), deadline, reply_later(*group, std::move(answer)),
+                      Duration::milliseconds(body.staleness_max_ms), body.after, std::move(body.is_abandoned));
+}
+
+void Shard::read_barrier(const std::string& name, Duration timeout, Answer answer) {
+  Group* group = find(name);
+  if (group == nullptr) return answer(refusal(name));
+  group->node().read_barrier(seams_.loop.now() + timeout, reply_later(*group, std::move(answer)));
 }
 
 void Shard::on(net::QueryChanges&& body, Instant deadline, Answer answer) {
@@ -234,6 +239,12 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
     if (const auto parsed = net::parse_peer(member.peer); !parsed) return answer(reply_of(parsed.error()));
     const raft::Version version = group->shared_machine()->version();
     const bool is_new = group->node().core().membership().find(member.id) == nullptr;
+    const std::uint32_t of_program = group->shared_machine()->program_version();
+    if (is_new && program_version_of(*group, member).value_or(of_program) < of_program) {
+      return answer(reply_of({Code::unsupported, "the group " + body.group + " has the program version " +
+                                                     std::to_string(of_program) + ", which " + member.peer +
+                                                     " does not support; first upgrade its program"}));
+    }
     if (!is_new || version_of(*group, member).value_or(version) >= version) continue;
     return answer(reply_of({Code::unsupported, "the group " + body.group + " has version " + std::to_string(version) +
                                                    ", which " + member.peer +
@@ -284,6 +295,12 @@ std::optional<raft::Version> Shard::version_of(const Group& group, const raft::M
   return peer ? mesh_->version_at(peer->address) : std::nullopt;
 }
 
+std::optional<std::uint32_t> Shard::program_version_of(const Group& group, const raft::Member& member) const {
+  if (peers_.contains({group.entry().group_id, member.id})) return options_.program_version;
+  const auto peer = net::parse_peer(member.peer);
+  return peer ? mesh_->program_version_at(peer->address) : std::nullopt;
+}
+
 // A member that is not the leader refuses the proposal, and names the leader.
 void Shard::on(net::UpgradeGroup&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
@@ -304,9 +321,36 @@ void Shard::on(net::UpgradeGroup&& body, Instant deadline, Answer answer) {
                                                    ", because " + member.peer + " supports only version " +
                                                    std::to_string(lowest) + "; first upgrade zraft on its node"}));
   }
-  if (core.is_leader() && lowest <= before) return answer(reply_of(Error{}));
+  if (core.is_leader() && lowest <= before) return upgrade_program(*group, deadline, std::move(answer));
+  Answer go_on = [this, name = body.group, deadline, answer = std::move(answer)](net::Reply reply) mutable {
+    Group* raised = reply.error.code == Code::ok && options_.program_version != 0 ? find(name) : nullptr;
+    raised == nullptr ? answer(std::move(reply)) : upgrade_program(*raised, deadline, std::move(answer));
+  };
   group->node().propose(raft::EntryType::version, raft::encode_version(lowest), deadline,
-                        reply_later(*group, std::move(answer)));
+                        reply_later(*group, std::move(go_on)));
+}
+
+// Builds before version 11 cannot read the entry, so it follows one that stops them.
+void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
+  const raft::Version version = group.shared_machine()->version();
+  const std::uint32_t before = group.shared_machine()->program_version();
+  std::uint32_t lowest = options_.program_version;
+  if (lowest <= before || version < raft::version_of_programs) return answer(reply_of(Error{}));
+  for (const raft::Member& member : group.node().core().membership().members) {
+    const auto theirs = program_version_of(group, member);
+    if (!theirs) {
+      return answer(
+          reply_of({Code::busy, "cannot upgrade the group " + group.entry().group + ": the program version of " +
+                                    member.peer + " is unknown; start it, or remove it"}));
+    }
+    lowest = std::min(lowest, *theirs);
+    if (lowest > before) continue;
+    return answer(reply_of({Code::unsupported, "the group " + group.entry().group + " keeps the program version " +
+                                                   std::to_string(before) + ", because " + member.peer +
+                                                   " supports no later one; first upgrade its program"}));
+  }
+  group.node().propose(raft::EntryType::version, raft::encode_version(version, lowest), deadline,
+                       reply_later(group, std::move(answer)));
 }
 
 void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
@@ -321,6 +365,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
     status.peers.back().log_syncs = syncs.count();
     status.peers.back().log_sync_us = static_cast<std::uint64_t>(syncs.sum.to_microseconds());
     status.peers.back().version_newest = options_.version;
+    status.peers.back().program_version_newest = options_.program_version;
     status.peers.back().etcd_address = options_.etcd_address;
     if (!body.group.empty() && running != peers_.end()) {
       running->second->add_lists(status.peers.back(), seams_.loop.now());
@@ -357,8 +402,8 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
                     Answer answer, Piece command) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
-  group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline,
-                       reply_later(group, std::move(answer)), std::move(command));
+  group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, reply_later(group, std::move(answer)),
+                       std::move(command));
 }
 
 void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
@@ -386,7 +431,8 @@ void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
                              .sequence = body.sequence,
                              .acknowledged = body.acknowledged,
                              .is_ephemeral = body.is_ephemeral,
-                             .command = {}};
+                             .command = {},
+                             .is_ordered = body.is_ordered};
   propose(*group, write, body.client, deadline, std::move(answer), std::move(body.data));
 }
 
@@ -417,9 +463,8 @@ void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answ
                  const auto found = peers_.find(key);
                  net::Reply reply = reply_of(std::move(from.error));
                  if (reply.error.code == Code::ok) {
-                   reply.body = net::Watching{.data = std::move(from.data),
-                                              .index = from.index,
-                                              .watchable = std::move(from.watchable)};
+                   reply.body = net::Watching{
+                       .data = std::move(from.data), .index = from.index, .watchable = std::move(from.watchable)};
                  } else if (found != peers_.end()) {
                    reply.leader = found->second->hint_of(from.leader);
                  }

@@ -66,6 +66,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   [[nodiscard]] Instant began() const { return began_; }
   [[nodiscard]] std::uint16_t version() const { return version_; }
   [[nodiscard]] std::optional<node::Room> room() const { return room_; }
+  [[nodiscard]] std::uint64_t run() const { return run_; }
   void beat(Beat beat);
   // Returns true if the process at the other side was lost, came back or was restarted since the last call.
   [[nodiscard]] bool review();
@@ -248,6 +249,8 @@ void PeerMesh::HostLink::send(const PeerFrame& frame) {
 
 void PeerMesh::HostLink::beat(Beat beat) {
   if (std::min(version_, mesh_.settings_.version) < version_of_room) beat.room.reset();
+  if (std::min(version_, mesh_.settings_.version) < raft::version_of_programs) beat.program_version = 0;
+  if (beat.program_version != 0 && !beat.room) beat.room.emplace();
   const Bytes body = encode(beat);
   if (status_.is_up && has_room(body.size())) link_->send(node::FrameKind::beat, {piece_of(body)});
 }
@@ -447,6 +450,12 @@ std::optional<std::uint16_t> PeerMesh::version_at(const std::string& address) co
   return found == links_.end() || !found->second->is_up() ? std::nullopt : std::optional(found->second->version());
 }
 
+std::optional<std::uint32_t> PeerMesh::program_version_at(const std::string& address) const {
+  const auto link = links_.find(address);
+  const auto beat = link == links_.end() || !link->second->is_up() ? heard_.end() : heard_.find(link->second->run());
+  return beat == heard_.end() ? std::nullopt : std::optional(beat->second.program_version);
+}
+
 void PeerMesh::heard_at(const std::string& address, const std::string& name) {
   if (const auto found = links_.find(address); found != links_.end()) return found->second->retry_now();
   for (const auto& [dialled, link] : links_) {
@@ -464,7 +473,7 @@ std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) 
   was_late_ = was_away && !was_late_;
   std::vector<const HostLink*> changed;
   for (const auto& [address, link] : links_) {
-    link->beat({.run = settings_.run, .number = beats_, .room = room});
+    link->beat({.run = settings_.run, .number = beats_, .room = room, .program_version = settings_.program_version});
     if (!was_late_ && link->review()) changed.push_back(link.get());
   }
   std::erase_if(heard_, [&](const auto& one) { return forget_after < now - one.second.when; });
@@ -500,8 +509,9 @@ bool PeerMesh::may_campaign() {
 
 // Ignores late and repeated beats, because they do not show that the host is alive now.
 void PeerMesh::heard_beat(const Beat& beat) {
-  const auto [known, is_new] = heard_.try_emplace(beat.run, LastBeat{loop_.now(), beat.number, beat.room});
-  if (!is_new && known->second.number < beat.number) known->second = {loop_.now(), beat.number, beat.room};
+  const LastBeat last{loop_.now(), beat.number, beat.room, beat.program_version};
+  const auto [known, is_new] = heard_.try_emplace(beat.run, last);
+  if (!is_new && known->second.number < beat.number) known->second = last;
 }
 
 PeerMesh::Route PeerMesh::use(raft::NodeId member, const PeerName& peer) {

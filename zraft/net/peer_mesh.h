@@ -49,6 +49,7 @@ struct MeshSettings {
   // A host that has sent no beat for this long is considered lost.
   Duration lost_after = Duration::milliseconds(300);
   std::uint16_t version = wire_version;  // the latest that this host supports, for the hello
+  std::uint32_t program_version = 0;     // the same of its program, for the beats
 };
 
 // For the log: a link works again, or has failed for a new reason. Repeated failures are not reported.
@@ -111,6 +112,8 @@ class PeerMesh {
 
   // The latest version that the host with this address supports. Empty: no link to it is up.
   [[nodiscard]] std::optional<std::uint16_t> version_at(const std::string& address) const;
+  // The same of its program. Also empty before its first beat.
+  [[nodiscard]] std::optional<std::uint32_t> program_version_at(const std::string& address) const;
 
   [[nodiscard]] std::vector<LinkStatus> links() const;
 
@@ -136,6 +139,7 @@ class PeerMesh {
     Instant when;
     std::uint64_t number = 0;
     std::optional<node::Room> room;
+    std::uint32_t program_version = 0;
   };
   std::uint64_t beats_ = 0;
   std::map<std::uint64_t, LastBeat> heard_;  // by `run`, the number of the sending process

@@ -90,6 +90,9 @@ struct PeerStatus {
   std::vector<LeaderChange> leader_changes;   // oldest first
   std::vector<SessionStatus> first_sessions;  // of a leader: up to 100 open sessions
   std::vector<Contact> contacts = {};         // with the nodes that answer; empty before version 8
+  // The version of the program that the group has reached, and the latest that this host supports.
+  std::uint32_t program_version = 0;
+  std::uint32_t program_version_newest = 0;
 };
 
 }  // namespace zraft::net

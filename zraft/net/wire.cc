@@ -34,6 +34,7 @@ struct PeerFields {
   static void list(Is<Beat> auto& self, auto& fields) {
     fields(self.run, self.number);
     fields.ending(self.room, [](const auto& room) { return room.has_value(); });
+    if (self.room) fields.ending(self.program_version, [](std::uint32_t version) { return version != 0; });
   }
   static void list(Is<raft::Position> auto& self, auto& fields) { fields(self.term, self.index); }
   static void list(Is<raft::RequestPreVote> auto& self, auto& fields) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -51,6 +52,7 @@ struct Beat {
   std::uint64_t run = 0;
   std::uint64_t number = 0;
   std::optional<node::Room> room = {};  // since version 7
+  std::uint32_t program_version = 0;    // the latest that the program of the host supports; since version 11
 };
 constexpr std::uint16_t version_of_room = 7;
 
@@ -81,6 +83,8 @@ struct Query {
   Bytes data;
   std::uint32_t staleness_max_ms = 0;  // for `bounded`; otherwise 0
   raft::Index after = {};              // for `after`; otherwise 0
+  // Not on the wire: the host sets the flag when the connection of the query has closed. May be null.
+  std::shared_ptr<const std::atomic<bool>> is_abandoned = {};
 };
 // Queries the state of the contacted member as soon as it has applied a change after `after`, and at the latest when
 // half of the timeout has passed. So a client can follow all changes at any member, without a watch at the leader.
@@ -141,8 +145,9 @@ struct DestroyPeer {
   raft::NodeId self;
 };
 
-// Raises the version of the group to the latest one that all its members support. Answered by the leader. Errors:
-// unsupported (a member supports only the current version), busy (the leader is not connected to a member).
+// Raises the version of the group, and then that of its program, to the latest one that all its members support.
+// Answered by the leader. Errors: unsupported (a member supports only the current version), busy (the leader is not
+// connected to a member).
 struct UpgradeGroup {
   std::string group;
 };
@@ -186,6 +191,7 @@ struct SessionWrite {
   bool is_ephemeral = false;
   Piece data;  // shared by all attempts
   std::string client = {};
+  bool is_ordered = false;  // see session::Write; only for groups of version 11 and later
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {

@@ -84,7 +84,9 @@ struct ServiceFields {
     list_client(self, fields);
   }
   static void list(Is<SessionWrite> auto& self, auto& fields) {
-    fields(self.group, self.session, self.sequence, self.acknowledged, self.is_ephemeral, self.data.bytes);
+    fields(self.group, self.session, self.sequence, self.acknowledged);
+    fields.flags(self.is_ephemeral, self.is_ordered);
+    fields(self.data.bytes);
     list_client(self, fields);
   }
   static void list(Is<KeepAlive> auto& self, auto& fields) {
@@ -141,6 +143,7 @@ struct ServiceFields {
       if (version >= 5) fields(peer.etcd_address);
       if (version >= 7) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes);
       if (version >= 8) fields(peer.contacts);
+      if (version >= raft::version_of_programs) fields(peer.program_version, peer.program_version_newest);
     }
   }
 };

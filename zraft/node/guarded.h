@@ -10,15 +10,15 @@
 
 namespace zraft::node {
 
-// Requires: `call` returns a Result.
+// Requires: `call` returns a Result. `what` is the subject of the error.
 template <class Call>
-auto guarded(Call call) -> decltype(call()) {
+auto guarded(Call call, const char* what = "the state machine") -> decltype(call()) {
   try {
     return call();
   } catch (const std::exception& thrown) {
-    return fail(Code::bad_request, std::string("the state machine threw: ") + thrown.what());
+    return fail(Code::bad_request, std::string(what) + " threw: " + thrown.what());
   } catch (...) {
-    return fail(Code::bad_request, "the state machine threw something other than a std::exception");
+    return fail(Code::bad_request, std::string(what) + " threw something other than a std::exception");
   }
 }
 

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "zraft/node/guarded.h"
 #include "zraft/node/large_state.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/record.h"
@@ -31,6 +32,7 @@ struct Outcome {
   // differences.
   std::optional<std::uint64_t> digest = {};
   OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
+  raft::Index repeats = {};  // the earlier entry that has applied the same write, if it is known
 };
 
 // A session that seems to have expired. `seen` is the time of its last activity. The entry that ends the session
@@ -58,11 +60,22 @@ class Machine {
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;
   virtual Result<SnapshotTask> snapshot() = 0;
   virtual Result<> restore(SnapshotReader& reader) = 0;
+  // Ends a batch of entries, or a restore. `applied`: the last entry that the state contains. Errors: like apply().
+  virtual Result<> commit(raft::Index /*applied*/) { return {}; }
+  // True if sync() makes the state durable. The log is then dropped without a snapshot.
+  [[nodiscard]] virtual bool can_sync() const { return false; }
+  virtual Result<> sync() { return {}; }  // errors: like apply()
   [[nodiscard]] virtual bool may_block() const = 0;
   // See large_state.h.
   [[nodiscard]] virtual LargeState* large_state() { return nullptr; }
   [[nodiscard]] virtual bool is_long(const raft::Record& /*record*/) const { return false; }
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };
+
+// Restores the machine from a snapshot that ends at `last`. Does not throw.
+[[nodiscard]] inline Result<> restore_machine(Machine& machine, SnapshotReader& reader, raft::Index last) {
+  const Result<> restored = guarded([&] { return machine.restore(reader); });
+  return restored ? guarded([&] { return machine.commit(last); }) : restored;
+}
 
 }  // namespace zraft::node

@@ -24,22 +24,35 @@ constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::size_t questions_max = 64;  // smaller, because answers may be large
 constexpr Duration restore_pause = Duration::milliseconds(100);  // before a snapshot is opened again
 
+// Calls a function after whose error or exception the machine cannot continue.
+template <class Call>
+auto vital(raft::Index index, Call call) -> decltype(call()) {
+  bool has_returned = false;
+  auto result = guarded([&] {
+    auto returned = call();
+    has_returned = true;
+    return returned;
+  });
+  if (result) return result;
+  const std::string why = "at index " + std::to_string(index.value) + " " + result.error().text;
+  return has_returned ? fail(result.error().code, why) : fail(Code::stopped, why + "; fix it, then restart the node");
+}
+
 Result<Outcome> apply_one(Machine& machine, const raft::Record& record) {
   // I41: the checksum was made when the entry was created. An entry that is corrupt by now is not applied.
   if (!record.is_intact()) {
     return fail(Code::corrupt, "entry " + std::to_string(record.index().value) +
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
-  const auto where = [&record] { return "at index " + std::to_string(record.index().value) + " "; };
-  std::optional<Error> failure;  // returned, not thrown
-  Result<Outcome> applied = guarded([&]() -> Result<Outcome> {
-    Result<Outcome> outcome = machine.apply(record);
-    if (!outcome) failure = outcome.error();
-    return outcome;
-  });
-  if (failure) return fail(failure->code, where() + failure->text);
-  if (!applied) return fail(Code::stopped, where() + applied.error().text + "; fix it, then restart the node");
-  return applied;
+  return vital(record.index(), [&] { return machine.apply(record); });
+}
+
+bool is_unwanted(Instant deadline, const Abandoned& is_abandoned, Instant now) {
+  return deadline <= now || (is_abandoned != nullptr && *is_abandoned);
+}
+
+std::unexpected<Error> waited_too_long() {
+  return fail(Code::timeout, "the query waited too long for other ones: try again");
 }
 
 }  // namespace
@@ -52,6 +65,12 @@ struct MachineRunner::Batch {
   bool is_next_long = false;      // the entry after them must not run on the loop
 };
 
+// Queries that are answered on the worker.
+struct MachineRunner::Asked {
+  std::vector<Question> questions;       // without their callbacks
+  std::vector<Result<Queried>> results;  // fewer than `questions` if the time was up
+};
+
 MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raft::GroupId group, raft::Index applied,
                              raft::Index snapshot)
     : seams_(std::move(seams)),
@@ -59,6 +78,7 @@ MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raf
       rules_(rules),
       group_(group),
       may_block_(seams_.machine->may_block()),
+      can_sync_(seams_.machine->can_sync()),
       large_state_(seams_.machine->large_state()),
       applied_(applied),
       snapshot_(snapshot),
@@ -77,9 +97,12 @@ void MachineRunner::feed(std::vector<raft::Record> records, bool may_wait) {
   if (!may_wait && !queue_.empty()) pump();
 }
 
-void MachineRunner::ask(Bytes query, Answer answer, Instant deadline) {
+void MachineRunner::ask(Bytes query, Answer answer, Instant deadline, Abandoned is_abandoned) {
   if (state_ == State::stopped) return answer(fail(Code::stopped, why_stopped_), applied_);
-  questions_.push_back({.query = std::move(query), .answer = std::move(answer), .deadline = deadline});
+  questions_.push_back({.query = std::move(query),
+                        .answer = std::move(answer),
+                        .deadline = deadline,
+                        .is_abandoned = std::move(is_abandoned)});
   pump();
 }
 
@@ -107,6 +130,12 @@ void MachineRunner::save_now(Saved done) {
   want_one();
 }
 
+void MachineRunner::shorten_log() {
+  if (!can_sync_) return save_now([](const Result<raft::SnapshotMeta>&) {});
+  is_sync_wanted_ = true;
+  pump_later();
+}
+
 void MachineRunner::replace() {
   is_lost_ = true;
   want_one();
@@ -115,6 +144,10 @@ void MachineRunner::replace() {
 void MachineRunner::want_one() {
   is_wanted_ = true;
   seams_.loop.cancel(std::exchange(retry_timer_, {}));
+  pump_later();
+}
+
+void MachineRunner::pump_later() {
   seams_.loop.post([this, life = lifetime_.watch()] {
     if (!life.is_over()) pump();
   });
@@ -127,8 +160,7 @@ void MachineRunner::stop(const std::string& why) {
   queue_.clear();
   looks_.clear();
   to_install_.reset();
-  if (frozen_answer_ != nullptr) asked_.push_back(std::exchange(frozen_answer_, nullptr));
-  for (Answer& answer : std::exchange(asked_, {})) answer(fail(Code::stopped, why), applied_);
+  if (frozen_answer_ != nullptr) std::exchange(frozen_answer_, nullptr)(fail(Code::stopped, why), applied_);
   for (auto* all : {&long_questions_, &questions_}) {
     for (Question& one : std::exchange(*all, {})) one.answer(fail(Code::stopped, why), applied_);
   }
@@ -147,7 +179,8 @@ void MachineRunner::pump() {
   if (is_resting_) return;
   const auto life = lifetime_.watch();
   const auto has_more = [this] {
-    return to_install_ || !looks_.empty() || !questions_.empty() || !queue_.empty() || must_take() || may_answer_long();
+    return to_install_ || !looks_.empty() || !questions_.empty() || !queue_.empty() || must_take() || must_sync() ||
+           may_answer_long();
   };
   const Instant end = seams_.loop.now() + batch_time_on_loop;
   while (!life.is_over() && state_ == State::idle && has_more()) {
@@ -171,17 +204,18 @@ void MachineRunner::rest() {
 void MachineRunner::pump_once() {
   if (to_install_) return restore();
   if (must_take()) return take();
+  if (must_sync()) return sync();
   if (!looks_.empty()) return look();
   const bool is_turn_of_queue = (questions_.empty() && !may_answer_long()) || (answered_last_ && !queue_.empty());
   answered_last_ = !is_turn_of_queue;
   if (is_turn_of_queue) return apply_batch();
   if (may_answer_long()) return answer_long();
-  may_block_ ? answer_some() : answer_on_loop();
+  may_block_ ? answer_on_worker(questions_, questions_max) : answer_on_loop();
 }
 
 // Requires: called by pump(), which continues with the next task.
 template <class T>
-void MachineRunner::on_machine(bool is_long, std::move_only_function<T(Machine&)> work,
+void MachineRunner::on_machine(const char* function, bool is_long, std::move_only_function<T(Machine&)> work,
                                std::move_only_function<void(T)> then) {
   state_ = State::busy;
   const auto end = [this](auto& told, T result) {
@@ -193,11 +227,13 @@ void MachineRunner::on_machine(bool is_long, std::move_only_function<T(Machine&)
     T result = work(*seams_.machine);
     return end(then, std::move(result));
   }
+  call_ = {function, seams_.loop.now()};
   auto result = std::make_shared<std::optional<T>>();
   seams_.worker.run(
       [machine = seams_.machine, work = std::move(work), result]() mutable { result->emplace(work(*machine)); },
       [this, end, then = std::move(then), result, life = lifetime_.watch()]() mutable {
         if (life.is_over()) return;
+        call_.reset();
         end(then, std::move(**result));
         if (!life.is_over()) pump();
       });
@@ -220,7 +256,7 @@ void MachineRunner::apply_batch() {
   const Instant end = last_batch_.begun + (may_block_ ? batch_time_on_worker : batch_time_on_loop);
   const bool is_on_worker = may_block_ || std::exchange(is_next_long_, false);
   on_machine<Batch>(
-      is_on_worker,
+      can_sync_ ? "apply() or commit()" : "apply()", is_on_worker,
       [batch = std::move(batch), &loop = seams_.loop, end, is_on_worker](Machine& machine) mutable {
         for (const raft::Record& record : batch.records) {
           batch.is_next_long = !is_on_worker && machine.is_long(record);
@@ -232,6 +268,15 @@ void MachineRunner::apply_batch() {
           }
           batch.outcomes.push_back(std::move(*outcome));
           if (end < loop.now()) break;
+        }
+        if (batch.outcomes.empty()) return std::move(batch);
+        // Nobody learns a result before its effect is in the state.
+        const raft::Index last = batch.records[batch.outcomes.size() - 1].index();
+        if (batch.failure) {
+          if (machine.can_sync()) batch.outcomes.clear();
+        } else if (Result<> committed = vital(last, [&] { return machine.commit(last); }); !committed) {
+          batch.failure = committed.error();
+          batch.outcomes.clear();
         }
         return std::move(batch);
       },
@@ -258,7 +303,7 @@ void MachineRunner::end_batch(Batch batch) {
 void MachineRunner::look() {
   auto [now, then] = std::move(looks_.front());
   looks_.pop_front();
-  on_machine<Sessions>(false, [now](Machine& machine) { return machine.sessions(now); }, std::move(then));
+  on_machine<Sessions>("sessions()", false, [now](Machine& machine) { return machine.sessions(now); }, std::move(then));
 }
 
 void MachineRunner::read_usage() {
@@ -285,15 +330,14 @@ void MachineRunner::answer_on_loop() {
 }
 
 void MachineRunner::answer_long() {
-  std::vector<Question> one;
-  Question& question = one.emplace_back(std::move(long_questions_.front()));
+  const bool is_dropped =
+      is_unwanted(long_questions_.front().deadline, long_questions_.front().is_abandoned, seams_.loop.now());
+  FrozenQuery frozen = is_dropped ? nullptr : large_state_->freeze(long_questions_.front().query);
+  if (!is_dropped && frozen == nullptr) return answer_on_worker(long_questions_, 1);
+  Answer answer = std::move(long_questions_.front().answer);
   long_questions_.pop_front();
-  if (question.deadline <= seams_.loop.now()) {
-    return question.answer(fail(Code::timeout, "the query waited too long for other ones: try again"), applied_);
-  }
-  FrozenQuery frozen = large_state_->freeze(question.query);
-  if (frozen == nullptr) return answer_on_worker(std::move(one));
-  frozen_answer_ = std::move(question.answer);
+  if (is_dropped) return answer(waited_too_long(), applied_);
+  frozen_answer_ = std::move(answer);
   auto result = std::make_shared<Result<Queried>>();
   seams_.worker.run([frozen = std::move(frozen), result]() mutable { *result = guarded([&] { return frozen(); }); },
                     [this, result, seen = applied_, life = lifetime_.watch()] {
@@ -303,35 +347,39 @@ void MachineRunner::answer_long() {
                     });
 }
 
-void MachineRunner::answer_some() {
-  std::vector<Question> some;
-  for (; !questions_.empty() && some.size() < questions_max; questions_.pop_front()) {
-    some.push_back(std::move(questions_.front()));
+// The questions remain in their queue, so that stop() can answer them. Those that do not begin in time wait for the
+// next turn of the queries, so that slow ones do not keep the commands waiting together.
+void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t count_max) {
+  Asked asked;
+  for (auto one = questions.begin(); one != questions.end() && asked.questions.size() < count_max; ++one) {
+    asked.questions.push_back({std::move(one->query), nullptr, one->deadline, one->is_abandoned});
   }
-  answer_on_worker(std::move(some));
-}
-
-// The callbacks are kept in asked_, so that stop() can answer them.
-void MachineRunner::answer_on_worker(std::vector<Question> questions) {
-  using Results = std::vector<Result<Queried>>;
-  std::vector<Bytes> queries;
-  for (Question& question : questions) {
-    queries.push_back(std::move(question.query));
-    asked_.push_back(std::move(question.answer));
-  }
-  on_machine<Results>(
-      true,
-      [queries = std::move(queries)](Machine& machine) {
-        Results out;
-        for (const Bytes& query : queries) out.push_back(guarded([&] { return machine.query(query); }));
-        return out;
+  on_machine<Asked>(
+      "query()", true,
+      [asked = std::move(asked), &loop = seams_.loop](Machine& machine) mutable {
+        Instant now = loop.now();
+        const Instant end = now + batch_time_on_worker;
+        for (const Question& one : asked.questions) {
+          const bool is_dropped = is_unwanted(one.deadline, one.is_abandoned, now);
+          asked.results.push_back(is_dropped ? waited_too_long() : guarded([&] { return machine.query(one.query); }));
+          now = loop.now();
+          if (end < now) break;
+        }
+        return std::move(asked);
       },
-      [this](Results results) {
+      [this, &questions](Asked done) {
+        std::vector<Answer> answers;
+        for (; answers.size() < done.results.size(); questions.pop_front()) {
+          answers.push_back(std::move(questions.front().answer));
+        }
+        auto waiting = questions.begin();
+        for (std::size_t at = answers.size(); at < done.questions.size(); ++at, ++waiting) {
+          waiting->query = std::move(done.questions[at].query);
+        }
         const auto life = lifetime_.watch();
-        std::vector<Answer> answers = std::exchange(asked_, {});
         const raft::Index seen = applied_;
         for (std::size_t at = 0; at < answers.size(); ++at) {
-          answers[at](std::move(results[at]), seen);
+          answers[at](std::move(done.results[at]), seen);
           if (life.is_over()) return;
         }
       });
@@ -340,6 +388,7 @@ void MachineRunner::answer_on_worker(std::vector<Question> questions) {
 // --- snapshots ---
 
 std::uint64_t MachineRunner::snapshot_work() const {
+  if (can_sync_) return 0;
   return snapshot_work_ ? *snapshot_work_ : seams_.snapshots.newest_bytes();
 }
 
@@ -376,22 +425,38 @@ void MachineRunner::take() {
     for (Saved& saved : waiting) saved(std::unexpected(*no_snapshots_));
     return;
   }
+  if (can_sync_ && waiting.empty() && !is_lost_) return sync();
   const raft::SnapshotMeta meta = owner_.meta_at(applied_);
-  if (applied_ <= snapshot_ && !is_lost_) {
+  if (applied_ <= saved() && !is_lost_) {
     for (Saved& saved : waiting) saved(meta);
     return;
   }
   is_saving_ = true;
   snapshot_work_ = usage_.snapshot_work;
   served_ = std::move(waiting);
-  on_machine<Result<SnapshotTask>>(usage_.is_slow_to_copy,
+  on_machine<Result<SnapshotTask>>("snapshot()", usage_.is_slow_to_copy,
                                    [](Machine& machine) { return guarded([&] { return machine.snapshot(); }); },
                                    [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
 }
 
+// Takes the place of a snapshot.
+void MachineRunner::sync() {
+  is_sync_wanted_ = false;
+  if (applied_ <= snapshot_) return;
+  const raft::SnapshotMeta meta = owner_.meta_at(applied_);
+  on_machine<Result<>>(
+      "sync()", true, [index = applied_](Machine& machine) { return vital(index, [&] { return machine.sync(); }); },
+      [this, meta](const Result<>& synced) {
+        if (!synced) return broken(synced.error());
+        snapshot_ = meta.last.index;
+        seams_.snapshots.supersede(snapshot_);
+        owner_.on_saved(meta);
+      });
+}
+
 void MachineRunner::write(const raft::SnapshotMeta& meta, Result<SnapshotTask> task) {
   if (!task) {
-    if (task.error().code == Code::unsupported) no_snapshots_ = task.error();
+    if (task.error().code == Code::unsupported && !can_sync_) no_snapshots_ = task.error();
     return end_save(meta, fail(task));
   }
   // The task may use data of the machine, so it keeps the machine alive.
@@ -411,6 +476,7 @@ void MachineRunner::end_save(const raft::SnapshotMeta& meta, Result<> written) {
   if (written) {
     retry_after_ = rules_.retry_min;
     is_lost_ = false;
+    written_ = meta.last.index;
     snapshot_ = std::max(snapshot_, meta.last.index);
     owner_.on_saved(meta);
   } else if (!no_snapshots_) {
@@ -427,6 +493,7 @@ void MachineRunner::retry(const Error& why) {
   const Duration again = waiting_.empty() ? retry_after_ : Duration{};
   retry_after_ = std::min(retry_after_ * 2, rules_.retry_max);
   is_wanted_ = true;
+  is_sync_wanted_ = can_sync_;
   retry_timer_ = seams_.loop.wake_at(seams_.loop.now() + again, [this] {
     retry_timer_ = {};
     pump();
@@ -445,9 +512,9 @@ void MachineRunner::restore() {
   }
   state_ = State::busy;
   auto is_begun = std::make_shared<bool>(false);
-  auto use = [machine = seams_.machine, is_begun](SnapshotReader& reader) {
+  auto use = [machine = seams_.machine, is_begun, index = meta.last.index](SnapshotReader& reader) {
     *is_begun = true;
-    return guarded([&] { return machine->restore(reader); });
+    return restore_machine(*machine, reader, index);
   };
   seams_.snapshots.read(meta.last, std::move(use), [this, meta, is_begun, life = lifetime_.watch()](Result<> restored) {
     if (life.is_over() || state_ == State::stopped) return;

@@ -12,11 +12,13 @@
 //
 // A snapshot is due when the log has grown by SnapshotRules::bytes, and at every multiple of SnapshotRules::entries,
 // shifted by an offset that depends on the group. All members of a group therefore write the same snapshots, and
-// different groups write at different times. After an error, the snapshot is retried after a pause.
+// different groups write at different times. After an error, the snapshot is retried after a pause. A machine
+// that can sync does so instead, and writes a snapshot only if somebody asks for one.
 //
 // Everything runs on the loop. Thesis 5.1.1, 5.1.2.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -34,6 +36,9 @@
 
 namespace zraft::node {
 
+// Becomes true, on any thread, when nobody waits for an answer any more. May be null.
+using Abandoned = std::shared_ptr<const std::atomic<bool>>;
+
 class MachineRunner {
  public:
   struct Seams {
@@ -48,7 +53,7 @@ class MachineRunner {
     virtual ~Owner() = default;
     virtual void on_applied(const raft::Record& record, Outcome outcome) = 0;  // for each entry, in order
     virtual void on_applied_to(raft::Index index) = 0;                         // at the end of each batch
-    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;
+    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;                 // in a snapshot, or by a sync
     virtual void on_restored(const raft::SnapshotMeta& meta) = 0;
     // The machine cannot continue: an entry was corrupt in memory, or the machine has failed or thrown an exception.
     virtual void on_broken(const Error& why) = 0;
@@ -73,9 +78,9 @@ class MachineRunner {
   // Adds committed entries, which follow each other. Entries that the machine contains already are skipped. With
   // `may_wait`, they remain in the queue until a call without it, or until the machine is needed for another task.
   void feed(std::vector<raft::Record> records, bool may_wait = false);
-  // Queries the machine, now or after more entries. An exception becomes bad_request. A long query does not begin after
-  // its deadline.
-  void ask(Bytes query, Answer answer, Instant deadline = Instant::never());
+  // Queries the machine, now or after more entries. An exception becomes bad_request. A query that does not run on the
+  // loop does not begin after its deadline, or when it is abandoned.
+  void ask(Bytes query, Answer answer, Instant deadline = Instant::never(), Abandoned is_abandoned = nullptr);
   // Checks an entry before it is proposed. Errors: those of the machine.
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const;
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
@@ -84,6 +89,8 @@ class MachineRunner {
 
   // Writes a snapshot, now or after more entries. ok: it is durable. Errors: those of the machine or the disk.
   void save_now(Saved done);
+  // Writes a snapshot or syncs the machine, now or after more entries, so that the log can be dropped.
+  void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
   void on_idle();
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since. Retries until it
@@ -101,12 +108,21 @@ class MachineRunner {
     Instant ended;
   };
   [[nodiscard]] const Span& last_batch() const { return last_batch_; }
+  // The function of the state machine that runs on the worker, and since when. Empty: none, or it is a restore.
+  struct Call {
+    const char* function;
+    Instant since;
+  };
+  [[nodiscard]] const std::optional<Call>& call() const { return call_; }
+  [[nodiscard]] bool can_sync() const { return can_sync_; }
+  // The end of the newest snapshot. If the machine can sync: of the newest one that this runner has written.
+  [[nodiscard]] raft::Index saved() const { return can_sync_ ? written_ : snapshot_; }
   [[nodiscard]] bool is_installing() const { return to_install_.has_value(); }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
   // The number of queries without an answer.
-  [[nodiscard]] std::size_t questions() const { return questions_.size() + long_questions_.size() + asked_.size(); }
+  [[nodiscard]] std::size_t questions() const { return questions_.size() + long_questions_.size(); }
   // Stops for good. Everyone who waits for an answer gets the error `stopped` with this reason.
   void stop(const std::string& why);
 
@@ -119,20 +135,23 @@ class MachineRunner {
     Bytes query;
     Answer answer;
     Instant deadline;
+    Abandoned is_abandoned;
   };
+  struct Asked;
 
   void pump();
+  void pump_later();
   void rest();
   void pump_once();
   // Runs `work` on the worker or the loop, and then `then` on the loop, unless the runner was stopped meanwhile.
   template <class T>
-  void on_machine(bool is_long, std::move_only_function<T(Machine&)> work, std::move_only_function<void(T)> then);
+  void on_machine(const char* function, bool is_long, std::move_only_function<T(Machine&)> work,
+                  std::move_only_function<void(T)> then);
   void apply_batch();
   void end_batch(Batch batch);
   void look();
-  void answer_some();
   void answer_on_loop();
-  void answer_on_worker(std::vector<Question> questions);
+  void answer_on_worker(Queue<Question>& questions, std::size_t count_max);
   [[nodiscard]] bool may_answer_long() const { return !long_questions_.empty() && frozen_answer_ == nullptr; }
   void answer_long();
   void read_usage();
@@ -141,8 +160,10 @@ class MachineRunner {
   [[nodiscard]] bool is_due(raft::Index index) const;
   [[nodiscard]] bool may_take() const;
   [[nodiscard]] bool must_take() const;
+  [[nodiscard]] bool must_sync() const { return is_sync_wanted_ && !is_saving_; }
   void want_one();
   void take();
+  void sync();
   void write(const raft::SnapshotMeta& meta, Result<SnapshotTask> task);
   void end_save(const raft::SnapshotMeta& meta, Result<> written);
   void retry(const Error& why);
@@ -153,6 +174,7 @@ class MachineRunner {
   const SnapshotRules rules_;
   const raft::GroupId group_;
   const bool may_block_;
+  const bool can_sync_;
   LargeState* const large_state_;  // may be null
   StateUsage usage_;
   bool is_next_long_ = false;  // the first entry of `queue_`
@@ -160,18 +182,20 @@ class MachineRunner {
   bool is_resting_ = false;  // the time on the loop is up; a timer continues
   raft::Index applied_;
   Span last_batch_;
-  raft::Index snapshot_;  // the end of the newest one
+  std::optional<Call> call_;
+  raft::Index snapshot_;  // the end of the newest one, or the last entry before the newest sync
+  raft::Index written_;   // the end of the newest snapshot that this runner has written
   std::optional<std::uint64_t> snapshot_work_;  // StateUsage::snapshot_work when the newest one was taken or restored
   Queue<raft::Record> queue_;
-  Queue<Question> questions_;
+  Queue<Question> questions_;  // with those that the worker is answering; the same for the next one
   Queue<Question> long_questions_;
   Answer frozen_answer_;  // for the query that the worker answers from a copy; null: none
   Queue<std::pair<ClusterTime, std::move_only_function<void(Sessions)>>> looks_;
-  std::vector<Answer> asked_;   // for the queries that the machine is processing
   bool answered_last_ = false;  // the next turn processes `queue_`
   std::optional<raft::SnapshotMeta> to_install_;
   bool is_saving_ = false;
   bool is_wanted_ = false;             // write a snapshot as soon as possible
+  bool is_sync_wanted_ = false;        // sync as soon as possible, although a failed snapshot waits for its retry
   bool is_lost_ = false;               // the newest snapshot is lost: write another one, even at the same index
   std::optional<Error> no_snapshots_;  // set if the machine has no snapshots: its error
   std::vector<Saved> waiting_;         // for the next snapshot

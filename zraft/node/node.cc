@@ -72,7 +72,7 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
 }
 
 void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max,
-                 raft::Index after) {
+                 raft::Index after, Abandoned is_abandoned) {
   const Instant now = seams_.loop.now();
   Request request{.done = std::move(done),
                   .deadline = deadline,
@@ -81,7 +81,8 @@ void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duratio
                   .is_read = true,
                   .staleness_max = {},
                   .since = now,
-                  .arrived = now};
+                  .arrived = now,
+                  .is_abandoned = std::move(is_abandoned)};
   const Seen* recent = mode == ReadMode::bounded ? seen_within(staleness_max, now) : nullptr;
   if (recent != nullptr || mode == ReadMode::stale) {
     if (!admits(request)) return;
@@ -99,6 +100,20 @@ void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duratio
                                  ? raft::ReadFrom::anywhere
                                                            : raft::ReadFrom::leader;
   if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, from});
+}
+
+void Node::read_barrier(Instant deadline, Done done) {
+  const Instant now = seams_.loop.now();
+  const raft::RequestId id = ask({.done = std::move(done),
+                                  .deadline = deadline,
+                                  .query = {},
+                                  .term = {},
+                                  .is_read = true,
+                                  .staleness_max = {},
+                                  .since = now,
+                                  .arrived = now,
+                                  .is_barrier = true});
+  if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, raft::ReadFrom::anywhere});
 }
 
 // Prefers a read whose index is applied, because the leader may fail before this member has the entries of a later one.
@@ -344,7 +359,7 @@ void Node::save_snapshot(MachineRunner::Saved done) {
 }
 
 void Node::need_snapshot(raft::Index index) {
-  if (stopped_ || index <= core_.snapshot().last.index || runner_.applied() < index || runner_.is_saving()) return;
+  if (stopped_ || index <= runner_.saved() || runner_.applied() < index || runner_.is_saving()) return;
   runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
 }
 
@@ -352,7 +367,7 @@ void Node::free_log(raft::Index index) {
   if (stopped_) return;
   give(seams_.loop.now(), raft::FreeLog{index});
   want_turn();
-  if (core_.snapshot().last.index < index) runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
+  if (core_.snapshot().last.index < index) runner_.shorten_log();
 }
 
 void Node::look_at_sessions(std::move_only_function<void(ClusterTime now, Sessions)> then) {
@@ -379,7 +394,7 @@ void Node::settle(raft::Index index, raft::Term term, Outcome&& outcome) {
       request.mapped().done({.error = std::move(outcome.refusal),
                              .data = std::move(outcome.result),
                              .leader = {},
-                             .index = index,
+                             .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
                              .term = core_.term()});
     } else {
       request.mapped().done(
@@ -447,11 +462,14 @@ void Node::answer_query(Requests::node_type request) {
   const raft::RequestId id = request.key().id;
   Bytes query = request.mapped().query;
   const Instant deadline = request.mapped().deadline;
+  const bool is_barrier = request.mapped().is_barrier;
+  Abandoned is_abandoned = request.mapped().is_abandoned;
   move_to({Stage::machine, {}, id}, std::move(request));
+  if (is_barrier) return give_answer(id, Queried{}, runner_.applied());
   auto give = [this, id, life = lifetime_.watch()](Result<Queried> answer, raft::Index seen) {
     if (!life.is_over()) give_answer(id, std::move(answer), seen);
   };
-  runner_.ask(std::move(query), std::move(give), deadline);
+  runner_.ask(std::move(query), std::move(give), deadline, std::move(is_abandoned));
 }
 
 void Node::give_answer(raft::RequestId id, Result<Queried> answer, raft::Index seen) {

@@ -109,7 +109,9 @@ class Node final : private MachineRunner::Owner {
   // Otherwise the query becomes a linearizable read itself. With ReadMode::stale, the query waits until this member has
   // applied the entry `after`.
   void query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max = {},
-             raft::Index after = {});
+             raft::Index after = {}, Abandoned is_abandoned = nullptr);
+  // A read with ReadMode::follower, without a query: Reply::index is applied here.
+  void read_barrier(Instant deadline, Done done);
 
   // Whether somebody waits for changes at this member. A follower then learns of each commit soon, and does not wait
   // for the next heartbeat.
@@ -129,7 +131,7 @@ class Node final : private MachineRunner::Owner {
   // Another member needs a snapshot that reaches `index`. Writes one if there is none, and if that is possible now.
   void need_snapshot(raft::Index index);
 
-  // Drops the log up to `index` as soon as a snapshot covers it (raft::FreeLog). Writes this snapshot if necessary.
+  // Drops the log up to `index` as soon as a snapshot or a sync covers it (raft::FreeLog), and asks for one.
   void free_log(raft::Index index);
 
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
@@ -170,6 +172,8 @@ class Node final : private MachineRunner::Owner {
     Instant since;                          // the answer includes everything that was committed at this time
     Instant arrived = {};                   // of a proposal or a query; see RequestTimes
     Instant accepted = {};
+    bool is_barrier = false;
+    Abandoned is_abandoned = nullptr;
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.

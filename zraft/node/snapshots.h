@@ -13,6 +13,9 @@
 
 namespace zraft::node {
 
+// Only the snapshots of a DiskStateMachine have this file (session/bookmarks.h).
+constexpr const char* bookmark_file = "zraft.bookmark";
+
 class Snapshots {
  public:
   virtual ~Snapshots() = default;
@@ -29,6 +32,9 @@ class Snapshots {
   // second call only updates `wanted`, and its `done` is dropped.
   virtual void fetch(const raft::Fetch& wanted, Fetched done) = 0;
   [[nodiscard]] virtual bool is_fetching() const = 0;
+
+  // The state machine itself is durable up to `index`. Earlier snapshots are no longer served, and are removed.
+  virtual void supersede(raft::Index /*index*/) {}
 
   // The size of the newest complete snapshot; 0: there is none.
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;

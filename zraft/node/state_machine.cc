@@ -5,12 +5,33 @@
 
 #include <utility>
 
+#include "zraft/node/own_storage.h"
+
 namespace zraft::node {
 namespace {
 
 constexpr const char* state_file = "state";
 
+// C++ cannot tell whether a virtual function is overridden, so the default functions leave a trace.
+thread_local bool has_run_default = false;
+
 }  // namespace
+
+raft::Index StateMachine::durable() const {
+  has_run_default = true;
+  return {};
+}
+
+Result<> StateMachine::commit(raft::Index /*index*/, const std::vector<SessionRecord>& /*aside*/) {
+  has_run_default = true;
+  return {};
+}
+
+bool runs_default(const std::function<void()>& call) {
+  has_run_default = false;
+  call();
+  return has_run_default;
+}
 
 SnapshotTask snapshot_of(Bytes state) {
   return [state = std::move(state)](SnapshotWriter& writer) -> Result<> {

@@ -27,10 +27,18 @@ struct SessionId {
   friend constexpr auto operator<=>(SessionId, SessionId) = default;
 };
 
+// Where a state machine with its own storage keeps its state.
+struct MachinePlace {
+  // The path of a directory of this member alone. zraft removes it when the member is destroyed. A StateMachine must
+  // create it. Empty in zraft-sim, which has no real directories.
+  std::string directory = {};
+  std::string group = {};  // name
+};
+
 // A committed command.
 struct Command {
   raft::Index index;          // rises with each command, possibly with gaps; it can serve as a version
-  ClusterTime time;           // never goes back; the only clock that a state machine may use
+  ClusterTime time;           // never goes back; the only clock that a state machine may use; not a date
   BytesView data;             // valid during the call, and as long as a copy of `buffer` exists
   SessionId session = {};     // of the client that wrote the command
   bool is_ephemeral = false;  // the written data belongs to the session, and is removed with it: expire()
@@ -58,8 +66,10 @@ struct Change {
 struct Applied {
   Bytes result;                      // for the client that wrote the command
   std::vector<Change> changes = {};  // in the order in which they happened
-  // Set if the machine cannot continue, because its own disk failed. This member then stops. An invalid command is not
-  // a failure: it has an ordinary result, which is the same at every member.
+  // Set if the machine cannot continue, for example because its own disk failed. This member then stops, and the
+  // program is told (Options::on_member). After io, no_space and busy, the member starts again each second, with a new
+  // state machine. After any other code, it stays stopped until the node restarts. An invalid command is not a failure:
+  // it has an ordinary result, which is the same at every member.
   std::optional<Error> failure = {};
 };
 
@@ -93,8 +103,10 @@ struct SnapshotPart {
 };
 
 // The files of a snapshot that is being written. Used by one thread, off the loop. A file name has 1 to 64 of the
-// characters a-z A-Z 0-9 . _ - and does not start with a dot. Errors of every function: bad_request (an invalid name),
-// no_space, io, stopped (the member stops, and does not need the snapshot). After an error, the snapshot is discarded.
+// characters a-z A-Z 0-9 . _ -, does not start with a dot, and is not `meta`. Folders with such names may precede it:
+// "tables/a.db". Apart from parts, names that start with "zraft." are reserved. Errors of every function: bad_request
+// (an invalid name), no_space, io, stopped (the member stops, and does not need the snapshot). After an error, the
+// snapshot is discarded.
 class SnapshotWriter {
  public:
   virtual ~SnapshotWriter() = default;
@@ -102,9 +114,9 @@ class SnapshotWriter {
   virtual Result<> begin(const std::string& file) = 0;
   // Requires: begin() was called.
   virtual Result<> append(BytesView bytes) = 0;
-  // For libraries that write files themselves: returns the path of an empty directory. All regular files that are in it
-  // when the task returns belong to the snapshot. They may be hard links if nothing writes to them any more. Errors:
-  // unsupported (the files are not those of the operating system).
+  // For libraries that write files themselves: returns the path of an empty directory. All regular files and folders
+  // that are in it when the task returns belong to the snapshot, with any names. Files may be hard links if nothing
+  // writes to them any more. Errors: unsupported (the files are not those of the operating system).
   virtual Result<std::string> directory() = 0;
   // The parts of an earlier snapshot of this member, sorted by name. The present state follows from that snapshot.
   [[nodiscard]] virtual std::vector<SnapshotPart> earlier_parts() const { return {}; }
@@ -120,14 +132,14 @@ class SnapshotWriter {
 class SnapshotReader {
  public:
   virtual ~SnapshotReader() = default;
-  [[nodiscard]] virtual std::vector<std::string> files() const = 0;  // sorted by name
+  [[nodiscard]] virtual std::vector<std::string> files() const = 0;  // with their folders, sorted
   // Returns the size of a file. Errors: not_found.
   virtual Result<std::uint64_t> size(const std::string& file) = 0;
   // Returns less than `length` only at the end of the file. Errors: not_found, corrupt, io; stopped (the node stops, so
   // the restoration should end).
   virtual Result<Bytes> read(const std::string& file, std::uint64_t offset, std::size_t length) = 0;
-  // The path of the directory that contains the files. They may be read and linked to, but not changed. Errors:
-  // unsupported.
+  // The path of a directory that contains the files and folders until the restoration ends. They may be read and linked
+  // to, but not changed. For a StateMachine, it may also contain files of zraft. Errors: unsupported, corrupt, io.
   virtual Result<std::string> directory() = 0;
   // Calls `job` for each number below `count`, and returns when all calls have ended. The calls may run on several
   // threads at the same time, so each must use only the reader that it gets.
@@ -149,7 +161,9 @@ using SnapshotTask = std::move_only_function<Result<>(SnapshotWriter&)>;
 [[nodiscard]] Result<Bytes> state_of(SnapshotReader& reader);
 
 // A replicated state machine, which you implement. After a restart, it is restored from the newest snapshot, if there
-// is one, and receives the later commands again. Only one function runs at a time, except for admit().
+// is one, and receives the later commands again. Only one function runs at a time, except for admit(),
+// version_needed() and the task of a snapshot. To keep the state on disk, implement a DiskStateMachine instead
+// (disk_state_machine.h).
 //
 // A state machine must be deterministic: otherwise the data of the members differs. Its results depend only on the
 // commands, and not on clocks, random numbers, addresses, the locale or the order of an unordered container.
@@ -162,7 +176,7 @@ class StateMachine {
   virtual void begin_entry(const LogEntry& entry) { static_cast<void>(entry); }
 
   // Applies a committed command. An invalid command has an ordinary result, which is the same at every member. If this
-  // function throws, the group stops at this member, and the log and `status` name the reason.
+  // function throws, this member stops until the node restarts; the log, `status` and Options::on_member tell why.
   virtual Applied apply(const Command& command) = 0;
 
   // A session was closed or has expired: removes the data that belongs to it. Called once for each session, in the
@@ -192,7 +206,8 @@ class StateMachine {
   // prefix allows no command, query or watch.
   [[nodiscard]] virtual KeyFinder key_finder() const noexcept { return {}; }
 
-  // Reads the state without changing it. Errors: bad_request (an invalid query). An exception counts as bad_request.
+  // Reads the state without changing it. Commands wait meanwhile. A query whose timeout has passed, or whose connection
+  // has closed, does not begin. Errors: bad_request (an invalid query). An exception counts as bad_request.
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;
 
   // A digest of the whole state, in constant time. Equal states have equal digests, in whatever order they were built.
@@ -214,20 +229,22 @@ class StateMachine {
     return fail(Code::unsupported, "this state machine has no snapshots: implement snapshot() and restore()");
   }
 
-  // --- for state machines with their own storage ---
+  // --- for state machines with their own storage: all four functions, or none; a DiskStateMachine is simpler ---
+  //
+  // At each start, zraft compares the index and the records with its snapshot and its log. If they differ, it logs the
+  // function that is wrong, and restores the newest snapshot. Without a snapshot, the member does not run until it has
+  // fetched one.
 
   // True if the machine keeps its state on disk, and so implements the functions below.
   [[nodiscard]] virtual bool is_on_disk() const { return false; }
-  // Called once, before anything is applied. Returns the last entry up to which all effects are durable. These entries
-  // are not applied again.
-  [[nodiscard]] virtual raft::Index durable() const { return {}; }
+  // Returns the last entry up to which all effects are durable. These entries are not applied again. Called before
+  // anything is applied, and after restore().
+  [[nodiscard]] virtual raft::Index durable() const;
   // Called at the end of every entry of the log, even if apply() and expire() were not called for it. Their effects,
   // the records in `aside`, and the index must become durable atomically: after a crash, all of them are there or none.
-  // No query runs between apply() and this call. An error stops this member.
-  virtual Result<> commit(raft::Index index, const std::vector<SessionRecord>& aside) {
-    static_cast<void>(index), static_cast<void>(aside);
-    return {};
-  }
+  // No query runs between apply() and this call. An error is a failure, like Applied::failure. If durable() is 0, the
+  // first call may have the index 0 and no records.
+  virtual Result<> commit(raft::Index index, const std::vector<SessionRecord>& aside);
   // Calls `show` for each session record that was not deleted, sorted by key. Called once, after durable(). Snapshots
   // contain the session records, so restore() replaces them too. Errors: those of the disk.
   virtual Result<> load_session_records(const std::function<void(BytesView key, BytesView value)>& show) const {

@@ -106,16 +106,25 @@ Result<Record> Record::parse(std::shared_ptr<const void> owner, BytesView bytes)
   return record;
 }
 
-Bytes encode_version(Version version) {
+Bytes encode_version(Version version, std::uint32_t program_version) {
   Bytes bytes;
-  Encoder(bytes).u16(version);
+  Encoder to(bytes);
+  to.u16(version);
+  if (program_version != 0) to.u32(program_version);
   return bytes;
 }
 
 Version decode_version(BytesView payload) {
   Decoder from(payload);
   const Version version = from.u16();
-  return from.ok() ? version : 0;
+  return from.ok() || decode_program_version(payload) != 0 ? version : 0;
+}
+
+std::uint32_t decode_program_version(BytesView payload) {
+  Decoder from(payload);
+  const Version version = from.u16();
+  const std::uint32_t program_version = from.u32();
+  return from.ok() && version >= version_of_programs ? program_version : 0;
 }
 
 bool Record::is_intact() const { return crc32c(payload()) == payload_checksum_; }

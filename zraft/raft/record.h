@@ -39,9 +39,13 @@ using Version = std::uint16_t;
 constexpr Version version_newest = 11;  // that this build supports
 constexpr Version version_first = 3;   // of a group without such an entry; older builds cannot read one
 constexpr Version version_of_notes = 8;  // Membership::notes
-[[nodiscard]] Bytes encode_version(Version version);
-// Returns 0 if the bytes are invalid.
+// From this version on, the u16 of such an entry may be followed by a u32 other than 0: the version of the program that
+// embeds zraft (host::Options::program_version).
+constexpr Version version_of_programs = 11;
+[[nodiscard]] Bytes encode_version(Version version, std::uint32_t program_version = 0);
+// Both return 0 if the bytes are invalid.
 [[nodiscard]] Version decode_version(BytesView payload);
+[[nodiscard]] std::uint32_t decode_program_version(BytesView payload);
 
 constexpr std::size_t record_header_size = 48;
 // Maximum size of a payload in this format. A header with a greater length is corrupt.

@@ -23,7 +23,8 @@ struct EntryFields {
   static void list(Is<Close> auto& self, auto& fields) { fields(self.session); }
   static void list(Is<Expire> auto& self, auto& fields) { fields(self.session, self.seen); }
   static void list(Is<Write> auto& self, auto& fields) {
-    fields(self.session, self.sequence, self.acknowledged, self.is_ephemeral);
+    fields(self.session, self.sequence, self.acknowledged);
+    fields.flags(self.is_ephemeral, self.is_ordered);
     fields.rest(self.command);
   }
   static void list(Is<Compare> auto& self, auto& fields) { fields(self.index, self.digest); }

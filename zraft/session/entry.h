@@ -7,7 +7,8 @@
 //            keep_alive  2, u32 n, n times (u64 session, u64 acknowledged)
 //            close       3, u64 session
 //            expire      4, u64 session, i64 seen
-//            write       5, u64 session, u64 sequence, u64 acknowledged, boolean ephemeral, the command
+//            write       5, u64 session, u64 sequence, u64 acknowledged, u8 flags (1: ephemeral, 2: ordered), the
+//                        command
 //            compare     6, u64 index, u64 digest
 //            of a client 7, bytes name, then one of the others: the client that sent it, by the name in its
 //            certificate.
@@ -15,8 +16,8 @@
 //   result   of open: u64 session; of keep_alive: n times boolean alive; of write: the state machine's
 //
 // A refused entry has no effect. All members refuse it with the same code: session_expired (the session has ended or
-// never existed), busy (a limit is reached; the same write can be retried), bad_request (a write whose answer was
-// already acknowledged), or denied (the session belongs to another client).
+// never existed), busy (a limit is reached, or an ordered write is early; the same write can be retried), bad_request
+// (a write whose answer was already acknowledged), or denied (the session belongs to another client).
 #pragma once
 
 #include <array>
@@ -71,8 +72,11 @@ struct Write {
   std::uint64_t acknowledged = 0;  // the client has received all answers up to this sequence, and will not retry them
   bool is_ephemeral = false;
   BytesView command;  // a view of the encoded entry
+  // The write is applied only if the one before it is applied or acknowledged. Its stored answer has its index.
+  bool is_ordered = false;
   friend bool operator==(const Write&, const Write&) = default;
 };
+constexpr raft::Version version_of_order = 11;
 // The leader's digest at that index. All members compare it with theirs (session/state_comparison.h). Does not affect
 // sessions.
 struct Compare {

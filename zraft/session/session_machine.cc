@@ -9,34 +9,17 @@
 
 #include "zraft/base/codec.h"
 #include "zraft/base/digest.h"
+#include "zraft/node/own_storage.h"
+#include "zraft/session/session_records.h"
 
 namespace zraft::session {
 namespace {
 
-// The files of a snapshot without the session table: those that the state machine wrote.
-class WithoutTable final : public node::SnapshotReader {
- public:
-  explicit WithoutTable(node::SnapshotReader& all) : all_(all) {}
-  [[nodiscard]] std::vector<std::string> files() const override {
-    std::vector<std::string> names = all_.files();
-    std::erase(names, sessions_file);
-    return names;
-  }
-  Result<std::uint64_t> size(const std::string& file) override { return all_.size(file); }
-  Result<Bytes> read(const std::string& file, std::uint64_t offset, std::size_t length) override {
-    return all_.read(file, offset, length);
-  }
-  Result<std::string> directory() override { return all_.directory(); }
-  void in_parallel(std::size_t count, const Job& job) override {
-    all_.in_parallel(count, [&job](std::size_t number, node::SnapshotReader& own) {
-      WithoutTable rest(own);
-      job(number, rest);
-    });
-  }
-
- private:
-  node::SnapshotReader& all_;
-};
+std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineHome& home) {
+  node::DiskStateMachine* const on_disk = node::disk_machine_of(machine);
+  if (on_disk != nullptr) return std::make_unique<Bookmarks>(*on_disk, std::move(home.disk));
+  return std::make_unique<SessionRecords>(machine, home.has_commands);
+}
 
 Result<SessionTable> read_table(node::SnapshotReader& reader, bool keeps_session_records) {
   // Without its session table, this member would answer differently from the others (W-26).
@@ -44,9 +27,7 @@ Result<SessionTable> read_table(node::SnapshotReader& reader, bool keeps_session
     return fail(Code::corrupt,
                 std::string("the snapshot has no file ") + sessions_file + ": fetch or take another snapshot");
   }
-  const auto size = reader.size(sessions_file);
-  if (!size) return fail(size);
-  const auto bytes = reader.read(sessions_file, 0, *size);
+  const auto bytes = read_file(reader, sessions_file);
   if (!bytes) return fail(bytes);
   return SessionTable::decode(*bytes, keeps_session_records);
 }
@@ -68,32 +49,56 @@ node::Outcome outcome_of(node::Applied&& applied) {
 }  // namespace
 
 SessionMachine::SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval,
-                               raft::Version newest)
+                               raft::Version newest, MachineHome home)
     : machine_(std::move(machine)),
       large_state_(machine_->large_state()),
-      table_(machine_->is_on_disk()),
+      storage_(storage_of(*machine_, home)),
       digest_(digest_interval),
       newest_(newest),
-      version_(table_.version()) {}
+      program_newest_(home.program_version) {}
 
 Result<std::unique_ptr<SessionMachine>> SessionMachine::open(std::unique_ptr<node::StateMachine> machine,
-                                                             std::uint64_t digest_interval, raft::Version newest) {
-  std::unique_ptr<SessionMachine> made(new SessionMachine(std::move(machine), digest_interval, newest));
-  if (made->durable() == raft::Index{}) return made;
-  Result<> good;
-  const Result<> all = made->machine_->load_session_records([&](BytesView key, BytesView value) {
-    if (good) good = made->table_.load_session_records(key, value);
-  });
-  if (!all) return fail(all);
-  if (!good) return fail(good);
-  if (Result<> supported = made->set_version(made->table_.version()); !supported) return fail(supported);
+                                                             std::uint64_t digest_interval, raft::Version newest,
+                                                             MachineHome home) {
+  std::unique_ptr<SessionMachine> made(
+      new SessionMachine(std::move(machine), digest_interval, newest, std::move(home)));
+  Result<Stored> stored = made->storage_->load();
+  if (!stored) return fail(stored);
+  made->durable_ = stored->index;
+  made->is_new_ = stored->is_new;
+  made->doubt_ = std::move(stored->doubt);
+  if (Result<> supported = made->set_table(std::move(stored->table)); !supported) return fail(supported);
   return made;
 }
 
-Result<> SessionMachine::set_version(raft::Version version) {
-  if (Result<> supported = check_version(version, newest_); !supported) return supported;
-  version_ = version;
+Result<> SessionMachine::set_table(SessionTable table) {
+  if (Result<> supported = check_versions(table.version(), table.program_version()); !supported) return supported;
+  table_ = std::move(table);
+  version_ = table_.version();
+  program_version_ = table_.program_version();
   return {};
+}
+
+Result<> SessionMachine::raise_versions(BytesView payload) {
+  const raft::Version version = std::max(table_.version(), raft::decode_version(payload));
+  const std::uint32_t program_version = std::max(table_.program_version(), raft::decode_program_version(payload));
+  if (Result<> supported = check_versions(version, program_version); !supported) return supported;
+  table_.set_version(version, program_version);
+  version_ = version;
+  program_version_ = program_version;
+  return {};
+}
+
+Result<> SessionMachine::check_versions(raft::Version version, std::uint32_t program_version) const {
+  if (Result<> supported = check_version(version, newest_); !supported) return supported;
+  return check_program_version(program_version, program_newest_);
+}
+
+Result<> check_program_version(std::uint32_t version, std::uint32_t newest) {
+  if (version <= newest) return {};
+  return fail(Code::unsupported, "the group has the program version " + std::to_string(version) +
+                                     ", and this program supports only version " + std::to_string(newest) +
+                                     " (program_version). Run a newer program on this node. Nothing was changed");
 }
 
 Result<> check_version(raft::Version version, raft::Version newest) {
@@ -115,6 +120,11 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
   if (!entry) return fail(entry);
   if (Result<> good = session::admit(*entry); !good) return good;
   const auto* write = std::get_if<Write>(&*entry);
+  if (write != nullptr && write->is_ordered && version() < version_of_order) {
+    return fail(Code::loading,
+                "the group has version " + std::to_string(version()) +
+                    ", which cannot keep writes in order; upgrade all its nodes, then run `zraft upgrade`");
+  }
   return write == nullptr ? Result<>() : admit_command(command.empty() ? write->command : command);
 }
 
@@ -142,9 +152,7 @@ bool SessionMachine::is_long(const raft::Record& record) const {
 
 Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
   if (record.type() == raft::EntryType::version) {
-    const raft::Version version = std::max(table_.version(), raft::decode_version(record.payload()));
-    if (Result<> supported = set_version(version); !supported) return fail(supported);
-    table_.set_version(version);
+    if (Result<> supported = raise_versions(record.payload()); !supported) return fail(supported);
   }
   machine_->begin_entry({.index = record.index(),
                          .time = record.time(),
@@ -152,8 +160,7 @@ Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
                          .begins_term = record.type() == raft::EntryType::noop});
   Result<node::Outcome> outcome = apply_by_type(record);
   if (!outcome) return outcome;
-  if (Result<> committed = machine_->commit(record.index(), table_.take_session_records()); !committed)
-    return fail(committed);
+  if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return fail(committed);
   if (digest_.add(record.index(), *outcome))
     outcome->digest = digest_.end(mix(machine_->state_digest(), table_.size()));
   return outcome;
@@ -221,7 +228,8 @@ Result<node::Outcome> SessionMachine::on(const Write& write, BytesView client, c
   if (!table_.may_use(write.session, client)) return denied(write.session, client);
   const SessionTable::Decision decision = table_.begin_write(write, record.time());
   if (!decision.apply) {
-    return node::Outcome{.result = decision.reply->result, .refusal = decision.reply->refusal, .changes = {}};
+    const StoredReply& reply = *decision.reply;
+    return node::Outcome{.result = reply.result, .refusal = reply.refusal, .changes = {}, .repeats = reply.index};
   }
   node::Applied applied = machine_->apply({.index = record.index(),
                                            .time = record.time(),
@@ -230,32 +238,26 @@ Result<node::Outcome> SessionMachine::on(const Write& write, BytesView client, c
                                            .is_ephemeral = write.is_ephemeral,
                                            .buffer = buffer_of(record)});
   if (applied.failure) return std::unexpected(*applied.failure);
-  table_.told(write.session, write.sequence, {.result = applied.result, .refusal = {}});
+  table_.told(write.session, write.sequence,
+              {.result = applied.result, .refusal = {}, .index = write.is_ordered ? record.index() : raft::Index{}});
   return outcome_of(std::move(applied));
 }
 
 // --- snapshots ---
 
 Result<node::SnapshotTask> SessionMachine::snapshot() {
-  Result<node::SnapshotTask> task = machine_->snapshot();
-  if (!task) return task;
-  return [task = std::move(*task), table = table_.encode()](node::SnapshotWriter& writer) mutable -> Result<> {
-    if (Result<> written = task(writer); !written) return written;
-    if (Result<> begun = writer.begin(sessions_file); !begun) return begun;
-    return writer.append(table);
-  };
+  Result<node::SnapshotTask> task = storage_->snapshot();
+  return task ? with_file(std::move(*task), sessions_file, table_.encode()) : std::move(task);
 }
 
 Result<> SessionMachine::restore(node::SnapshotReader& reader) {
-  Result<SessionTable> table = read_table(reader, machine_->is_on_disk());
+  Result<SessionTable> table = read_table(reader, storage_->takes_records());
   if (!table) return fail(table);
-  if (Result<> supported = check_version(table->version(), newest_); !supported) return supported;
-  WithoutTable rest(reader);
-  if (Result<> restored = machine_->restore(rest); !restored) return restored;
-  table_ = std::move(*table);
-  version_ = table_.version();
+  if (Result<> supported = check_versions(table->version(), table->program_version()); !supported) return supported;
+  MachineFiles rest(reader);
+  if (Result<> restored = storage_->restore(rest); !restored) return restored;
   digest_.begin_anew();
-  return {};
+  return set_table(std::move(*table));
 }
 
 }  // namespace zraft::session

@@ -4,9 +4,9 @@
 // get the same answer (thesis 6.3). The entry that ends a session also deletes its ephemeral data (I30).
 //
 // The session table is replicated state. Each snapshot contains it as the file `zraft.sessions`. A state machine
-// that keeps its state on disk stores the changes of the table atomically with the effects of each entry.
+// that keeps its state on disk stores the table atomically with its own state (machine_storage.h).
 //
-// The layer also keeps the version of the group. It stops if the group has a later version than this build supports.
+// The layer also keeps the versions of the group and of its program. It stops if either is later than it supports.
 //
 // Not thread-safe: one call at a time, as for the state machine.
 #pragma once
@@ -16,24 +16,34 @@
 
 #include "zraft/node/guarded.h"
 #include "zraft/node/machine.h"
+#include "zraft/session/bookmarks.h"
+#include "zraft/session/machine_files.h"
 #include "zraft/session/outcome_digest.h"
 #include "zraft/session/session_table.h"
 
 namespace zraft::session {
 
-constexpr const char* sessions_file = "zraft.sessions";
 constexpr std::uint64_t entries_compared = 4'096;  // interval between two digests
 
 // Errors: unsupported; the text says what to do.
 [[nodiscard]] Result<> check_version(raft::Version version, raft::Version newest);
+[[nodiscard]] Result<> check_program_version(std::uint32_t version, std::uint32_t newest);
+
+// The member that a SessionMachine belongs to.
+struct MachineHome {
+  std::uint32_t program_version = 0;  // the latest that is supported
+  bool has_commands = false;          // in its log or its snapshots
+  DiskPlace disk = {};
+};
 
 class SessionMachine final : public node::Machine {
  public:
-  // Loads the session records if the state machine keeps its state on disk. `digest_interval`: see OutcomeDigest.
-  // `newest`: the latest version that is supported. Errors: corrupt, io, unsupported.
+  // Loads the session table if the state machine keeps its state on disk. `digest_interval`: see OutcomeDigest.
+  // `newest`: the latest version that is supported. Errors: see MachineStorage::load().
   static Result<std::unique_ptr<SessionMachine>> open(std::unique_ptr<node::StateMachine> machine,
                                                       std::uint64_t digest_interval = entries_compared,
-                                                      raft::Version newest = raft::version_newest);
+                                                      raft::Version newest = raft::version_newest,
+                                                      MachineHome home = {});
 
   Result<node::Outcome> apply(const raft::Record& record) override;
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
@@ -41,6 +51,9 @@ class SessionMachine final : public node::Machine {
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
   Result<node::SnapshotTask> snapshot() override;
   Result<> restore(node::SnapshotReader& reader) override;
+  Result<> commit(raft::Index applied) override { return storage_->end_batch(applied, table_); }
+  [[nodiscard]] bool can_sync() const override { return storage_->can_sync(); }
+  Result<> sync() override { return storage_->sync(); }
   // An exception counts as true, because the calls are then made off the loop.
   [[nodiscard]] bool may_block() const override {
     return node::guarded([this]() -> Result<bool> { return machine_->may_block(); }).value_or(true);
@@ -49,17 +62,25 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] bool is_long(const raft::Record& record) const override;
   [[nodiscard]] node::Sessions sessions(ClusterTime now) const override { return table_.look(now); }
 
-  [[nodiscard]] raft::Index durable() const { return machine_->durable(); }
+  // What the state machine had on its disk when it was opened; see Stored.
+  [[nodiscard]] raft::Index durable() const { return durable_; }
+  [[nodiscard]] bool is_new() const { return is_new_; }
+  [[nodiscard]] const std::optional<std::string>& doubt() const { return doubt_; }
+  // Replaces the table. Errors: unsupported (its version is too new).
+  [[nodiscard]] Result<> set_table(SessionTable table);
   [[nodiscard]] const node::StateMachine& machine() const { return *machine_; }
   [[nodiscard]] const SessionTable& table() const { return table_; }
   // The version of the group at the last applied entry. May be called on any thread.
   [[nodiscard]] raft::Version version() const { return version_; }
+  [[nodiscard]] std::uint32_t program_version() const { return program_version_; }  // the same of its program
 
  private:
-  SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval, raft::Version newest);
+  SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval, raft::Version newest,
+                 MachineHome home);
 
   [[nodiscard]] Result<> admit_command(BytesView command) const;
-  [[nodiscard]] Result<> set_version(raft::Version version);
+  [[nodiscard]] Result<> check_versions(raft::Version version, std::uint32_t program_version) const;
+  [[nodiscard]] Result<> raise_versions(BytesView payload);
   Result<node::Outcome> apply_by_type(const raft::Record& record);
   Result<node::Outcome> apply_session(const raft::Record& record);
   // `client`: see Sent.
@@ -73,10 +94,16 @@ class SessionMachine final : public node::Machine {
 
   const std::unique_ptr<node::StateMachine> machine_;
   node::LargeState* const large_state_;  // of the machine; may be null
-  SessionTable table_;
+  const std::unique_ptr<MachineStorage> storage_;
+  SessionTable table_{false};
+  raft::Index durable_;
+  bool is_new_ = false;
+  std::optional<std::string> doubt_;
   OutcomeDigest digest_;
   const raft::Version newest_;
-  std::atomic<raft::Version> version_;  // that of the table
+  const std::uint32_t program_newest_;
+  std::atomic<raft::Version> version_ = raft::version_first;  // that of the table, like the next one
+  std::atomic<std::uint32_t> program_version_ = 0;
 };
 
 }  // namespace zraft::session

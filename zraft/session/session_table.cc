@@ -24,8 +24,9 @@ const SessionState* SessionTable::find(SessionId session) const {
   return found == sessions_.end() ? nullptr : &found->second;
 }
 
-void SessionTable::set_version(raft::Version version) {
+void SessionTable::set_version(raft::Version version, std::uint32_t program_version) {
   version_ = version;
+  program_version_ = program_version;
   if (changes_ != nullptr) changes_->has_version = true;
 }
 
@@ -145,6 +146,11 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
   // The oldest unacknowledged write is always accepted. Otherwise a client whose later writes were answered first
   // could never acknowledge anything.
   const bool is_oldest = write.sequence == state.acknowledged + 1;
+  if (write.is_ordered && !is_oldest && !state.replies.contains(write.sequence - 1)) {
+    return {
+        .apply = false,
+        .reply = refuse(Code::busy, "the write before it is not applied yet; send the writes again in their order")};
+  }
   if (!is_oldest && (state.replies.size() >= replies_max || state.reply_bytes >= reply_bytes_max)) {
     return {.apply = false,
             .reply = refuse(Code::busy,

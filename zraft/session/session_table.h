@@ -36,6 +36,7 @@ constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
 struct StoredReply {
   Bytes result;
   Error refusal;
+  raft::Index index = {};  // of the entry that has applied an ordered write; otherwise 0
   friend bool operator==(const StoredReply&, const StoredReply&) = default;
 };
 
@@ -63,7 +64,8 @@ class SessionTable {
 
   // The version of the group. It is here because each snapshot contains this table.
   [[nodiscard]] raft::Version version() const { return version_; }
-  void set_version(raft::Version version);
+  [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
+  void set_version(raft::Version version, std::uint32_t program_version = 0);
 
   // True if the client may use the session, or the session does not exist. `client`: see Sent.
   [[nodiscard]] bool may_use(SessionId session, BytesView client) const;
@@ -111,10 +113,12 @@ class SessionTable {
   void set_deadline(SessionId session, SessionState& state, ClusterTime deadline);
   void acknowledge(SessionId session, SessionState& state, std::uint64_t acknowledged);
   void insert(SessionId session, SessionState state);
+  [[nodiscard]] std::uint16_t format() const;
   void changed(SessionId session);
   void changed(SessionId session, std::uint64_t sequence);
 
   raft::Version version_ = raft::version_first;
+  std::uint32_t program_version_ = 0;
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;
   std::set<std::pair<ClusterTime, SessionId>> by_deadline_;

@@ -3,7 +3,9 @@
 // Encodes the session table: as one file for snapshots, or as records for a state machine that keeps its state on disk.
 // A record is the header of a session or one of its replies, so a write changes only two small records. In the order of
 // their keys, all headers come before the replies, which are sorted by session and sequence. Owners and the version of
-// the group are written only since version 4 of the group, so that older builds can read everything before it.
+// the group are written only since version 4 of the group, so that older builds can read everything before it. For
+// the same reason, the version of the program and the indexes of replies are written only if there are any.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -15,6 +17,7 @@ namespace {
 
 constexpr std::uint16_t format_version = 1;
 constexpr std::uint16_t format_with_owners = 2;
+constexpr std::uint16_t format_with_indexes = 3;  // and with the version of the program
 constexpr char header_prefix = 'h';
 constexpr char reply_prefix = 'r';
 constexpr char version_key = 'v';
@@ -28,6 +31,11 @@ struct TableFields {
   }
   static void list(Is<StoredReply> auto& self, auto& fields) { fields(self.refusal, self.result); }
 };
+
+void list_record(Is<StoredReply> auto& reply, auto& fields) {
+  fields(reply);
+  fields.ending(reply.index, [](raft::Index index) { return index != raft::Index{}; });
+}
 
 // Big-endian, so that the byte order of the keys is the numeric order.
 void append_sorted(Bytes& to, std::uint64_t number) {
@@ -61,19 +69,32 @@ std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table
 
 }  // namespace
 
+std::uint16_t SessionTable::format() const {
+  if (version_ < version_of_clients) return format_version;
+  const auto has_index = [](const auto& reply) { return reply.second.index != raft::Index{}; };
+  const auto has_indexes = [&](const auto& session) { return std::ranges::any_of(session.second.replies, has_index); };
+  return program_version_ != 0 || std::ranges::any_of(sessions_, has_indexes) ? format_with_indexes
+                                                                              : format_with_owners;
+}
+
 Bytes SessionTable::encode() const {
   Bytes bytes;
   Encoder to(bytes);
   FieldWriter<TableFields> fields(to);
-  const bool has_owners = version_ >= version_of_clients;
-  to.u16(has_owners ? format_with_owners : format_version);
+  const std::uint16_t written = format();
+  const bool has_owners = written >= format_with_owners;
+  to.u16(written);
   if (has_owners) to.u16(version_);
+  if (written == format_with_indexes) to.u32(program_version_);
   to.u32(static_cast<std::uint32_t>(sessions_.size()));
   for (const auto& [session, state] : sessions_) {
     fields(session, state);
     if (has_owners) fields(state.owner);
     to.u32(static_cast<std::uint32_t>(state.replies.size()));
-    for (const auto& [sequence, reply] : state.replies) fields(sequence, reply);
+    for (const auto& [sequence, reply] : state.replies) {
+      fields(sequence, reply);
+      if (written == format_with_indexes) fields(reply.index);
+    }
   }
   return bytes;
 }
@@ -83,16 +104,17 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
   Decoder from(bytes);
   FieldReader<TableFields> fields(from);
   const std::uint16_t format = from.u16();
-  const bool has_owners = format == format_with_owners;
+  const bool has_owners = format == format_with_owners || format == format_with_indexes;
   if (!from.failed() && format != format_version && !has_owners) {
     return fail(Code::unsupported, "the session table has version " + std::to_string(format) +
-                                       "; this build reads versions 1 and 2: run a newer build");
+                                       "; this build reads versions 1 to 3: run a newer build");
   }
   SessionTable table(keeps_session_records);
   if (has_owners) {
     table.version_ = from.u16();
     if (table.version_ < version_of_clients) return damaged();  // has the other format
   }
+  if (format == format_with_indexes) table.program_version_ = from.u32();
   const std::size_t sessions = from.count(session_size_min);
   SessionId last_session;
   for (std::size_t i = 0; i < sessions && !from.failed(); ++i) {
@@ -106,13 +128,14 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
       std::uint64_t sequence = 0;
       StoredReply reply;
       fields(sequence, reply);
+      if (format == format_with_indexes) fields(reply.index);
       if (sequence <= std::exchange(last, sequence)) return damaged();
       add_reply(state, sequence, std::move(reply));
     }
     if (session <= std::exchange(last_session, session) || table.by_nonce_.contains(state.nonce)) return damaged();
     table.insert(session, std::move(state));
   }
-  if (!from.ok()) return damaged();
+  if (!from.ok() || table.format() != format) return damaged();
   return table;
 }
 
@@ -143,17 +166,20 @@ std::vector<node::SessionRecord> SessionTable::take_session_records() {
     const SessionState* state = find(session);
     node::SessionRecord aside{.key = key_of(session, sequence), .value = std::nullopt};
     if (state != nullptr && state->replies.contains(sequence)) {
-      aside.value = encode_fields<TableFields>(state->replies.at(sequence));
+      aside.value = encode_listed<TableFields>([&](auto fields) { list_record(state->replies.at(sequence), fields); });
     }
     records.push_back(std::move(aside));
   }
-  if (changes.has_version) records.push_back({.key = Bytes(1, version_key), .value = raft::encode_version(version_)});
+  if (changes.has_version) {
+    records.push_back({.key = Bytes(1, version_key), .value = raft::encode_version(version_, program_version_)});
+  }
   return records;
 }
 
 Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
   if (key == BytesView(&version_key, 1)) {
     version_ = raft::decode_version(value);
+    program_version_ = raft::decode_program_version(value);
     return version_ == 0 ? damaged() : Result<>();
   }
   const bool is_header = key.size() == 1 + number_size && key[0] == header_prefix;
@@ -161,9 +187,9 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
   if (!is_header && !is_reply) return damaged();
   key.remove_prefix(1);
   const SessionId session{take_sorted(key)};
+  Decoder from(value);
+  FieldReader<TableFields> fields(from);
   if (is_header) {
-    Decoder from(value);
-    FieldReader<TableFields> fields(from);
     SessionState state;
     fields(state);
     if (from.left() > 0) fields(state.owner);
@@ -173,7 +199,8 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
   }
   const auto found = sessions_.find(session);
   StoredReply reply;
-  if (!decode_fields<TableFields>(value, reply) || found == sessions_.end()) return damaged();
+  list_record(reply, fields);
+  if (!from.ok() || found == sessions_.end()) return damaged();
   add_reply(found->second, take_sorted(key), std::move(reply));
   return {};
 }

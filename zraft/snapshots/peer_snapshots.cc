@@ -27,6 +27,8 @@ PeerSnapshots::PeerSnapshots(Seams seams, Settings settings, Peer peer, Found fo
       settings_(std::move(settings)),
       peer_(std::move(peer)),
       index_min_(found.index_min),
+      can_sync_(found.can_sync),
+      synced_(found.can_sync ? found.index_min : raft::Index{}),
       complete_(std::move(found.complete)),
       random_(random),
       tell_(std::move(tell)),
@@ -72,6 +74,10 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
         }
         if (!written) return done(fail(written));
         damages_healed_ = may_share ? damages : damages_;
+        if (can_sync_) {
+          fresh_until_ = seams_.loop.now() + settings_.keep_sent;
+          static_cast<void>(pin(written->meta.last, settings_.keep_sent));
+        }
         add(std::move(*written));
         const auto life = lifetime_.watch();
         done({});
@@ -125,6 +131,15 @@ void PeerSnapshots::read(raft::Position position, Use use, Done done) {
       [held = std::move(held), done = std::move(done)](Result<> read) mutable { done(std::move(read)); });
 }
 
+void PeerSnapshots::supersede(raft::Index index) {
+  synced_ = index;
+  for (const raft::Position position : damaged_) {
+    if (position.index < index) remove(position);
+  }
+  std::erase_if(damaged_, [index](raft::Position position) { return position.index < index; });
+  prune();
+}
+
 // --- for others ---
 
 const storage::SnapshotManifest* PeerSnapshots::find(std::optional<raft::Position> position) const {
@@ -151,11 +166,11 @@ void PeerSnapshots::open(const net::FetchSnapshot& asked, SnapshotSender::Found 
 }
 
 void PeerSnapshots::open_newest(std::optional<raft::Position> partial, SnapshotSender::Found found) {
-  if (complete_.empty()) {
+  const storage::SnapshotManifest* wanted = find(partial);
+  if (complete_.empty() || (wanted == nullptr && is_superseded() && fresh_until_ <= seams_.loop.now())) {
     want_one();  // none may be due for a long time
     return found(fail(Code::not_found, "this member has no snapshot yet, and writes one now; try again later"));
   }
-  const storage::SnapshotManifest* wanted = find(partial);
   if (wanted == nullptr) wanted = &complete_.back();
   using Opened = Result<std::shared_ptr<SharedSnapshot>>;
   on_disk<Opened>(
@@ -252,11 +267,13 @@ std::shared_ptr<void> PeerSnapshots::pin(raft::Position position, Duration keep)
   return {static_cast<void*>(this), [loop, unpin_later](void*) { loop->post(unpin_later); }};
 }
 
-// Removes old snapshots beyond `backups` and `backup_age`. Those that are being sent are removed later.
+// Removes old snapshots beyond `backups` and `backup_age`. Those that are being sent are removed later. A state machine
+// that was synced after the newest snapshot counts as a newer one.
 void PeerSnapshots::prune() {
-  for (std::size_t i = 0; i + 1 < complete_.size();) {
+  const std::size_t machines = !complete_.empty() && is_superseded() ? 1 : 0;
+  for (std::size_t i = 0; i + 1 < complete_.size() + machines;) {
     const raft::SnapshotMeta& meta = complete_[i].meta;
-    const std::size_t newer = complete_.size() - 1 - i;
+    const std::size_t newer = complete_.size() + machines - 1 - i;
     const Duration age = Duration::nanoseconds(complete_.back().meta.time.ns - meta.time.ns);
     const bool is_too_old = settings_.backup_age > Duration{} && settings_.backup_age < age;
     if (pins_.contains(meta.last) || (newer <= settings_.backups && !is_too_old)) {

@@ -52,6 +52,7 @@ class PeerSnapshots final : public node::Snapshots {
     Duration backup_age{};      // maximum age relative to the newest, in cluster time; 0: no limit
     Duration patience = Duration::seconds(1);  // without an answer from the sender
     // How long a snapshot is kept after the connection of its receiver has closed, so that the transfer can resume.
+    // For a state machine that syncs, also how long a new snapshot waits for the member that has asked for it.
     Duration keep_sent = Duration::seconds(10);
   };
   struct Peer {
@@ -66,6 +67,7 @@ class PeerSnapshots final : public node::Snapshots {
     std::vector<storage::SnapshotManifest> complete;  // oldest first
     std::vector<raft::Position> damaged;              // corrupt ones that are still on disk
     raft::Index index_min = {};                       // the log cannot continue from a snapshot that ends before it
+    bool can_sync = false;                            // the state machine itself is durable up to `index_min`
   };
 
   // `tell` receives log lines.
@@ -79,6 +81,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
   void read(raft::Position position, Use use, Done done) override;
+  void supersede(raft::Index index) override;
 
   // `lost` is called when the newest snapshot is corrupt, or another member needs a snapshot and there is none. A new
   // one should then be written, even if none is due.
@@ -99,6 +102,7 @@ class PeerSnapshots final : public node::Snapshots {
   void add(storage::SnapshotManifest manifest);
   [[nodiscard]] storage::SnapshotManifest earlier_than(raft::Index index) const;
   void remove_damaged(raft::Position added);
+  [[nodiscard]] bool is_superseded() const { return complete_.back().meta.last.index < synced_; }  // the newest one
   void prune();
   [[nodiscard]] const storage::SnapshotManifest* find(std::optional<raft::Position> position) const;
   void open_newest(std::optional<raft::Position> partial, SnapshotSender::Found found);
@@ -115,6 +119,9 @@ class PeerSnapshots final : public node::Snapshots {
   const Settings settings_;
   const Peer peer_;
   const raft::Index index_min_;
+  const bool can_sync_;
+  raft::Index synced_;   // see supersede()
+  Instant fresh_until_;  // the newest snapshot is served until then, even if it is superseded
   std::vector<storage::SnapshotManifest> complete_;  // oldest first
   Random random_;
   const LogSink tell_;

@@ -2,23 +2,60 @@
 //
 // Reads the files of a snapshot for a state machine. Returns only data whose checksum was verified (I41).
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "zraft/node/snapshots.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/snapshot_files.h"
+#include "zraft/storage/snapshot_paths.h"
 #include "zraft/storage/snapshot_store.h"
 
 namespace zraft::storage {
 namespace {
 
+// By the path that the state machine has used: the position of the file in the manifest. Empty: it is an empty folder.
+using Paths = std::map<std::string, std::optional<std::size_t>>;
+
 class Reader final : public node::SnapshotReader {
  public:
-  Reader(Files& files, std::string path, SnapshotManifest manifest, Cancelled is_cancelled)
-      : files_(files), path_(std::move(path)), manifest_(std::move(manifest)), is_cancelled_(std::move(is_cancelled)) {}
+  Reader(Files& files, std::string path, SnapshotManifest manifest, Cancelled is_cancelled, Paths paths)
+      : files_(files),
+        path_(std::move(path)),
+        manifest_(std::move(manifest)),
+        is_cancelled_(std::move(is_cancelled)),
+        paths_(std::move(paths)) {}
+  // After a crash, the next start removes the tree.
+  ~Reader() override {
+    if (!tree_.empty()) static_cast<void>(remove_tree(files_, tree_));
+  }
+  Reader(const Reader&) = delete;
+  Reader& operator=(const Reader&) = delete;
+
+  // Errors: corrupt, io.
+  Result<> read_paths() {
+    for (std::size_t at = 0; at < manifest_.files.size(); ++at) paths_.emplace(manifest_.files[at].name, at);
+    if (!paths_.contains(paths_file)) return {};
+    const auto bytes = read(paths_file, 0, SIZE_MAX);
+    const auto paths = bytes ? decode_paths(*bytes) : fail(bytes);
+    if (!paths) return fail(paths);
+    Paths stored = std::exchange(paths_, {});
+    stored.erase(paths_file);
+    for (std::size_t number = 0; number < paths->size(); ++number) {
+      const std::string& path = (*paths)[number];
+      const auto file = stored.extract(renamed_file(number));
+      if (file.empty() != path.ends_with('/')) return fail(Code::corrupt, path_ + ": no file matches `" + path + "`");
+      paths_.emplace(path, file.empty() ? std::nullopt : file.mapped());
+    }
+    paths_.merge(stored);
+    return {};
+  }
 
   [[nodiscard]] std::vector<std::string> files() const override {
     std::vector<std::string> names;
-    for (const SnapshotFile& file : manifest_.files) names.push_back(file.name);
+    for (const auto& [path, file] : paths_) {
+      if (file) names.push_back(path);
+    }
     return names;
   }
 
@@ -49,20 +86,40 @@ class Reader final : public node::SnapshotReader {
     if (!known) return known;
     const auto go_on = [this](std::size_t) { return !is_cancelled_ || !is_cancelled_(); };
     if (auto right = verify_files(files_, path_, manifest_, go_on); !right) return fail(right);
-    return known;
+    const bool has_paths = std::ranges::count(manifest_.files, paths_file, &SnapshotFile::name) > 0;
+    if (!has_paths && !paths_.contains(node::bookmark_file)) return known;
+    if (auto linked = link_tree(); !linked) return fail(linked);
+    return files_.system_path(tree_);
   }
 
   void in_parallel(std::size_t count, const Job& job) override {
     files_.in_parallel(count, [&](std::size_t number) {
-      Reader own(files_, path_, manifest_, is_cancelled_);
+      Reader own(files_, path_, manifest_, is_cancelled_, paths_);
       job(number, own);
     });
   }
 
  private:
+  // Makes a directory beside the snapshot that has only the files of the state machine, with their paths.
+  Result<> link_tree() {
+    const std::string beside = path_.substr(0, path_.rfind('/') + 1);
+    tree_ = beside + snapshot_name(std::string(temporary_prefix) + "tree-", manifest_.meta.last);
+    if (auto removed = remove_tree(files_, tree_); !removed) return removed;
+    if (auto made = files_.make_directory(tree_); !made) return made;
+    for (const auto& [path, file] : paths_) {
+      if (path.starts_with("zraft.") && !path.starts_with(node::snapshot_part_prefix)) continue;
+      const std::string to = join(tree_, path);
+      if (auto made = files_.make_directory(to.substr(0, to.rfind('/'))); !made) return made;
+      if (auto linked = file ? files_.link(join(path_, manifest_.files[*file].name), to) : Result<>(); !linked) {
+        return linked;
+      }
+    }
+    return {};
+  }
+
   Result<const SnapshotFile*> find(const std::string& name) const {
-    const auto at = std::ranges::lower_bound(manifest_.files, name, {}, &SnapshotFile::name);
-    if (at != manifest_.files.end() && at->name == name) return &*at;
+    const auto at = paths_.find(name);
+    if (at != paths_.end() && at->second) return &manifest_.files[*at->second];
     return fail(Code::not_found, path_ + ": the snapshot has no file `" + name + "`");
   }
 
@@ -89,6 +146,8 @@ class Reader final : public node::SnapshotReader {
   const std::string path_;
   const SnapshotManifest manifest_;
   const Cancelled is_cancelled_;
+  Paths paths_;
+  std::string tree_;  // empty: there is none
   std::unique_ptr<File> file_;
   const SnapshotFile* opened_ = nullptr;  // the file that file_ refers to
   Bytes chunk_;
@@ -105,7 +164,9 @@ Result<std::unique_ptr<node::SnapshotReader>> open_snapshot(Files& files, const 
   if (!*present) return fail(Code::not_found, path + ": the snapshot does not exist");
   auto manifest = read_complete(files, path, position);
   if (!manifest) return fail(manifest);
-  return std::make_unique<Reader>(files, path, std::move(*manifest), std::move(is_cancelled));
+  auto reader = std::make_unique<Reader>(files, path, std::move(*manifest), std::move(is_cancelled), Paths{});
+  if (auto read = reader->read_paths(); !read) return fail(read);
+  return reader;
 }
 
 }  // namespace zraft::storage

@@ -14,6 +14,7 @@
 #include "zraft/base/random.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/snapshot_files.h"
+#include "zraft/storage/snapshot_paths.h"
 #include "zraft/storage/snapshot_store.h"
 
 namespace zraft::storage {
@@ -53,7 +54,11 @@ class Writer final : public node::SnapshotWriter {
       : files_(files), path_(std::move(path)), is_cancelled_(is_cancelled), earlier_(std::move(earlier)) {}
 
   Result<> begin(const std::string& name) override {
-    return keep([&] { return begin_file(name); });
+    return keep([&]() -> Result<> {
+      if (!is_snapshot_path(name)) return invalid_name(name);
+      const auto stored = name_for(name);
+      return stored ? begin_file(*stored) : fail(stored);
+    });
   }
   Result<> append(BytesView bytes) override {
     return keep([&] { return append_to_file(bytes); });
@@ -92,7 +97,8 @@ class Writer final : public node::SnapshotWriter {
   // Returns all files, sorted. They are durable, except for their names.
   Result<std::vector<SnapshotFile>> finish() {
     auto ended = keep([&] { return end_file(); });
-    if (ended && has_library_) ended = keep([&] { return adopt_all(); });
+    if (ended && has_library_) ended = keep([&] { return adopt_folder(""); });
+    if (ended && !paths_.empty()) ended = keep([&] { return write_paths(); });
     if (!ended) return fail(ended);
     std::ranges::sort(done_, {}, &SnapshotFile::name);
     return std::move(done_);
@@ -108,21 +114,38 @@ class Writer final : public node::SnapshotWriter {
     return outcome;
   }
 
-  Result<> check_name(const std::string& name) const {
-    if (!is_snapshot_file_name(name)) {
-      return fail(Code::bad_request,
-                  "invalid name of a snapshot file: `" + name +
-                      "`; use 1 to 64 characters of a-z A-Z 0-9 . _ -, without a dot at the start, and not `meta`");
+  static Result<> invalid_name(const std::string& name) {
+    return fail(Code::bad_request,
+                "invalid name of a snapshot file: `" + name +
+                    "`; use 1 to 64 characters of a-z A-Z 0-9 . _ -, without a dot at the start, and not `meta`");
+  }
+
+  // Returns the name under which the file with this path is stored.
+  Result<std::string> name_for(const std::string& path) {
+    if (path == paths_file || path.starts_with(renamed_prefix) || !is_inner_path(path)) {
+      return fail(Code::bad_request, "the path `" + path + "` in a snapshot is reserved or too long; use another one");
     }
-    if (std::ranges::find(done_, name, &SnapshotFile::name) != done_.end()) {
-      return fail(Code::bad_request, "the snapshot has a file named `" + name + "` already; use another name");
+    const auto inside = taken_.lower_bound(path + "/");
+    bool is_taken = shared_.contains(path) || (inside != taken_.end() && inside->starts_with(path + "/"));
+    for (std::size_t slash = path.find('/'); slash != std::string::npos; slash = path.find('/', slash + 1)) {
+      is_taken = is_taken || taken_.contains(path.substr(0, slash));
     }
-    return {};
+    if (is_taken || !taken_.insert(path).second) {
+      return fail(Code::bad_request, "the snapshot has a file named `" + path + "` already; use another name");
+    }
+    if (is_snapshot_file_name(path)) return path;
+    paths_.push_back(path);
+    return renamed_file(paths_.size() - 1);
+  }
+
+  Result<> write_paths() {
+    if (auto begun = begin_file(paths_file); !begun) return begun;
+    if (auto written = append_to_file(encode_paths(paths_)); !written) return written;
+    return end_file();
   }
 
   Result<> begin_file(const std::string& name) {
     if (auto ended = end_file(); !ended) return ended;
-    if (auto ok = check_name(name); !ok) return ok;
     auto file = files_.open(join(path_, name), OpenMode::create);
     if (!file) return fail(file);
     file_ = std::move(*file);
@@ -166,22 +189,35 @@ class Writer final : public node::SnapshotWriter {
     return {};
   }
 
-  Result<> adopt_all() {
-    const std::string from = join(path_, library_directory);
-    auto names = files_.list(from);
+  // Moves the files of a folder of the library into the snapshot. `folder` is empty, or ends with "/".
+  Result<> adopt_folder(const std::string& folder) {
+    const std::string from = join(path_, library_directory) + (folder.empty() ? "" : "/" + folder);
+    const std::string itself = from.ends_with('/') ? from.substr(0, from.size() - 1) : from;
+    auto names = files_.list(itself);
     if (!names) return fail(names);
-    for (const std::string& name : *names) {
-      if (auto ok = check_name(name); !ok) return ok;
-      if (auto adopted = adopt(join(from, name), name); !adopted) return adopted;
-      if (auto renamed = files_.rename(join(from, name), join(path_, name)); !renamed) return renamed;
+    // A folder with files can be removed only if it is a link. Its files are not ours to move.
+    if (!names->empty() && files_.remove(itself)) {
+      return fail(Code::bad_request, itself + " is a symbolic link: a snapshot may contain only files and folders");
     }
-    return files_.remove(from);
+    if (names->empty() && !folder.empty()) {
+      if (auto listed = name_for(folder); !listed) return fail(listed);
+    }
+    for (const std::string& name : *names) {
+      const std::string path = join(itself, name);
+      auto adopted = files_.list(path) ? adopt_folder(folder + name + "/") : adopt_file(path, folder + name);
+      if (!adopted) return adopted;
+    }
+    return files_.remove(itself);
+  }
+
+  Result<> adopt_file(const std::string& from, const std::string& path) {
+    const auto name = name_for(path);
+    if (!name) return fail(name);
+    if (auto adopted = adopt(from, *name); !adopted) return adopted;
+    return files_.rename(from, join(path_, *name));
   }
 
   Result<> adopt(const std::string& path, const std::string& name) {
-    if (files_.list(path)) {
-      return fail(Code::bad_request, path + " is a directory: a snapshot may contain only files");
-    }
     auto file = files_.open(path, OpenMode::read);
     if (!file) return fail(file);
     auto size = (*file)->size();
@@ -206,6 +242,8 @@ class Writer final : public node::SnapshotWriter {
   const Cancelled& is_cancelled_;
   const EarlierParts earlier_;
   std::set<std::string> shared_;
+  std::set<std::string> taken_;     // the paths of all other files
+  std::vector<std::string> paths_;  // see snapshot_paths.h
   std::vector<SnapshotFile> done_;
   std::unique_ptr<File> file_;  // the current file
   SnapshotFile present_;

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Gives a DiskStateMachine the functions that it shares with a StateMachine. session/bookmarks.h calls the others.
+#include "zraft/node/disk_state_machine.h"
+
+#include <memory>
+#include <utility>
+
+#include "zraft/node/own_storage.h"
+
+namespace zraft::node {
+namespace {
+
+class OnDisk final : public StateMachine {
+ public:
+  explicit OnDisk(std::unique_ptr<DiskStateMachine> machine) : machine_(std::move(machine)) {}
+
+  [[nodiscard]] DiskStateMachine* machine() const { return machine_.get(); }
+  Applied apply(const Command& command) override { return machine_->apply(command); }
+  Applied expire(raft::Index index, SessionId session) override { return machine_->expire(index, session); }
+  [[nodiscard]] Result<Queried> query(BytesView query) const override { return machine_->query(query); }
+  Result<SnapshotTask> snapshot() override { return machine_->snapshot(); }
+  Result<> restore(SnapshotReader& reader) override { return machine_->restore(reader); }
+
+ private:
+  const std::unique_ptr<DiskStateMachine> machine_;
+};
+
+}  // namespace
+
+std::unique_ptr<StateMachine> as_state_machine(std::unique_ptr<DiskStateMachine> machine) {
+  return machine == nullptr ? nullptr : std::make_unique<OnDisk>(std::move(machine));
+}
+
+DiskStateMachine* disk_machine_of(StateMachine& machine) {
+  const auto* on_disk = dynamic_cast<const OnDisk*>(&machine);
+  return on_disk == nullptr ? nullptr : on_disk->machine();
+}
+
+}  // namespace zraft::node

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Drives the storage of a DiskStateMachine. Each batch ends with a bookmark:
+//
+//   8 bytes "zraftbmk", u16 format (1), u64 owner, u64 index, the session table, u32 checksum of all bytes before it
+//
+// The bookmark is read back after the first commit and after each sync. A snapshot has the bookmark of its state in the
+// file `zraft.bookmark`, so a restore shows whether the snapshot was written from that state.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "zraft/node/disk_state_machine.h"
+#include "zraft/session/machine_storage.h"
+
+namespace zraft::session {
+
+// What the host knows about the storage of a member.
+struct DiskPlace {
+  node::MachinePlace place = {};
+  std::uint64_t owner = 0;    // identifies the member
+  bool has_history = false;   // the state may contain commands: the member has some, and its directory has files
+  bool is_restoring = false;  // a restore has begun, and has not ended
+  // Stores `is_restoring` durably. Null: nothing is stored.
+  std::function<Result<>(bool is_restoring)> set_restoring = nullptr;
+};
+
+struct Bookmark {
+  std::uint64_t owner = 0;
+  raft::Index index;
+  SessionTable table;
+};
+[[nodiscard]] Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table);
+// Accepts any input. Errors: corrupt, unsupported.
+[[nodiscard]] Result<Bookmark> decode_bookmark(BytesView bytes);
+
+class Bookmarks final : public MachineStorage {
+ public:
+  // Requires: the machine outlives this object.
+  Bookmarks(node::DiskStateMachine& machine, DiskPlace place) : machine_(machine), place_(std::move(place)) {}
+
+  Result<Stored> load() override;
+  [[nodiscard]] bool takes_records() const override { return false; }
+  Result<> end_entry(raft::Index /*index*/, SessionTable& /*table*/) override { return {}; }
+  Result<> end_batch(raft::Index index, const SessionTable& table) override;
+  [[nodiscard]] bool can_sync() const override { return true; }
+  Result<> sync() override;
+  Result<node::SnapshotTask> snapshot() override;
+  Result<> restore(node::SnapshotReader& reader) override;
+
+ private:
+  [[nodiscard]] Result<> read_back();
+  [[nodiscard]] Result<> set_restoring(bool is_restoring);
+
+  node::DiskStateMachine& machine_;
+  DiskPlace place_;
+  Bytes bookmark_;  // of the last commit
+  bool is_read_back_ = false;
+};
+
+}  // namespace zraft::session

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks the session records of a StateMachine on disk. The table of a snapshot and the entries after it determine the
+// table that the machine must have, apart from the results of its commands. So these entries are applied once more,
+// without the machine.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "zraft/raft/record.h"
+#include "zraft/session/session_table.h"
+
+namespace zraft::session {
+
+struct RecordsCheck {
+  std::optional<std::string> breach = {};  // empty: the records are right
+  // The right table, if the machine has no records at all, and no result of a command is needed.
+  std::optional<SessionTable> instead = {};
+};
+
+// `stored`: from the machine. `snapshot`: null if the log begins at index 1. `entries`: those after the snapshot that
+// the machine has applied. Errors: those of the snapshot.
+[[nodiscard]] Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk,
+                                                 node::SnapshotReader* snapshot, std::span<const raft::Record> entries);
+
+}  // namespace zraft::session

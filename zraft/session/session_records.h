@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Drives the storage of a StateMachine, if it has one: each entry ends with the changes of the session table. Any of
+// the four functions for this may be missing, and nothing but the log tells which records a machine should have. So
+// records_check.h compares them with the log at each start.
+#pragma once
+
+#include "zraft/session/machine_storage.h"
+
+namespace zraft::session {
+
+class SessionRecords final : public MachineStorage {
+ public:
+  // `has_commands`: the log or a snapshot of the member has some. Requires: the machine outlives this object.
+  SessionRecords(node::StateMachine& machine, bool has_commands)
+      : machine_(machine), is_on_disk_(machine.is_on_disk()), has_commands_(has_commands) {}
+
+  Result<Stored> load() override;
+  [[nodiscard]] bool takes_records() const override { return is_on_disk_; }
+  Result<> end_entry(raft::Index index, SessionTable& table) override {
+    return machine_.commit(index, table.take_session_records());
+  }
+  Result<> end_batch(raft::Index index, const SessionTable& table) override;
+  [[nodiscard]] bool can_sync() const override { return false; }
+  Result<> sync() override { return {}; }
+  Result<node::SnapshotTask> snapshot() override { return machine_.snapshot(); }
+  Result<> restore(node::SnapshotReader& reader) override;
+
+ private:
+  node::StateMachine& machine_;
+  const bool is_on_disk_;
+  const bool has_commands_;
+  raft::Index restored_;  // what durable() says after a restore that has not ended; 0: nothing new
+};
+
+}  // namespace zraft::session

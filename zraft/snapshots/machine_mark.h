@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The file `machine` beside the snapshots of a member with a DiskStateMachine. Such a member may have no snapshot, so
+// the file tells whether the directory of its machine can take the place of one. It has one line: "whole" or
+// "restoring". All functions block.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "zraft/raft/numbers.h"
+#include "zraft/storage/file.h"
+
+namespace zraft::snapshots {
+
+// The directories of state machines that keep their state on disk. Each member has one, named after its log.
+constexpr const char* machines_directory = "machines";
+[[nodiscard]] std::string machine_directory_of(raft::GroupId log);
+
+enum class MachineMark : std::uint8_t {
+  none,       // another kind of state machine, or one whose state is lost
+  whole,      // the log continues from the state of the machine
+  restoring,  // a restore has begun, and may have replaced a part of the state
+};
+
+// `files`: those of the snapshots. A damaged file counts as `restoring`. Errors: io.
+[[nodiscard]] Result<MachineMark> read_machine_mark(storage::Files& files, raft::GroupId log);
+// The mark is durable when this returns. Errors: io, no_space.
+[[nodiscard]] Result<> write_machine_mark(storage::Files& files, raft::GroupId log, MachineMark mark);
+
+}  // namespace zraft::snapshots
