@@ -173,6 +173,7 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
   }
   if (request.refresh) request.refresh(request.body);
   request.is_out = true;
+  request.is_stuck = false;
   request.sent = loop_.now();
   if (!request.is_in_doubt) request.first_sent = request.sent;
   // The body is lent, because it may be large.
@@ -432,13 +433,15 @@ void AsyncClient::sweep() {
   for (const auto& [host, is_awaited] : doubted) connection(host).leave_if_doubted(is_awaited);
   const bool is_overdue = owes_since <= now - settings_.attempt_timeout / 8;
   if (is_overdue && is_leader_wanted && next_look_ <= now) look_around(now, owes_since);
+  if (next_probe_ <= now) probe_slow_readers(now);
   wake_waiting();
 }
 
-// True if a host that is alive has not answered for a long time: it may have lost the request.
+// True if a host that is alive has not answered for a long time, and nothing shows that it works on the request.
 bool AsyncClient::is_late(const Request& request, Instant now) const {
   const Duration timeout = request.attempt_timeout.ns != 0 ? request.attempt_timeout : settings_.attempt_timeout * 4;
-  return now - request.sent >= timeout;
+  if (request.is_local && request.is_stuck && now - request.sent >= settings_.attempt_timeout) return true;
+  return now - std::max(request.sent, request.vouched) >= timeout;
 }
 
 void AsyncClient::on_deadline(std::uint64_t id, Request& request) {

@@ -8,6 +8,8 @@
 //   - After a failure, a host is avoided for a time that grows with each failure, with jitter.
 //   - While an answer of the leader is overdue, other hosts are asked for the leader. If one names a leader of a later
 //     term, the client switches at once. Requests are sent again if possible; other writes have an unknown outcome.
+//   - While the answer to a query is overdue, its host is asked for its status. The query stays there as long as the
+//     status shows that the member can be working on it.
 //   - A connection that seems to have reached the wrong node is closed, so that its name is resolved again.
 // Uses only the seams Loop and Network, so the simulator runs the same code. Not thread-safe. For threads: client.h.
 #pragma once
@@ -133,6 +135,8 @@ class AsyncClient {
     bool is_out = false;       // sent to `host`, which has not answered
     std::string host;
     Instant sent;
+    Instant vouched;                // of a query: when a status last showed that `host` can be working on it
+    bool is_stuck = false;          // of a query: the newest status shows that it cannot
     Instant first_sent;             // the first attempt in doubt; otherwise equal to `sent`
     std::size_t refusals = 0;       // in a row
     std::set<std::string> without;  // hosts that do not have the group
@@ -157,6 +161,8 @@ class AsyncClient {
   void on_lost(Connection& connection, const Error& why);
   void look_around(Instant now, Instant overdue_since);
   void ask_who_leads(const std::string& host);
+  void judge_queries(const std::string& host, const net::Status& status);
+  void probe_slow_readers(Instant now);
   void leave_deposed();
   void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
@@ -178,6 +184,7 @@ class AsyncClient {
   Hosts hosts_;
   raft::Term term_;
   Instant next_look_;      // next search for another leader
+  Instant next_probe_;     // next check of the hosts that owe the answer to a local read
   Instant next_learning_;  // next update of the list of members
   std::map<std::string, std::unique_ptr<Connection>> connections_;
   std::uint64_t last_id_ = 0;

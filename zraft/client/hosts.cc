@@ -47,6 +47,7 @@ bool Hosts::take(const net::Status& status) {
   const auto leader = net::parse_peer(newest->leader);
   if (!leader) return false;
   term_ = newest->term;
+  leader_name_ = leader->name;
   leader_ = leader->address;
   all_ = given_;
   for (const raft::Member& member : newest->membership.members) {

@@ -22,6 +22,7 @@ class Hosts {
   const std::string& next();
 
   [[nodiscard]] const std::string& leader() const { return leader_; }  // its address; empty: unknown
+  [[nodiscard]] const std::string& leader_name() const { return leader_name_; }  // of its node, from the last take()
   void set_leader(const std::string& host) { leader_ = host; }
   void forget_leader(const std::string& host);  // does nothing if another host leads
   // `host` does not lead, and names `peer` as the leader ("name@host:port"; empty: unknown). This may be outdated.
@@ -38,6 +39,7 @@ class Hosts {
   std::vector<std::string> all_;
   std::size_t next_ = 0;
   std::string leader_;
+  std::string leader_name_;
   raft::Term term_;  // the latest term with a known leader
 };
 

@@ -15,6 +15,19 @@ namespace {
 constexpr std::size_t others_asked = 2;  // hosts asked for the leader at the same time
 constexpr Duration learning_interval = Duration::seconds(30);
 
+// Whether the member has all that the query waits for before it runs.
+bool can_run(const net::PeerStatus& member, const net::Query& query) {
+  switch (query.consistency) {
+    case net::Consistency::stale: return true;
+    case net::Consistency::after: return member.applied >= query.after;
+    case net::Consistency::follower:
+    case net::Consistency::bounded: return !member.leader.empty() && member.fetching.bytes_total == 0;
+    case net::Consistency::linearizable:
+    case net::Consistency::lease: break;
+  }
+  return member.role == "leader";
+}
+
 }  // namespace
 
 // Asks a host that has just answered for the members: at the first answer, then once per learning_interval.
@@ -42,10 +55,36 @@ void AsyncClient::look_around(Instant now, Instant overdue_since) {
 }
 
 void AsyncClient::ask_who_leads(const std::string& host) {
-  ask(host, net::GetStatus{settings_.group}, loop_.now() + settings_.attempt_timeout, [this](const net::Reply& reply) {
+  const Instant deadline = loop_.now() + settings_.attempt_timeout;
+  ask(host, net::GetStatus{settings_.group}, deadline, [this, host](const net::Reply& reply) {
     const auto* status = std::get_if<net::Status>(&reply.body);
-    if (status != nullptr) learn(*status);
+    if (status == nullptr) return;
+    judge_queries(host, *status);
+    learn(*status);
   });
+}
+
+void AsyncClient::judge_queries(const std::string& host, const net::Status& status) {
+  const Instant now = loop_.now();
+  for (auto& [id, request] : requests_) {
+    const auto* query = std::get_if<net::Query>(&request.body);
+    if (query == nullptr || !request.is_out || request.host != host) continue;
+    request.is_stuck = std::ranges::none_of(status.peers, [query](const auto& peer) { return can_run(peer, *query); });
+    if (!request.is_stuck) request.vouched = now;
+  }
+}
+
+// look_around() asks only the hosts that owe the answer of a leader.
+void AsyncClient::probe_slow_readers(Instant now) {
+  const Duration pause = settings_.attempt_timeout / 4;
+  next_probe_ = now + pause;
+  std::set<std::string> slow;
+  for (const auto& [id, request] : requests_) {
+    if (request.is_local && request.is_out && now - request.sent >= pause) slow.insert(request.host);
+  }
+  for (const std::string& host : slow) {
+    if (connection(host).is_up()) ask_who_leads(host);
+  }
 }
 
 void AsyncClient::learn(const net::Status& status) {
@@ -72,13 +111,15 @@ void AsyncClient::look_for_wrong_nodes(const net::Reply& reply) {
   }
 }
 
-// Closes each connection whose answer is overdue, if its host is not the current leader.
+// Closes each connection whose answer is overdue, if its host is not the current leader. The client may know the leader
+// by a second address.
 void AsyncClient::leave_deposed() {
   const std::string leader = hosts_.leader();
   const Instant late = loop_.now() - settings_.attempt_timeout / 8;
   std::vector<Connection*> deposed;
   for (const auto& [host, connection] : connections_) {
-    if (host != leader && connection->owes_since().value_or(Instant::never()) <= late) {
+    const bool leads = host == leader || (connection->is_up() && connection->node() == hosts_.leader_name());
+    if (!leads && connection->owes_since().value_or(Instant::never()) <= late) {
       deposed.push_back(connection.get());
     }
   }
