@@ -91,6 +91,12 @@ AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadli
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
   request.is_too_many = requests_.size() > settings_.requests_max;
   arm_sweep();
+  if (const auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && write->is_ordered) {
+    request.line = write->session;
+    lines_[request.line].held.insert(last_id_);
+    release_soon();
+    return request;
+  }
   new_.push_back(last_id_);
   if (new_.size() > 1) return request;
   loop_.post([this, life = lifetime_.watch()] {
@@ -111,6 +117,7 @@ void AsyncClient::cancel(RequestNumber number) {
   auto taken = requests_.extract(number.value);
   if (taken.empty()) return;
   Request& request = taken.mapped();
+  leave_line(number.value, request);
   Error error{Code::cancelled, "it was cancelled; nothing was changed"};
   if (may_be_done(request)) {
     request.is_in_doubt = true;
@@ -189,6 +196,7 @@ void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause) {
   request.is_out = false;
   request.last_failure = std::move(why);
   if (request.is_pinned) return end(id, Code::all_failed, request.last_failure.text);
+  if (request.line != node::SessionId{}) return hold(id, request, pause);
   if (std::holds_alternative<net::Watch>(request.body)) {
     // The host may have set the watch already, and accepts each id only once.
     auto again = requests_.extract(id);
@@ -216,10 +224,14 @@ void AsyncClient::wake_waiting() {
     waiting_.erase(waiting_.begin());
     attempt(id);
   }
+  if (!lines_.empty()) release_soon();
 }
 
 void AsyncClient::end(std::uint64_t id, net::Reply&& reply) {
-  if (const auto taken = requests_.extract(id)) tell(taken.mapped(), std::move(reply));
+  const auto taken = requests_.extract(id);
+  if (taken.empty()) return;
+  leave_line(id, taken.mapped());
+  tell(taken.mapped(), std::move(reply));
 }
 
 void AsyncClient::tell(Request& request, net::Reply&& reply) {
@@ -250,7 +262,8 @@ void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
   if (found != requests_.end() && !found->second.is_pinned && !found->second.is_write &&
       reply.error.code == Code::ok) {
     found->second.host = host;
-    found->second.is_local ? learn_members(host) : on_served(host);
+    const bool is_of_any = found->second.is_local || std::holds_alternative<net::Status>(reply.body);
+    is_of_any ? learn_members(host) : on_served(host);
     return end(id, std::move(reply));
   }
   // Too late, or from a host that this request no longer waits for.
@@ -445,6 +458,10 @@ bool AsyncClient::is_late(const Request& request, Instant now) const {
 }
 
 void AsyncClient::on_deadline(std::uint64_t id, Request& request) {
+  if (const auto line = lines_.find(request.line); line != lines_.end() && line->second.held.contains(id)) {
+    request.last_failure = line->second.last_failure;  // which holds up this write too
+    request.refusals = line->second.refusals;
+  }
   if (request.is_repeatable && may_be_done(request)) {
     request.is_in_doubt = true;
     const std::string& why = request.last_failure.text;

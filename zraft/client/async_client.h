@@ -4,6 +4,7 @@
 //   - A write that was sent and not answered is never sent again. It ends with timeout_unknown_outcome.
 //   - Reads, and writes that were refused without an effect, are retried until their deadline.
 //   - Requests that the group recognizes when they are repeated (repeat()) are retried in every case.
+//   - Ordered writes of a session are sent, and sent again, in the order of their calls (ordered_writes.cc).
 //   - Each callback is called once, after the call has returned, and at most 10 ms after the deadline.
 //   - After a failure, a host is avoided for a time that grows with each failure, with jitter.
 //   - While an answer of the leader is overdue, other hosts are asked for the leader. If one names a leader of a later
@@ -18,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -32,6 +34,8 @@
 #include "zraft/node/network.h"
 
 namespace zraft::client {
+
+constexpr raft::Version version_of_ordered_writes = 11;  // of a group that accepts net::SessionWrite::is_ordered
 
 // Identifies a request in progress. 0: none.
 struct RequestNumber {
@@ -111,6 +115,8 @@ class AsyncClient {
   // The latest term in an answer of a member since forget_term(), which is for a group that was created again.
   [[nodiscard]] raft::Term term() const { return term_; }
   void forget_term() { term_ = {}; }
+  // The version of the group in the latest status of a leader. 0: unknown.
+  [[nodiscard]] raft::Version group_version() const { return group_version_; }
   // Name of the cluster of a host, from its newest hello. Empty: any cluster, or the host has not answered yet.
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
   [[nodiscard]] std::size_t under_way() const { return requests_.size(); }
@@ -133,6 +139,7 @@ class AsyncClient {
     bool is_local = false;     // any member may answer
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
+    node::SessionId line;      // of an ordered write: its session
     std::string host;
     Instant sent;
     Instant vouched;                // of a query: when a status last showed that `host` can be working on it
@@ -141,6 +148,16 @@ class AsyncClient {
     std::size_t refusals = 0;       // in a row
     std::set<std::string> without;  // hosts that do not have the group
     Error last_failure;             // of the newest attempt
+  };
+
+  // The ordered writes of one session.
+  struct Line {
+    std::set<std::uint64_t> held;      // requests that wait for their turn
+    std::set<std::uint64_t> released;  // requests with an attempt in progress
+    std::size_t window = SIZE_MAX;     // the maximum size of `released`
+    std::optional<Instant> resumes;    // set after a failure, until the line goes on
+    Error last_failure;
+    std::size_t refusals = 0;  // of the request that has failed first
   };
 
   // Returns a new request, whose first attempt follows when the present task has ended.
@@ -176,6 +193,10 @@ class AsyncClient {
   void on_deadline(std::uint64_t id, Request& request);
   [[nodiscard]] bool is_late(const Request& request, Instant now) const;
   void wake_waiting();
+  void hold(std::uint64_t id, const Request& request, Duration pause);
+  void leave_line(std::uint64_t id, const Request& request);
+  void release_soon();
+  void release_held();
 
   node::Loop& loop_;
   node::Network& network_;
@@ -183,6 +204,7 @@ class AsyncClient {
   Random random_;
   Hosts hosts_;
   raft::Term term_;
+  raft::Version group_version_ = 0;
   Instant next_look_;      // next search for another leader
   Instant next_probe_;     // next check of the hosts that owe the answer to a local read
   Instant next_learning_;  // next update of the list of members
@@ -191,6 +213,8 @@ class AsyncClient {
   std::vector<std::uint64_t> new_;  // requests before their first attempt
   std::map<std::uint64_t, Request> requests_;
   std::multimap<Instant, std::uint64_t> waiting_;  // requests to retry, by time
+  std::map<node::SessionId, Line> lines_;          // none is empty
+  bool is_release_posted_ = false;
   std::vector<EventSink*> sinks_;
   std::set<std::pair<std::string, std::uint64_t>> cancelled_;  // cancelled watches, not confirmed by the host yet
   node::TimerId sweep_timer_;

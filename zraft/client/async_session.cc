@@ -110,10 +110,26 @@ void Session::on_opened(Repeated answer) {
   state_ = SessionState::connected;
   renewed_ = answer.sent;
   next_keep_alive_ = renewed_ + interval();
+  if (options_.keeps_order) ask_version();
   send_waiting();
   watches_.begin(id_);
   arm();
   if (on_state_) on_state_(state_, {});
+}
+
+// Without an answer, the writes go one at a time until the client has learned the version.
+void Session::ask_version() {
+  awaits_version_ = true;
+  const auto done = [this, life = lifetime_.watch()](const Repeated& answer) {
+    if (life.is_over()) return;
+    awaits_version_ = false;
+    if (const auto* status = std::get_if<net::Status>(&answer.reply.body)) light_.learn(*status);
+    if (!life.is_over()) send_waiting();
+  };
+  light_.repeat({.body = net::GetStatus{light_.group()},
+                 .deadline = loop_.now() + options_.timeout,
+                 .refresh = nullptr,
+                 .done = done});
 }
 
 // --- writes ---
@@ -174,7 +190,7 @@ void Session::begin_write(std::uint64_t sequence, Write& write, Write&& wanted) 
 // The deadline of a write has passed before it was sent.
 void Session::on_late(std::uint64_t sequence) {
   writes_.at(sequence).timer = {};
-  std::string why = "earlier writes were not answered in time";
+  std::string why = awaits_version_ ? "no leader answered in time" : "earlier writes were not answered in time";
   if (state_ == SessionState::opening) {
     const Error failure = light_.last_failure(opening_);
     why = failure.text.empty() ? "no session was opened in time"
@@ -184,11 +200,14 @@ void Session::on_late(std::uint64_t sequence) {
 }
 
 // The group keeps the answers of all writes since the oldest one without an outcome, so it accepts only a limited
-// number. In a fixed order, a write acknowledges all earlier ones: the group then refuses them, if they arrive late.
+// number. In a fixed order, a write takes effect only if each earlier one has, or is acknowledged: the group then
+// refuses that one, if it arrives late.
 void Session::send_waiting() {
-  if (state_ == SessionState::opening || is_over() || was_closed_) return;
-  const std::uint64_t last = acknowledged() + (options_.keeps_order ? 1 : session_window);
+  if (state_ == SessionState::opening || awaits_version_ || is_over() || was_closed_) return;
+  is_ordered_ |= options_.keeps_order && light_.group_version() >= version_of_ordered_writes;
+  const std::uint64_t last = acknowledged() + (options_.keeps_order && !is_ordered_ ? 1 : session_window);
   for (auto next = writes_.lower_bound(next_to_send_); next != writes_.end() && next->first <= last; ++next) {
+    if (options_.keeps_order && !next->second.done) return;  // later writes wait for a reserved one
     next_to_send_ = next->first + 1;
     if (!next->second.is_sent && next->second.done) send(next->first, next->second);
   }
@@ -210,7 +229,8 @@ void Session::send(std::uint64_t sequence, Write& write) {
                                  .sequence = sequence,
                                  .acknowledged = acknowledged(),
                                  .is_ephemeral = write.is_ephemeral,
-                                 .data = std::move(write.command)},
+                                 .data = std::move(write.command),
+                                 .is_ordered = is_ordered_},
        .deadline = write.deadline,
        .refresh =
            [this, life](net::RequestBody& body) {

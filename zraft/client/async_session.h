@@ -89,6 +89,7 @@ class Session {
   [[nodiscard]] Error why_over() const;
   void open();
   void on_opened(Repeated answer);
+  void ask_version();
   void begin_write(std::uint64_t sequence, Write& write, Write&& wanted);
   void send(std::uint64_t sequence, Write& write);
   void send_waiting();
@@ -119,6 +120,8 @@ class Session {
   std::map<std::uint64_t, Write> writes_;  // without an outcome
   std::uint64_t next_to_send_ = 0;         // all writes below it were sent
   RequestNumber opening_;
+  bool awaits_version_ = false;  // of the group, which decides how the order is kept
+  bool is_ordered_ = false;      // the group keeps it
   Instant renewed_;  // when the newest request that renewed the session was sent
   Instant next_keep_alive_;
   bool is_keeping_alive_ = false;  // a keep-alive is in flight

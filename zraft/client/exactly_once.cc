@@ -3,10 +3,13 @@
 // See exactly_once.h.
 #include "zraft/client/exactly_once.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace zraft::client {
 namespace {
+
+constexpr Duration rest_timeout = Duration::seconds(5);
 
 bool is_over(const Session& session) {
   return session.state() == SessionState::expired || session.state() == SessionState::closed;
@@ -26,19 +29,43 @@ std::uint64_t ExactlyOnce::write(Bytes command, Instant deadline, Done done) {
   return number;
 }
 
+// In a fixed order, a new session must wait for the writes of the old one, because they may have to be repeated first.
 void ExactlyOnce::begin(std::uint64_t number, Write& write) {
+  if (keeps_order_ && (has_waiting_ || (session_ != nullptr && is_over(*session_) && session_->under_way() > 0))) {
+    has_waiting_ = true;
+    write.session = nullptr;
+    loop_.wake_at(write.deadline, [this, number, life = lifetime_.watch()] {
+      if (life.is_over() || !writes_.contains(number) || writes_.at(number).session != nullptr) return;
+      tell(number, {.error = {Code::timeout, "no session was opened in time; nothing was changed"}, .data = {}});
+    });
+    return begin_waiting();
+  }
   if (session_ == nullptr || is_over(*session_)) open();
   write.session = session_.get();
   const auto done = [this, number](Outcome&& outcome) { on_written(number, std::move(outcome)); };
   write.sequence = session_->write_shared(write.command, /*is_ephemeral=*/false, write.deadline, done);
 }
 
+void ExactlyOnce::begin_waiting() {
+  if (!has_waiting_ || (session_ != nullptr && session_->under_way() > 0)) return;
+  has_waiting_ = false;
+  for (auto& [number, write] : writes_) {
+    if (write.session == nullptr) begin(number, write);
+  }
+}
+
 void ExactlyOnce::on_written(std::uint64_t number, Outcome&& outcome) {
   const auto found = writes_.find(number);
   const bool is_lost = is_over(*found->second.session) && is_of_the_session(outcome.error.code);
   if (is_lost && loop_.now() < found->second.deadline) return begin(number, found->second);
-  Done done = std::move(found->second.done);
-  writes_.erase(found);
+  if (outcome.error.code == Code::timeout_unknown_outcome) unknown_ = std::max(unknown_, number);
+  if (outcome.error.code == Code::ok && number > unknown_) unknown_ = 0;
+  begin_waiting();
+  tell(number, std::move(outcome));
+}
+
+void ExactlyOnce::tell(std::uint64_t number, Outcome&& outcome) {
+  Done done = std::move(writes_.extract(number).mapped().done);
   done(std::move(outcome));
 }
 
@@ -46,7 +73,18 @@ void ExactlyOnce::cancel(std::uint64_t write) {
   const auto found = writes_.find(write);
   if (found == writes_.end()) return;
   found->second.deadline = loop_.now();  // so the write is not repeated in another session
-  found->second.session->cancel_write(found->second.sequence);
+  if (found->second.session != nullptr) return found->second.session->cancel_write(found->second.sequence);
+  loop_.post([done = std::move(found->second.done), life = lifetime_.watch()]() mutable {
+    if (!life.is_over()) done({.error = {Code::cancelled, "it was cancelled before it was sent"}, .data = {}});
+  });
+  writes_.erase(found);
+}
+
+// The request to close may be lost, and a write of the old session could then take effect after those of the next.
+void ExactlyOnce::rest() {
+  if (session_ == nullptr || !writes_.empty() || unknown_ != 0) return;
+  session_->close(loop_.now() + rest_timeout, [](const Result<>&) {});
+  forget_session();
 }
 
 // A session must not be destroyed in its own callback, so old sessions are destroyed later.
@@ -61,7 +99,7 @@ void ExactlyOnce::forget_session() {
 
 void ExactlyOnce::open() {
   forget_session();
-  session_ = std::make_unique<Session>(loop_, light_, SessionOptions{}, random_.fork());
+  session_ = std::make_unique<Session>(loop_, light_, SessionOptions{.keeps_order = keeps_order_}, random_.fork());
 }
 
 void ExactlyOnce::close(Instant deadline, std::move_only_function<void()> done) {

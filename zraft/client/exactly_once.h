@@ -17,8 +17,9 @@ namespace zraft::client {
 
 class ExactlyOnce {
  public:
-  // Requires: the loop and the client outlive it.
-  ExactlyOnce(node::Loop& loop, AsyncClient& light, Random random) : loop_(loop), light_(light), random_(random) {}
+  // Requires: the loop and the client outlive it. `keeps_order`: see SessionOptions; it also holds across sessions.
+  ExactlyOnce(node::Loop& loop, AsyncClient& light, Random random, bool keeps_order = false)
+      : loop_(loop), light_(light), random_(random), keeps_order_(keeps_order) {}
   ExactlyOnce(const ExactlyOnce&) = delete;
   ExactlyOnce& operator=(const ExactlyOnce&) = delete;
 
@@ -29,6 +30,9 @@ class ExactlyOnce {
 
   // Later writes use a new session. For a group that was created again, where the id may be that of another session.
   void forget_session();
+  // Closes the session, so that it needs no keep-alives, unless a write is in progress or could still take effect. The
+  // next write opens another one.
+  void rest();
   // Ends the session if it has no writes in progress. Otherwise the group ends it after its timeout.
   void close(Instant deadline, std::move_only_function<void()> done);
 
@@ -38,16 +42,21 @@ class ExactlyOnce {
     Instant deadline;
     Done done;
     std::uint64_t sequence = 0;  // in `session`
-    Session* session = nullptr;
+    Session* session = nullptr;  // null: it waits until the writes of the former session have ended
   };
 
   void begin(std::uint64_t number, Write& write);
+  void begin_waiting();
+  void tell(std::uint64_t number, Outcome&& outcome);
   void on_written(std::uint64_t number, Outcome&& outcome);
   void open();
 
   node::Loop& loop_;
   AsyncClient& light_;
   Random random_;
+  const bool keeps_order_;
+  bool has_waiting_ = false;   // a write may be without a session
+  std::uint64_t unknown_ = 0;  // the last write with an unknown outcome, until a later one has succeeded
   std::map<std::uint64_t, Write> writes_;
   std::uint64_t last_ = 0;
   std::unique_ptr<Session> session_;

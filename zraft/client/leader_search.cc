@@ -88,6 +88,9 @@ void AsyncClient::probe_slow_readers(Instant now) {
 }
 
 void AsyncClient::learn(const net::Status& status) {
+  for (const net::PeerStatus& peer : status.peers) {
+    if (peer.role == "leader") group_version_ = peer.version;
+  }
   if (hosts_.take(status)) leave_deposed();
 }
 

@@ -45,8 +45,8 @@ struct SessionOptions {
   };
   std::optional<Known> resume = std::nullopt;  // none: open a new session
 
-  // Writes take effect in the order of their sequence numbers, or not at all. Each is sent when the one before it has
-  // ended, so use a session for each caller.
+  // Writes take effect in the order of their sequence numbers, or not at all. Many are in flight at a time. In a group
+  // before version 11, each is sent when the one before it has ended.
   bool keeps_order = false;
   // For a program that resumes sessions for others, who must prove that a session is theirs. A new session gets this
   // secret: draw it at random, and never use it for another one. With `resume`, a session that has another secret
