@@ -5,9 +5,11 @@
 
 #include <cstdint>
 
-namespace zraft::http {
-
+namespace zraft::monitoring {
 class Metrics;
+}
+
+namespace zraft::http {
 
 // The resource usage of this process, as the operating system reports it.
 struct ProcessUsage {
@@ -21,6 +23,6 @@ struct ProcessUsage {
 // Reads files of /proc.
 [[nodiscard]] ProcessUsage process_usage();
 
-void add_process(Metrics& metrics, const ProcessUsage& process);
+void add_process(monitoring::Metrics& metrics, const ProcessUsage& process);
 
 }  // namespace zraft::http
