@@ -23,6 +23,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/client/settings.h
   zraft/client/watch.h
   zraft/host/embed.h
+  zraft/host/local_member.h
   zraft/host/options.h
   zraft/kv/messages.h
   zraft/machines/kv_limits.h

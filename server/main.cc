@@ -177,6 +177,8 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   if (!candidacy) return cannot_start(candidacy.error());
   auto etcd_tls = server::prepare_certificates(settings, log);
   if (!etcd_tls) return cannot_start(etcd_tls.error());
+  // A member that fails is in the log and the status. The node must keep running, so that it can be repaired.
+  settings.host.host.on_member = [](const host::MemberEvent&) {};
   auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
   if (!started) return cannot_start(started.error());
   host::EmbeddedHost& host = **started;

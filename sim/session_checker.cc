@@ -258,11 +258,18 @@ SessionChecker::Done SessionChecker::on(const session::Write& write, const raft:
     return {};
   }
   if (session.answers.contains(write.sequence)) return {.ended = {}, .is_repeated = true, .changes = {}};
+  if (write.is_ordered && write.sequence - 1 > session.acknowledged && !session.answers.contains(write.sequence - 1)) {
+    ++counts_["ordered writes too early"];
+    return {};
+  }
+  if (write.is_ordered) ++counts_["ordered writes"];
+  if (write.is_ordered && write.sequence - 1 > write.acknowledged) ++counts_["ordered writes behind one in flight"];
   const std::uint64_t index = record.index().value;
   KvModel::Effect effect = keys_.apply(index, write.command, write.is_ephemeral ? write.session.value : 0);
   session.answers[write.sequence] = effect.answer;
   ++counts_["session writes"];
-  const bool is_new = effects_.try_emplace({write.session, write.sequence}, index, std::move(effect.answer)).second;
+  const bool is_new =
+      effects_.try_emplace({write.session, write.sequence}, index, std::move(effect.answer), write.is_ordered).second;
   if (!is_new) broken("I27: a write of " + name_of(write.session) + " took effect twice");
   const auto later = effects_.upper_bound({write.session, write.sequence});
   if (expects_order_ && later != effects_.end() && later->first.first == write.session) {

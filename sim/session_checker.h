@@ -64,6 +64,7 @@ class SessionChecker {
   struct Effect {
     std::uint64_t index = 0;
     Bytes answer;
+    bool is_ordered = false;
   };
   // The result of an entry, when the first member applies it.
   struct News {

@@ -236,6 +236,8 @@ std::optional<Told> SessionClient::judge_answer(std::uint64_t sequence, bool rem
   expect(effect != nullptr, "P78: " + which + " was acknowledged but never applied");
   if (effect == nullptr) return std::nullopt;
   expect(effect->answer == outcome.data, "I27: " + which + " got an answer that differs from its result");
+  expect(!effect->is_ordered || effect->index == outcome.index,
+         "I59: " + which + " was told the index of another entry");
   const auto answer = kv::decode_outcome(outcome.data);
   if (!answer) return std::nullopt;
   if (const auto* done = std::get_if<kv::Done>(&*answer)) {

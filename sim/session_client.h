@@ -7,6 +7,7 @@
 // Every result is compared with the checker at once:
 //   I27 an answer matches the only effect of the write
 //   I29 the client gets session_expired only after the session has ended, and safe_until is never later than that
+//   I59 the answer to an ordered write has the index of the entry that applied it
 //   P78 nothing is acknowledged in a session that has ended
 //   P85 a write that was reported as not applied is never applied
 #pragma once

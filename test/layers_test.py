@@ -47,6 +47,7 @@ WORDS = [
 DEAD_REFERENCE = re.compile(r"RELIABILITY|\bDESIGN\b|ZRAFT_BEHAVIOUR|(?<!\[)\b[Dd]ecisions? \d")
 # A test may be a friend, and may throw, as a user's state machine may.
 ALLOWED_IN_TESTS = re.compile("we throw|`friend`")
+SHOWS_COROUTINES = "test/embed/local_member_test.cc"  # as a user's program may have them
 
 
 def part_of(text, name):
@@ -262,6 +263,7 @@ class Writing(unittest.TestCase):
             for number, line in enumerate(text.splitlines(), 1):
                 for pattern, why in WORDS:
                     allowed = name.startswith("test/") and ALLOWED_IN_TESTS.match(why)
+                    allowed = allowed or (name == SHOWS_COROUTINES and why.startswith("a coroutine"))
                     if pattern.search(line) and not allowed:
                         offences.append(f"{name}:{number}: {line.strip()}: {why}")
         self.expect_none(offences)

@@ -256,6 +256,27 @@ TEST_F(ClientTest, ABlockingCallInACallbackIsRefused) {
   EXPECT_EQ(client_->propose("y", soon), "y");
 }
 
+TEST_F(ClientTest, ACallbackThatWaitsForItsOwnFutureGetsAnError) {
+  Awaited<Result<Bytes>> waited;
+  std::future<Result<Bytes>> kept;
+  client_->propose("x", soon, [&](const Outcome&) {
+    kept = client_->begin_propose("kept", soon);
+    waited.give(client_->begin_query("y", Duration::milliseconds(10)).get());
+  });
+  EXPECT_TRUE(waited.wait().error().text.contains("blocks the client's thread"));
+  EXPECT_EQ(kept.get(), "kept");
+}
+
+TEST_F(ClientTest, ACallbackThatThrowsIsReported) {
+  testing::internal::CaptureStderr();
+  const auto session = client_->open_session({}, [](SessionState, const Error&) { throw std::runtime_error("one"); });
+  client_->propose("x", soon, [](const Outcome&) { throw std::runtime_error("two"); });
+  EXPECT_EQ(client_->propose("y", soon), "y");
+  const std::string said = testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(session.has_value());
+  EXPECT_TRUE(said.contains("threw: one") && said.contains("threw: two")) << said;
+}
+
 // The child has a copy of the client, but not the thread that works for it.
 TEST_F(ClientTest, AllCallsFailInAChildOfFork) {
   auto session = client_->open_session();

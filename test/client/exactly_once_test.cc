@@ -33,6 +33,116 @@ class ExactlyOnceTest : public LongBench {
   std::optional<ExactlyOnce> writes_;
 };
 
+class OrderedWrites : public ExactlyOnceTest {
+ protected:
+  using Asks = std::vector<Ask>;
+
+  void SetUp() override {
+    make(one_host());
+    writes_.emplace(loop_, *session_, Random(11), /*keeps_order=*/true);
+  }
+  void answer_look(const Ask& ask) override {
+    net::PeerStatus leader;
+    leader.role = "leader";
+    leader.version = version_;
+    reply(ask, net::Status{.peers = {leader}});
+  }
+  // Each letter is a write.
+  Asks begin(std::string_view letters) {
+    for (const char letter : letters) put({letter});
+    opened(9);
+    return fresh();
+  }
+  Asks soon() {
+    wait_ms(60);
+    return fresh();
+  }
+  static std::string letters_of(const Asks& asks) {
+    std::string letters;
+    for (const Ask& ask : asks) letters += ask.body<net::SessionWrite>().data.bytes;
+    return letters;
+  }
+  // Lets all writes succeed. Returns the writes of each round.
+  std::string rounds() {
+    std::string all;
+    for (Asks asks = soon(); !asks.empty(); asks = fresh()) {
+      all += (all.empty() ? "" : " ") + letters_of(asks);
+      for (const Ask& ask : asks) reply(ask, net::Data{"done"});
+    }
+    return all;
+  }
+
+  raft::Version version_ = version_of_ordered_writes;
+};
+
+TEST_F(OrderedWrites, AreAllInFlight) {
+  const Asks asks = begin("abcd");
+  EXPECT_EQ(letters_of(asks), "abcd");
+  for (const Ask& ask : asks) EXPECT_TRUE(ask.body<net::SessionWrite>().is_ordered);
+}
+
+TEST_F(OrderedWrites, GoOneAtATimeInAnOlderGroup) {
+  version_ = 10;
+  const Asks asks = begin("abc");
+  ASSERT_EQ(letters_of(asks), "a");
+  EXPECT_FALSE(asks[0].body<net::SessionWrite>().is_ordered);
+  reply(asks[0], net::Data{"done"});
+  EXPECT_EQ(rounds(), "b c");
+}
+
+TEST_F(OrderedWrites, GoBackToTheFirstOneThatWasRefused) {
+  const Asks asks = begin("abcdefg");
+  reply(asks[0], net::Data{"done"});
+  for (std::size_t at = 2; at < asks.size(); ++at) reply(asks[at], Error{Code::busy, "too early"});
+  put("h");
+  EXPECT_TRUE(soon().empty()) << "the group would refuse them again";
+  reply(asks[1], Error{Code::not_leader, "no leader"});
+  EXPECT_EQ(rounds(), "b cd efgh");
+}
+
+TEST_F(OrderedWrites, AreSentAgainInOrderAfterALostConnection) {
+  begin("abcdefg").front().link->handler->on_closed({Code::io, "it broke"});
+  EXPECT_EQ(rounds(), "a bc defg");
+  EXPECT_EQ(told(6), "g: done");
+}
+
+TEST_F(OrderedWrites, AcknowledgeAWriteThatHasFailed) {
+  const Asks asks = begin("ab");
+  reply(asks[0], Error{Code::too_large, "no"});
+  reply(asks[1], Error{Code::busy, "too early"});
+  EXPECT_EQ(told(0), "a: too_large");
+  const Asks again = soon();
+  ASSERT_EQ(letters_of(again), "b");
+  EXPECT_EQ(again[0].body<net::SessionWrite>().acknowledged, 1U);
+}
+
+TEST_F(OrderedWrites, KeepTheirOrderAcrossAnExpiredSession) {
+  const Asks asks = begin("abc");
+  reply(asks[1], expired);
+  put("d");
+  reply(asks[2], expired);
+  EXPECT_TRUE(fresh().empty()) << "the first write may have to be repeated";
+  reply(asks[0], expired);
+  opened(10);
+  EXPECT_EQ(rounds(), "abcd");
+}
+
+TEST_F(OrderedWrites, RestOnlyIfNoWriteCanStillTakeEffect) {
+  put("a", 100);
+  opened(9);
+  wait_ms(150);
+  EXPECT_EQ(letters_of(fresh()), "a");
+  EXPECT_EQ(told(0), "a: timeout_unknown_outcome");
+  writes_->rest();
+  put("b");
+  EXPECT_EQ(rounds(), "b");
+  writes_->rest();
+  EXPECT_TRUE(only().is<net::CloseSession>());
+  put("c");
+  opened(10);
+  EXPECT_EQ(rounds(), "c");
+}
+
 TEST_F(ExactlyOnceTest, OpensOneSessionAtTheFirstWrite) {
   wait_ms(100);
   EXPECT_TRUE(fresh().empty());

@@ -21,7 +21,8 @@ class LeaderSearch : public LongBench {
   void answer_look(const Ask& ask) override {
     net::PeerStatus peer;
     peer.group = "kv";
-    peer.role = "follower";
+    peer.role = leader_.ends_with("@" + ask.host()) ? "leader" : "follower";
+    peer.applied = {10};
     peer.leader = leader_;
     peer.term = {term_};
     peer.membership = raft::membership_of({{{1}, "x@a:1"}, {{2}, "y@b:1"}, {{3}, "z@c:1"}});
@@ -141,6 +142,49 @@ TEST_F(LeaderSearch, ASlowLeaderKeepsItsWrites) {
   reply(slow, net::Data{"done"});
   ASSERT_EQ(outcomes_.size(), 1U);
   EXPECT_EQ(outcomes_[0].data, "done");
+}
+
+TEST_F(LeaderSearch, ASlowQueryIsSentOnce) {
+  using net::Consistency;
+  put("first");
+  serve();
+  for (const Consistency consistency : {Consistency::linearizable, Consistency::lease, Consistency::follower,
+                                        Consistency::stale, Consistency::bounded, Consistency::after}) {
+    outcomes_.clear();
+    get("slow", Duration::seconds(30), consistency);
+    const Ask slow = only();
+    for (int ms = 0; ms < 10'000; ms += 10) {
+      wait_ms(10);
+      ASSERT_TRUE(fresh().empty()) << "consistency " << static_cast<int>(consistency) << " after " << ms << " ms";
+    }
+    reply(slow, net::Data{"done"});
+    ASSERT_EQ(outcomes_.size(), 1U);
+    EXPECT_EQ(outcomes_[0].data, "done");
+  }
+}
+
+TEST_F(LeaderSearch, ASlowQueryStaysAtALeaderWithASecondAddress) {
+  make({.hosts = {"x"}});  // the hello has the address as the name of the node
+  get("slow", Duration::seconds(30));
+  ASSERT_TRUE(only().is<net::Query>());
+  for (int ms = 0; ms < 2'000; ms += 10) {
+    wait_ms(10);
+    ASSERT_TRUE(fresh().empty());
+  }
+}
+
+TEST_F(LeaderSearch, ALocalReadLeavesAHostThatDiesOrLags) {
+  get("slow", Duration::seconds(30), net::Consistency::stale);
+  const Ask slow = only();
+  is_dead_[slow.host()] = true;
+  const Ask again = next_within(1'050);
+  EXPECT_NE(again.host(), slow.host());
+  reply(again, net::Data{"done"});
+  net::ReadChoice unapplied(net::Consistency::after);
+  unapplied.index = 11;
+  session_->query("early", unapplied, in_ms(30'000), [](const Outcome&) {});
+  ASSERT_TRUE(only().is<net::Query>());
+  EXPECT_TRUE(next_within(1'050).is<net::Query>());
 }
 
 TEST_F(LeaderSearch, AnOutdatedRedirectIsIgnored) {

@@ -15,6 +15,7 @@
 #include <mutex>
 #include <thread>
 
+#include "zraft/client/client.h"
 #include "zraft/host/host.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
@@ -328,6 +329,31 @@ TEST_F(EmbeddedHostTest, RefusesInvalidOptions) {
   EmbedOptions unmade = options();
   unmade.data_dir = "/proc/nothing/here";
   EXPECT_EQ(start(unmade).error().code, Code::io);
+  for (const std::size_t shards : {0U, 65U}) {
+    EmbedOptions wanted = options();
+    wanted.shards = shards;
+    EXPECT_EQ(start(wanted).error().code, Code::bad_request);
+  }
+  EmbedOptions idle = options();
+  idle.worker_threads = 0;
+  EXPECT_EQ(start(idle).error().code, Code::bad_request);
+}
+
+TEST_F(EmbeddedHostTest, TheNumberOfShardsMayFallIfTheyHaveNoGroups) {
+  EmbedOptions several = options();
+  several.shards = 3;
+  ASSERT_TRUE(start(several));
+  EXPECT_TRUE(start(options()));
+}
+
+TEST_F(EmbeddedHostTest, ServesOnFurtherAddresses) {
+  EmbedOptions wanted = options();
+  const auto reserving = start(options("n2", "other")).value();  // no other test gets its port
+  const std::string further = "127.0.0.2" + reserving->address().substr(reserving->address().find(':'));
+  wanted.listen_also = {further};
+  const auto host = start(wanted).value();
+  const auto client = client::Client::connect({.hosts = {further}}).value();
+  EXPECT_EQ(client->ask(further, net::GetStatus{}, patience).error, Error{});
 }
 
 TEST_F(EmbeddedHostTest, AnswersAllWaitingRequestsWhenItStops) {

@@ -288,6 +288,42 @@ TEST(WorkerPool, TwoThreadsWorkAtTheSameTime) {
   ended.wait([](int count) { return count == 2; });
 }
 
+TEST(WorkerPool, GrowsToItsLimitWhileAllThreadsAreHeldUpAndShrinksAgain) {
+  RealLoop loop;
+  std::atomic<int> threads_started = 0;
+  auto worker = *WorkerPool::start(
+      *loop, 1, {.threads_max = 5, .idle_max = Duration::milliseconds(1), .on_start = [&] { ++threads_started; }});
+  Watched<int> begun;
+  Watched<int> ended;
+  std::promise<void> may_end;
+  const auto block = [&, released = may_end.get_future().share()] {
+    begun.change([](int& count) { ++count; });
+    released.wait();
+  };
+  for (int i = 0; i < 9; ++i) worker->run(block, [&] { ended.change([](int& count) { ++count; }); });
+  begun.wait([](int count) { return count == 5; });
+  EXPECT_EQ(worker->threads(), 5U);
+  may_end.set_value();
+  ended.wait([](int count) { return count == 9; });
+  EXPECT_EQ(threads_started, 5);
+  while (worker->threads() > 1) std::this_thread::yield();
+}
+
+TEST(WorkerPool, DoesNotGrowForManyShortTasks) {
+  RealLoop loop;
+  auto worker = *WorkerPool::start(*loop, 1, {.threads_max = 5, .patience = Duration::milliseconds(500)});
+  Watched<bool> has_ended;
+  const Instant end = loop->now() + Duration::milliseconds(700);
+  int chains = 50;
+  std::function<void()> again = [&] {
+    if (loop->now() < end) return worker->run([] {}, again);
+    if (--chains == 0) has_ended.change([](bool& it) { it = true; });
+  };
+  for (int i = chains; i > 0; --i) worker->run([] {}, again);
+  has_ended.wait([](bool it) { return it; });
+  EXPECT_EQ(worker->threads(), 1U);
+}
+
 TEST(WorkerPool, P90_ItsDestructorWaitsForTheRunningTaskAndDropsTheOthers) {
   RealLoop loop;
   auto worker = *WorkerPool::start(*loop, 1);

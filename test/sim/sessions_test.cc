@@ -29,6 +29,18 @@ TEST_P(Sessions, AreResumedWithTheirSecretsAndKeepTheirOrder) {
   EXPECT_GT(result.counts["sessions resumed"], 0U);
 }
 
+TEST_P(Sessions, KeepTheOrderOfManyWritesInFlight) {
+  Scenario scenario = draw_session_scenario(GetParam());
+  scenario.safety_phase = Duration::seconds(3);
+  scenario.host.host.version = 0;
+  scenario.sessions.client.keeps_order = true;
+  scenario.sessions.client.writes_max = 6;
+  scenario.sessions.client.think_mean = Duration::milliseconds(3);
+  RunResult result = Cluster(scenario, {}).run();
+  EXPECT_EQ(result.broken, std::vector<std::string>{});
+  EXPECT_GT(result.counts["ordered writes behind one in flight"], 0U);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, Sessions, testing::Values(1, 3, 6));
 
 TEST(KvModel, KnowsTheValueAtEachIndex) {

@@ -11,6 +11,7 @@
 #include "zraft/base/check.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/blocking.h"
+#include "zraft/client/blocking_guard.h"
 #include "zraft/client/completion.h"
 #include "zraft/client/exactly_once.h"
 #include "zraft/net/address.h"
@@ -34,6 +35,7 @@ struct Client::World {
   Settings settings;
   Random random{0};
   StatusReader members;
+  BlockingGuard guard;
   std::thread::id thread_id;
   std::optional<net::LoopThread> thread;  // last, so it stops first
 };
@@ -101,6 +103,11 @@ Result<> Client::may_block() const {
               "blocking call in a callback: callbacks must not block; make this call on another thread");
 }
 
+Done Client::for_future(Duration timeout, Done done) {
+  if (std::this_thread::get_id() != world_->thread_id || is_in_child()) return done;
+  return world_->guard.guard(*world_->loop, deadline_of(*world_->loop, timeout), std::move(done));
+}
+
 void Client::post(std::move_only_function<void(AsyncClient&, node::Loop&)> task) {
   if (is_in_child()) return;
   world_->loop->post([world = world_.get(), task = std::move(task)]() mutable { task(*world->session, *world->loop); });
@@ -147,14 +154,14 @@ void Client::query(Bytes query, net::ReadChoice choice, Duration timeout, Done d
 
 std::future<Result<Bytes>> Client::begin_propose(Bytes command, Duration timeout, std::stop_token stop) {
   return future_of([&](Done done) {
-    propose(std::move(command), timeout, std::move(done), std::move(stop));
+    propose(std::move(command), timeout, for_future(timeout, std::move(done)), std::move(stop));
   });
 }
 
 std::future<Result<Bytes>> Client::begin_query(Bytes query, Duration timeout, net::ReadChoice choice,
                                                std::stop_token stop) {
   return future_of([&](Done done) {
-    this->query(std::move(query), choice, timeout, std::move(done), std::move(stop));
+    this->query(std::move(query), choice, timeout, for_future(timeout, std::move(done)), std::move(stop));
   });
 }
 
@@ -169,7 +176,7 @@ Result<std::unique_ptr<ClientSession>> Client::open_session(SessionOptions optio
   auto session = std::make_unique<ClientSession>(
       *this, options,
       [waiting = &opened, on_state = std::move(on_state)](SessionState state, const Error& why) mutable {
-        if (on_state) on_state(state, why);
+        if (on_state) call_back(on_state, state, why);
         if (waiting == nullptr) return;
         const bool is_open = state == SessionState::connected;
         std::exchange(waiting, nullptr)->give(is_open ? Result<>() : std::unexpected(why));
@@ -187,7 +194,8 @@ WatchNumber Client::watch(WatchOptions options, Duration timeout, OnEvent on_eve
   }
   WatchNumber number;
   run([&](AsyncClient&, node::Loop& loop) {
-    number = world_->watches->watch(std::move(options), deadline_of(loop, timeout), std::move(on_event));
+    number =
+        world_->watches->watch(std::move(options), deadline_of(loop, timeout), without_exceptions(std::move(on_event)));
   });
   return number;
 }
@@ -261,7 +269,8 @@ Result<> Client::change_members(const MemberChange& change, Progress progress, D
   Awaited<Result<>> answer;
   post([&](AsyncClient& session, node::Loop& loop) {
     client::change_members(loop, session, change, deadline_of(loop, timeout), world_->random.fork(),
-                           std::move(progress), [&answer](Result<> result) { answer.give(std::move(result)); });
+                           without_exceptions(std::move(progress)),
+                           [&answer](Result<> result) { answer.give(std::move(result)); });
   });
   return answer.wait();
 }

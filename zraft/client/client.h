@@ -8,9 +8,9 @@
 //   if (!answer && answer.error().code == Code::timeout_unknown_outcome) ...   // it may have been applied
 //
 // All functions are thread-safe. Callbacks run on the client's own thread. They must not block: a blocking function of
-// the same client would wait for itself there, and fails with bad_request. The thread does not exist in a child of
-// fork(): there, all requests fail with `stopped`, so connect after fork(). No function throws. Outcome (outcome.h)
-// lists the errors of requests.
+// the same client would wait for itself there, and fails with bad_request. An exception of a callback is reported on
+// stderr. The thread does not exist in a child of fork(): there, all requests fail with `stopped`, so connect after
+// fork(). No function throws. Outcome (outcome.h) lists the errors of requests.
 #pragma once
 
 #include <functional>
@@ -126,6 +126,8 @@ class Client {
   // (this is a child of fork()).
   [[nodiscard]] Result<> may_block() const;
   [[nodiscard]] bool is_in_child() const;  // of fork()
+  // Wraps a Done that fulfils a future, so that a callback does not wait for ever for a request that it has begun.
+  [[nodiscard]] Done for_future(Duration timeout, Done done);
   // Runs `task` on the client's thread. Destroys it in a child of fork().
   void post(std::move_only_function<void(AsyncClient&, node::Loop&)> task);
   // The same, but waits until the task has run or was destroyed. On the client's thread, the task runs at once.

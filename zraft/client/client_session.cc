@@ -16,7 +16,8 @@
 namespace zraft::client {
 ClientSession::ClientSession(Client& client, SessionOptions options, Session::OnState on_state) : client_(client) {
   client_.run([&](AsyncClient& light, node::Loop& loop) {
-    session_ = std::make_shared<Session>(loop, light, options, Random(net::seed_of_the_system()), std::move(on_state));
+    session_ = std::make_shared<Session>(loop, light, options, Random(net::seed_of_the_system()),
+                                         without_exceptions(std::move(on_state)));
   });
 }
 
@@ -57,14 +58,14 @@ void ClientSession::query(Bytes query, net::ReadChoice choice, Duration timeout,
 std::future<Result<Bytes>> ClientSession::begin_write(Bytes command, bool is_ephemeral, Duration timeout,
                                                       std::stop_token stop) {
   return future_of([&](Done done) {
-    write(std::move(command), is_ephemeral, timeout, std::move(done), std::move(stop));
+    write(std::move(command), is_ephemeral, timeout, client_.for_future(timeout, std::move(done)), std::move(stop));
   });
 }
 
 std::future<Result<Bytes>> ClientSession::begin_query(Bytes query, Duration timeout, net::ReadChoice choice,
                                                       std::stop_token stop) {
   return future_of([&](Done done) {
-    this->query(std::move(query), choice, timeout, std::move(done), std::move(stop));
+    this->query(std::move(query), choice, timeout, client_.for_future(timeout, std::move(done)), std::move(stop));
   });
 }
 
@@ -112,7 +113,7 @@ Result<> ClientSession::close(Duration timeout) {
 WatchNumber ClientSession::watch(WatchOptions options, Duration timeout, OnEvent on_event) {
   WatchNumber number;
   client_.run([&](AsyncClient&, node::Loop& loop) {
-    number = session_->watch(std::move(options), deadline_of(loop, timeout), std::move(on_event));
+    number = session_->watch(std::move(options), deadline_of(loop, timeout), without_exceptions(std::move(on_event)));
   });
   return number;
 }

@@ -12,6 +12,7 @@
 
 #include "zraft/client/async_client.h"
 #include "zraft/client/blocking.h"
+#include "zraft/client/callback_guard.h"
 
 namespace zraft::client {
 
@@ -23,9 +24,12 @@ class Completion {
   Completion(Completion&& other) noexcept : done_(std::exchange(other.done_, nullptr)) {}
   Completion& operator=(Completion&&) = delete;
   ~Completion() {
-    if (done_) done_({.error = {Code::stopped, "the client was stopped before the answer arrived"}, .data = {}});
+    if (done_) (*this)({.error = {Code::stopped, "the client was stopped before the answer arrived"}, .data = {}});
   }
-  void operator()(Outcome outcome) { std::exchange(done_, nullptr)(std::move(outcome)); }
+  void operator()(Outcome outcome) {
+    Done done = std::exchange(done_, nullptr);
+    call_back(done, std::move(outcome));
+  }
 
  private:
   Done done_;

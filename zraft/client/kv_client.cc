@@ -54,7 +54,10 @@ std::future<Result<T>> begin(Ask ask, Result<T> (*read)(Result<Bytes>)) {
 template <class T>
 std::future<Result<T>> begin_write(KvClient& client, const kv::Command& command, Duration timeout,
                                    Result<T> (*read)(Result<Bytes>)) {
-  return begin<T>([&](Done done) { client.write(command, timeout, std::move(done)); }, read);
+  const auto ask = [&](Done done) {
+    client.write(command, timeout, client.client().for_future(timeout, std::move(done)));
+  };
+  return begin<T>(ask, read);
 }
 
 // --- events ---
@@ -169,7 +172,8 @@ std::future<Result<std::optional<kv::Found>>> KvClient::begin_get(Bytes key, Dur
                                                                   net::ReadChoice choice) {
   return begin<std::optional<kv::Found>>(
       [&](Done done) {
-        client_->query(kv::encode(kv::Query(kv::Get{std::move(key)})), choice, timeout, std::move(done));
+        client_->query(kv::encode(kv::Query(kv::Get{std::move(key)})), choice, timeout,
+                       client_->for_future(timeout, std::move(done)));
       },
       [](Result<Bytes> answer) { return found_of(answer); });
 }

@@ -8,6 +8,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/client/blocking.h"
+#include "zraft/client/callback_guard.h"
 #include "zraft/client/completion.h"
 #include "zraft/client/lock_queue.h"
 #include "zraft/net/system_seed.h"
@@ -59,12 +60,12 @@ struct Lock::State {
   }
   void on_waiting(const kv::KeyValue& ahead) {
     is_behind = true;
-    if (options.on_waiting) options.on_waiting(ahead.value);
+    if (options.on_waiting) call_back(options.on_waiting, ahead.value);
     if (options.wait <= Duration{}) give_up();
   }
   void on_failed(const Error& why) {
     acquired.give(std::unexpected(why));
-    if (std::exchange(is_held, false) && options.on_lost) options.on_lost(why);
+    if (std::exchange(is_held, false) && options.on_lost) call_back(options.on_lost, why);
   }
   void give_up() {
     acquired.give(fail(Code::timeout, is_behind

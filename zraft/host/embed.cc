@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See embed.h. The parts must be stopped in this order:
-//   1. the threads of all loops but the first, so that their shards are idle
-//   2. the host, on the first loop, so that no callback runs at the same time
-//   3. the thread of the first loop
-//   4. the workers, whose tasks use the files
-//   5. the files, which wait for the kernel
-//   6. the loops, with their remaining tasks
+//   1. the handles, which send requests
+//   2. the threads of all loops but the first, so that their shards are idle
+//   3. the host, on the first loop, so that no callback runs at the same time
+//   4. the thread of the first loop
+//   5. the workers, whose tasks use the files
+//   6. the files, which wait for the kernel
+//   7. the loops, with their remaining tasks
 #include "zraft/host/embed.h"
 
 #include <unistd.h>
@@ -21,9 +22,10 @@
 #include <thread>
 #include <utility>
 
-#include "zraft/base/check.h"
+#include "zraft/client/callback_guard.h"
 #include "zraft/host/host.h"
 #include "zraft/host/link_rules.h"
+#include "zraft/host/local_member_hub.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
@@ -39,6 +41,22 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds busy_pause{20};
 constexpr Duration certificates_pause = Duration::seconds(5);
 constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
+// Snapshots always take a while, and more of them at a time only compete for the disk.
+constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
+
+thread_local const void* world_of_thread = nullptr;  // for which this thread works, unless it is one of its loops
+
+// A request from inside the process, on its way to the shard of its group.
+struct InnerCall {
+  net::Request request;
+  Host::Answer answer;
+  bool is_barrier = false;  // Shard::read_barrier() for the group and the timeout of the request
+
+  void serve_at(Shard& shard) {
+    if (!is_barrier) return shard.serve(std::move(request), std::move(answer));
+    shard.read_barrier(roles::group_of(request.body), Duration::milliseconds(request.timeout_ms), std::move(answer));
+  }
+};
 
 // Supplies one reply to a waiting thread: the error `stopped`, if it is destroyed without a reply.
 class Waiter {
@@ -91,7 +109,8 @@ Result<Bytes> data_of(net::Reply reply) {
 
 // The seams of one shard. Members are destroyed from the last to the first, in the order above.
 struct ShardWorld {
-  [[nodiscard]] Result<> open(const EmbedOptions& options, std::size_t number, std::shared_ptr<net::TlsContext> tls);
+  [[nodiscard]] Result<> open(const EmbedOptions& options, std::size_t number, std::shared_ptr<net::TlsContext> tls,
+                              const std::function<void()>& adopt_thread);
   [[nodiscard]] storage::RealFiles& writing() const { return log_files ? *log_files : *files; }
   [[nodiscard]] storage::RealFiles& snapshots() const { return snapshot_files ? *snapshot_files : *files; }
 
@@ -106,7 +125,8 @@ struct ShardWorld {
   std::optional<net::LoopThread> thread;
 };
 
-Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::shared_ptr<net::TlsContext> tls) {
+Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::shared_ptr<net::TlsContext> tls,
+                          const std::function<void()>& adopt_thread) {
   auto opened = net::EventLoop::open();
   if (!opened) return fail(opened);
   loop = std::move(*opened);
@@ -127,7 +147,9 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
     snapshot_files = std::move(*made);
   }
   for (auto* one : {&log_worker, &worker, &snapshot_worker}) {
-    auto pool = net::WorkerPool::start(*loop, one == &log_worker ? 1 : options.worker_threads);
+    net::WorkerPool::Growth growth{.threads_max = one == &log_worker ? 1 : pool_threads_max, .on_start = adopt_thread};
+    if (one == &snapshot_worker) growth.patience = snapshot_pool_patience;
+    auto pool = net::WorkerPool::start(*loop, one == &log_worker ? 1 : options.worker_threads, std::move(growth));
     if (!pool) return fail(pool);
     *one = std::move(*pool);
   }
@@ -144,17 +166,23 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
 struct EmbeddedHost::World {
   ~World() { stop(); }
   [[nodiscard]] bool is_in_child() const { return process != ::getpid(); }
-  // Whether the caller is a callback or a state machine, on a loop or a worker. These must not wait for the host.
-  [[nodiscard]] bool is_own_thread();
+  // Whether the caller is on a loop or a worker, which stop() joins, or inside stop().
+  [[nodiscard]] bool is_host_thread();
+  // Whether the caller is a callback or a state machine. These must not wait for the host.
+  [[nodiscard]] bool is_own_thread() { return hub->is_callback_thread() || is_host_thread(); }
   // The reason why a call that waits for the host would never return, or nothing.
   [[nodiscard]] Result<> check_wait(bool is_possible) const;
-  [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& log_sink);
+  [[nodiscard]] Result<> start(const EmbedOptions& options, const Backends& backends, const LogSink& sink);
+  [[nodiscard]] Options with_callbacks(const Options& given);
+  void on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed);
+  void call_back(const char* name, const std::function<void()>& callback) const;
+  [[nodiscard]] MemberHub::Door door(const EmbedOptions& options);
   [[nodiscard]] Result<> listen_also(const std::vector<std::string>& addresses);
   [[nodiscard]] Result<> run_loops();
   void post(node::Task task);
-  void submit(net::Request request, Host::Answer answer);
-  void serve_at_host(net::Request request, Host::Answer answer);
-  void serve_at_shard(std::size_t number, net::Request request, Host::Answer answer);
+  void submit(InnerCall call);
+  void serve_at_host(InnerCall call);
+  void serve_at_shard(std::size_t number, InnerCall call);
   void end(Result<> how);
   void stop();
 
@@ -162,10 +190,12 @@ struct EmbeddedHost::World {
   std::string address;
   std::shared_ptr<net::TlsContext> tls;
   bool uses_unix_sockets = false;
+  LogSink log_sink;  // may be null
+  const std::shared_ptr<MemberHub> hub = MemberHub::make();
 
   std::mutex stopping;  // held by the call that stops the host; others wait for it
   std::mutex mutex;     // guards the next six members
-  std::vector<std::thread::id> threads;  // of the loops and workers
+  std::vector<std::thread::id> threads;  // of the loops
   std::condition_variable has_news;      // about `loading` or `ending`
   bool has_loop = false;
   std::optional<Result<>> loading;  // how it went
@@ -178,24 +208,24 @@ struct EmbeddedHost::World {
   std::vector<std::unique_ptr<node::Listener>> further_listeners;
 };
 
-Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends& backends, const LogSink& log_sink) {
-  LogSink one_at_a_time;
-  if (log_sink) {
-    one_at_a_time = [this, log_sink](LogLevel level, std::string_view text) {
+Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends& backends, const LogSink& sink) {
+  if (sink) {
+    log_sink = [this, sink](LogLevel level, std::string_view text) {
       const std::lock_guard lock(speaking);
       // If the sink throws, this line is lost, and nothing else.
       static_cast<void>(node::guarded([&]() -> Result<> {
-        log_sink(level, text);
+        sink(level, text);
         return {};
       }));
     };
   }
-  auto certificates = net::TlsContext::load(options.tls, options.host.name, one_at_a_time, options.tls_rules);
+  auto certificates = net::TlsContext::load(options.tls, options.host.name, log_sink, options.tls_rules);
   if (!certificates) return fail(certificates);
   tls = std::move(*certificates);
   shards.resize(options.shards);
+  const auto adopt_thread = [this] { world_of_thread = this; };
   for (std::size_t number = 0; number < shards.size(); ++number) {
-    if (Result<> opened = shards[number].open(options, number, tls); !opened) return opened;
+    if (Result<> opened = shards[number].open(options, number, tls, adopt_thread); !opened) return opened;
   }
   {
     const std::lock_guard lock(mutex);
@@ -204,18 +234,8 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   if (options.catch_signals) {
     if (Result<> caught = shards.front().loop->on_signal([this](int) { end({}); }); !caught) return caught;
   }
-  Options wanted = options.host;
+  Options wanted = with_callbacks(options.host);
   wanted.seed = net::seed_of_the_system();
-  wanted.on_failed = [this, also = options.host.on_failed](const Error& why) {
-    if (also) also(why);
-    end(std::unexpected(why));
-  };
-  wanted.on_loaded = [this, also = options.host.on_loaded](const Result<>& how) {
-    if (also) also(how);
-    const std::lock_guard lock(mutex);
-    loading = how;
-    has_news.notify_all();
-  };
   std::vector<Host::Seams> seams;
   for (const ShardWorld& shard : shards) {
     seams.push_back({.loop = *shard.loop,
@@ -228,15 +248,16 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
                      .snapshot_files = shard.snapshots()});
   }
   const std::string log_dir = shards.front().log_files ? options.log_dir : options.data_dir;
-  auto running = Host::open(std::move(seams), std::move(wanted), backends, one_at_a_time);
+  auto running = Host::open(std::move(seams), std::move(wanted), backends, log_sink);
   if (!running) return std::unexpected(naming(options.data_dir, running.error()));
   host = std::move(*running);
   address = host->address();
   uses_unix_sockets = options.uses_unix_sockets;
   if (Result<> opened = listen_also(options.listen_also); !opened) return opened;
-  if (one_at_a_time) {
-    one_at_a_time(LogLevel::info,
-                  "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
+  hub->open(door(options));
+  if (log_sink) {
+    log_sink(LogLevel::info,
+             "the log in " + log_dir + " is written by " + std::string(shards.front().writing().method()));
   }
   if (tls != nullptr) {
     post([&loop = *shards.front().loop, own = tls] { watch_certificates(loop, own); });
@@ -247,6 +268,68 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   has_news.wait(lock, [&] { return loading || is_told_to_stop(); });
   if (loading && !*loading) return std::unexpected(naming(log_dir, loading->error()));
   return {};
+}
+
+Options EmbeddedHost::World::with_callbacks(const Options& given) {
+  Options wanted = given;
+  wanted.on_failed = [this, also = given.on_failed](const Error& why) {
+    if (also) call_back("on_failed", [&] { also(why); });
+    end(std::unexpected(why));
+  };
+  wanted.on_loaded = [this, also = given.on_loaded](const Result<>& how) {
+    if (also) call_back("on_loaded", [&] { also(how); });
+    const std::lock_guard lock(mutex);
+    loading = how;
+    has_news.notify_all();
+  };
+  wanted.on_member = [this, also = given.on_member, on_failed = given.on_failed](const MemberEvent& event) {
+    hub->on_event(event);
+    if (also) return also(event);
+    if (event.what == MemberEvent::What::failed) on_failure(event, on_failed);
+  };
+  return wanted;
+}
+
+// Tells a program without Options::on_member that a member has failed.
+void EmbeddedHost::World::on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed) {
+  const Error why{event.why.code, "the member of the group " + event.group + " has failed: " + event.why.text};
+  if (on_failed) return call_back("on_failed", [&] { on_failed(why); });
+  if (!event.was_running || event.is_retried || hub->hears_failures()) return;
+  submit({.request = {.body = net::GetStatus{}}, .answer = [this, why](const net::Reply& reply) {
+            const auto is_down = [](const net::PeerStatus& member) {
+              return member.role == "stopped" || member.role == "damaged" || member.role == "removed";
+            };
+            if (std::ranges::all_of(std::get<net::Status>(reply.body).peers, is_down)) end(std::unexpected(why));
+          }});
+}
+
+void EmbeddedHost::World::call_back(const char* name, const std::function<void()>& callback) const {
+  const Result<> called = client::call_guarded(name, callback);
+  if (!called && log_sink) log_sink(LogLevel::error, called.error().text);
+}
+
+MemberHub::Door EmbeddedHost::World::door(const EmbedOptions& options) {
+  const auto serve = [this](net::Request request, Host::Answer answer) {
+    submit({.request = std::move(request), .answer = std::move(answer)});
+  };
+  const auto read_barrier = [this](const std::string& group, Duration timeout, Host::Answer answer) {
+    submit({.request = {.timeout_ms = milliseconds_of(timeout), .body = net::Query{.group = group}},
+            .answer = std::move(answer),
+            .is_barrier = true});
+  };
+  const auto read_load = [this](std::move_only_function<void(const monitoring::Load&)> then) {
+    post([this, then = std::move(then)]() mutable {
+      if (host != nullptr) then(host->load());
+    });
+  };
+  return {.name = options.host.name,
+          .address = address,
+          .network = {.tls = tls, .is_unix = options.uses_unix_sockets},
+          .submit = serve,
+          .read_barrier = read_barrier,
+          .read_load = read_load,
+          .adopt_thread = [this] { world_of_thread = this; },
+          .log_sink = log_sink};
 }
 
 Result<> EmbeddedHost::World::listen_also(const std::vector<std::string>& addresses) {
@@ -264,11 +347,6 @@ Result<> EmbeddedHost::World::listen_also(const std::vector<std::string>& addres
 // that write snapshots gains 2 to 4 % with 400,000 keys.
 Result<> EmbeddedHost::World::run_loops() {
   const std::lock_guard lock(mutex);
-  for (const ShardWorld& shard : shards) {
-    for (const auto* pool : {&shard.log_worker, &shard.worker, &shard.snapshot_worker}) {
-      std::ranges::copy((*pool)->threads(), std::back_inserter(threads));
-    }
-  }
   for (ShardWorld& shard : shards) {
     auto begun = net::LoopThread::start(*shard.loop);
     if (!begun) return fail(begun);
@@ -278,8 +356,9 @@ Result<> EmbeddedHost::World::run_loops() {
   return {};
 }
 
-bool EmbeddedHost::World::is_own_thread() {
+bool EmbeddedHost::World::is_host_thread() {
   if (is_in_child()) return false;  // the mutex may be locked there for ever
+  if (world_of_thread == this) return true;
   const std::lock_guard lock(mutex);
   return std::ranges::find(threads, std::this_thread::get_id()) != threads.end();
 }
@@ -299,40 +378,42 @@ void EmbeddedHost::World::post(node::Task task) {
 }
 
 // Only the first call to a group passes through the loop of the host, which knows its shard.
-void EmbeddedHost::World::submit(net::Request request, Host::Answer answer) {
+void EmbeddedHost::World::submit(InnerCall call) {
   const std::lock_guard lock(mutex);
   if (!has_loop) return;
-  const auto known = known_shards.find(roles::group_of(request.body));
-  const std::size_t number = known != known_shards.end() && is_for_member(request.body) ? known->second : 0;
-  shards[number].loop->post([this, number, request = std::move(request), answer = std::move(answer)]() mutable {
-    if (number == 0) return serve_at_host(std::move(request), std::move(answer));
-    serve_at_shard(number, std::move(request), std::move(answer));
+  const auto known = known_shards.find(roles::group_of(call.request.body));
+  const std::size_t number = known != known_shards.end() && is_for_member(call.request.body) ? known->second : 0;
+  shards[number].loop->post([this, number, call = std::move(call)]() mutable {
+    if (number == 0) return serve_at_host(std::move(call));
+    serve_at_shard(number, std::move(call));
   });
 }
 
-void EmbeddedHost::World::serve_at_host(net::Request request, Host::Answer answer) {
+void EmbeddedHost::World::serve_at_host(InnerCall call) {
   if (host == nullptr) return;
-  const std::string& group = roles::group_of(request.body);
-  if (const std::size_t number = host->shard_of(group); number != 0) {
+  const std::string& group = roles::group_of(call.request.body);
+  const std::size_t number = host->shard_of(group);
+  if (number != 0) {
     const std::lock_guard lock(mutex);
     if (known_shards.size() >= known_shards_max) known_shards.clear();
     known_shards.insert_or_assign(group, number);
   }
-  host->serve(std::move(request), std::move(answer));
+  if (!call.is_barrier) return host->serve(std::move(call.request), std::move(call.answer));
+  Shard& shard = host->shard(number);
+  if (number == 0) return call.serve_at(shard);
+  shard.loop().post([&shard, call = std::move(call)]() mutable { call.serve_at(shard); });
 }
 
 // The group may have been destroyed, and created again on another shard.
-void EmbeddedHost::World::serve_at_shard(std::size_t number, net::Request request, Host::Answer answer) {
+void EmbeddedHost::World::serve_at_shard(std::size_t number, InnerCall call) {
   Shard& shard = host->shard(number);
-  const std::string& group = roles::group_of(request.body);
-  if (shard.keys_of(group)) return shard.serve(std::move(request), std::move(answer));
+  const std::string& group = roles::group_of(call.request.body);
+  if (shard.keys_of(group)) return call.serve_at(shard);
   {
     const std::lock_guard lock(mutex);
     known_shards.erase(group);
   }
-  post([this, request = std::move(request), answer = std::move(answer)]() mutable {
-    serve_at_host(std::move(request), std::move(answer));
-  });
+  post([this, call = std::move(call)]() mutable { serve_at_host(std::move(call)); });
 }
 
 void EmbeddedHost::World::end(Result<> how) {
@@ -343,6 +424,8 @@ void EmbeddedHost::World::end(Result<> how) {
 
 void EmbeddedHost::World::stop() {
   const std::lock_guard only_once(stopping);
+  const void* const before = std::exchange(world_of_thread, this);  // this thread may destroy state machines
+  hub->stop();
   for (std::size_t number = 1; number < shards.size(); ++number) shards[number].thread.reset();
   const auto close = [this] {
     further_listeners.clear();
@@ -379,6 +462,7 @@ void EmbeddedHost::World::stop() {
     const std::lock_guard lock(mutex);  // new threads can get the ids of those that have ended
     threads.clear();
   }
+  world_of_thread = before;
   end({});
 }
 
@@ -389,7 +473,19 @@ EmbeddedHost::~EmbeddedHost() {
     static_cast<void>(world_.release());  // its threads do not exist here, so they cannot be stopped
     return;
   }
-  CHECK(!world_->is_own_thread(), "a node was destroyed by one of its own callbacks or state machines");
+  if (!world_->is_host_thread()) {
+    world_->stop();
+    return;
+  }
+  world_->end({});
+  run_detached([world = world_.release()] {
+    if (world->log_sink) {
+      world->log_sink(LogLevel::error,
+                      "the node was destroyed by one of its own callbacks or state machines, so it stops on another "
+                      "thread and may call them meanwhile; call stop() there, and destroy it when wait() has returned");
+    }
+    delete world;
+  });
 }
 
 Result<std::unique_ptr<EmbeddedHost>> EmbeddedHost::start(EmbedOptions options, Backends backends, LogSink log_sink) {
@@ -423,7 +519,8 @@ void EmbeddedHost::post(std::move_only_function<void(Host&)> task) {
 }
 
 void EmbeddedHost::submit(net::RequestBody body, Duration timeout, std::move_only_function<void(net::Reply)> done) {
-  world_->submit({.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)}, std::move(done));
+  world_->submit({.request = {.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)},
+                  .answer = std::move(done)});
 }
 
 net::Reply EmbeddedHost::call(net::RequestBody body, Duration timeout) {
@@ -439,6 +536,11 @@ Audited EmbeddedHost::from_any_thread(Audited audited) {
   return [this, audited = std::move(audited)](const Error& outcome) mutable {
     post([audited = std::move(audited), outcome](Host&) mutable { audited(outcome); });
   };
+}
+
+Result<std::unique_ptr<LocalMember>> EmbeddedHost::member(const std::string& group, MemberCallbacks callbacks) {
+  if (const Result<> good = world_->check_wait(/*is_possible=*/true); !good) return fail(good);
+  return LocalMember::make(world_->hub, group, std::move(callbacks));
 }
 
 Result<Bytes> EmbeddedHost::propose(const std::string& group, Bytes command, Duration timeout) {

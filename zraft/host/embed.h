@@ -6,7 +6,8 @@
 //                                   {{"counter", [] { return std::make_unique<Counter>(); }}}, log_sink);
 //
 // All functions are thread-safe. Callbacks and state machines run on the threads of the host, so a call that blocks
-// there would wait for itself: it fails with bad_request. The log sink is called by one thread at a time.
+// there would wait for itself: it fails with bad_request. An exception of a callback is logged. The log sink is called
+// by one thread at a time.
 //
 // The threads do not exist in a child of fork(). There, all calls fail with `stopped`, and the destructor does nothing.
 // The child keeps the port and the data directory in use until it ends or calls exec(3).
@@ -21,6 +22,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/host/local_member.h"
 #include "zraft/host/options.h"
 #include "zraft/net/tls_files.h"
 
@@ -44,7 +46,8 @@ struct EmbedOptions {
   std::string log_dir = {};       // of the log, for example on a separate disk; empty: data_dir
   std::string snapshot_dir = {};  // of the snapshots; empty: data_dir
   net::TlsFiles tls = {};         // the certificate must be for Options::name; empty: no TLS, anyone can connect
-  // Number of threads in each shard for blocking state machines. The same number of threads handles snapshots.
+  // Number of threads that each shard always has for blocking state machines, and again for snapshots. While all are
+  // held up, it starts more, up to 256, so that a slow group delays no other.
   std::size_t worker_threads = 2;
   // Number of threads that run groups, 1 to 64. Each has its own log, and a group always stays on the same thread. The
   // number can be increased at any start. It can be decreased only if the removed shards have no groups.
@@ -69,14 +72,19 @@ class EmbeddedHost {
   // invalid option), busy (another process uses the directory), wrong_owner (the directory belongs to another host),
   // corrupt, unsupported, no_space, io (for example: the address is in use).
   static Result<std::unique_ptr<EmbeddedHost>> start(EmbedOptions options, Backends backends, LogSink log_sink);
-  ~EmbeddedHost();  // calls stop()
+  // Calls stop(). In a callback of Options or in a state machine, it logs an error, and another thread stops the host.
+  ~EmbeddedHost();
   EmbeddedHost(const EmbeddedHost&) = delete;
   EmbeddedHost& operator=(const EmbeddedHost&) = delete;
 
   [[nodiscard]] const std::string& address() const;  // "host:port", with the actual port if `listen` has port 0
 
+  // Returns a handle for the member of a group on this host: it proposes at any member without blocking, and reports
+  // leadership and failure. Errors: bad_request (the name is empty), stopped, io (no thread can be started).
+  [[nodiscard]] Result<std::unique_ptr<LocalMember>> member(const std::string& group, MemberCallbacks callbacks = {});
+
   // Sends a command to a group that this host leads (Options::on_leadership), without a socket. Blocks until it is
-  // applied, and returns the answer of the state machine. On other hosts, use a Client (client/client.h), which finds
+  // applied, and returns the answer of the state machine. On other hosts, use member() or a Client, which find
   // the leader. Errors: not_leader (not applied; the text names the leader), timeout_unknown_outcome (this host lost
   // the leadership, or the timeout passed, before the command was committed; it may still be applied), busy, ...
   [[nodiscard]] Result<Bytes> propose(const std::string& group, Bytes command, Duration timeout);
@@ -84,16 +92,19 @@ class EmbeddedHost {
   [[nodiscard]] Result<Bytes> query(const std::string& group, Bytes query, Duration timeout);
 
   // Blocks until a signal arrives (catch_signals) or another thread calls stop(). Returns an error if the disk fails:
-  // the host then acknowledges no more writes, and the process should end.
+  // the host then acknowledges no more writes, and the process should end. Also returns the error of a member that has
+  // stopped for good, if no other member runs here, and the program has no callback that could tell it: neither
+  // Options::on_member, nor Options::on_failed, nor a handle with on_failed.
   Result<> wait();
 
   // Transfers the leadership of all groups to other hosts, so that clients need not wait for an election. Call it
   // before stop() if the other hosts continue to run. Blocks for at most two election timeouts.
   void hand_over();
 
-  // Closes all connections, waits for disk writes in progress, and releases the directories. Not needed for durability:
-  // acknowledged writes are on disk already. A second call waits until the first has returned. In a callback, this only
-  // makes wait() return, and the thread that waits there should then stop the host.
+  // Ends the requests of all handles and waits for their callbacks. Closes all connections, waits for disk writes in
+  // progress, and releases the directories. Not needed for durability: acknowledged writes are on disk already. A
+  // second call waits until the first has returned. In a callback, this only makes wait() return, and the thread that
+  // waits there should then stop the host.
   void stop();
 
   // --- internal: host/host.h and net/wire.h are not installed ---

@@ -1,0 +1,553 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The handle of a local member, and how a program learns of a failure, with real nodes in this process.
+// docs/local_member.md quotes this file.
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <coroutine>
+#include <filesystem>
+#include <future>
+#include <stdexcept>
+#include <thread>
+
+#include "test/net_real/tls_files.h"
+#include "zraft/client/client.h"
+#include "zraft/host/embed.h"
+#include "zraft/kv/messages.h"
+#include "zraft/machines/memory_kv.h"
+#include "zraft/roles/roles.h"
+
+namespace zraft::host::handles {
+namespace {
+
+using namespace std::chrono_literals;
+using Lines = std::vector<std::string>;
+
+constexpr Duration timeout = 60s;
+
+std::future<Result<Proposed>> begin_propose(LocalMember& member, Bytes command) {
+  std::promise<Result<Proposed>> promise;
+  auto future = promise.get_future();
+  member.propose(std::move(command), timeout,
+                 [promise = std::move(promise)](auto result) mutable { promise.set_value(std::move(result)); });
+  return future;
+}
+
+class Proposal {  // Result<Proposed> result = co_await Proposal(member, command);
+ public:
+  Proposal(LocalMember& member, Bytes command) : member_(member), command_(std::move(command)) {}
+  bool await_ready() const { return false; }
+  void await_suspend(std::coroutine_handle<> waiting) {
+    member_.propose(std::move(command_), timeout, [this, waiting](Result<Proposed> result) {
+      result_ = std::move(result);
+      waiting.resume();
+    });
+  }
+  Result<Proposed> await_resume() { return std::move(result_); }
+
+ private:
+  LocalMember& member_;
+  Bytes command_;
+  Result<Proposed> result_;
+};
+
+// Calls a function of a handle, and waits for its result.
+template <class T, class... Parameters, class... Arguments>
+Result<T> wait_for(LocalMember& member, void (LocalMember::*function)(Parameters...), Arguments... arguments) {
+  std::promise<Result<T>> promise;
+  auto future = promise.get_future();
+  (member.*function)(
+      arguments..., [promise = std::move(promise)](Result<T> result) mutable { promise.set_value(std::move(result)); });
+  return future.get();
+}
+Result<raft::Index> barrier(LocalMember& member, Duration limit = timeout) {
+  return wait_for<raft::Index>(member, &LocalMember::read_barrier, limit);
+}
+Result<net::PeerStatus> status_of(LocalMember& member) {
+  return wait_for<net::PeerStatus>(member, &LocalMember::status);
+}
+
+template <class T>
+std::string outcome_of(const Result<T>& result) {
+  return result ? "ok" : std::string(name_of(result.error().code));
+}
+std::string outcome_of(LocalMember& member, Bytes command) {
+  return outcome_of(begin_propose(member, std::move(command)).get());
+}
+
+// Lines that several threads add.
+class Notes {
+ public:
+  void add(std::string line) {
+    const std::lock_guard lock(mutex_);
+    lines_.push_back(std::move(line));
+    changed_.notify_all();
+  }
+  Lines first(std::size_t count) {
+    std::unique_lock lock(mutex_);
+    EXPECT_TRUE(changed_.wait_for(lock, 60s, [&] { return lines_.size() >= count; }));
+    return {lines_.begin(), lines_.begin() + static_cast<std::ptrdiff_t>(std::min(count, lines_.size()))};
+  }
+  bool gets(std::string_view part) {
+    const auto has_part = [part](const std::string& line) { return line.contains(part); };
+    std::unique_lock lock(mutex_);
+    return changed_.wait_for(lock, 60s, [&] { return std::ranges::any_of(lines_, has_part); });
+  }
+  Lines all() {
+    const std::lock_guard lock(mutex_);
+    return lines_;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  Lines lines_;
+};
+
+// Notes each command with its index, and answers with the command. The test can do more with `on_command`.
+class Journal final : public node::StateMachine {
+ public:
+  Journal(Notes& notes, const std::function<void(BytesView)>& on_command) : notes_(notes), on_command_(on_command) {}
+  [[nodiscard]] Result<> admit(BytesView command) const override {
+    return command == "refused" ? fail(Code::bad_request, "not this one") : Result<>();
+  }
+  node::Applied apply(const node::Command& command) override {
+    if (on_command_) on_command_(command.data);
+    if (command.data == "fatal") return {.failure = Error{Code::corrupt, "my state is broken"}};
+    notes_.add(Bytes(command.data) + " at " + std::to_string(command.index.value));
+    return {.result = Bytes(command.data)};
+  }
+  [[nodiscard]] Result<node::Queried> query(BytesView) const override { return node::Queried{}; }
+
+ private:
+  Notes& notes_;
+  const std::function<void(BytesView)>& on_command_;
+};
+
+class Handles : public testing::Test {
+ protected:
+  Handles() { std::filesystem::remove_all(place_); }
+  ~Handles() override {
+    nodes_.clear();
+    std::filesystem::remove_all(place_);
+  }
+
+  void start(std::size_t count, const std::function<void(EmbedOptions&)>& tune = {}) {
+    nodes_.clear();
+    peers_.clear();
+    for (std::size_t at = 0; at < count; ++at) {
+      const std::string name = "n" + std::to_string(at);
+      EmbedOptions options{.host = {.name = name, .listen = "127.0.0.1:0", .election_timeout = 300ms},
+                           .data_dir = (place_ / name).string(),
+                           .busy_patience = timeout};
+      options.host.max_segment_size = std::size_t{256} << 10;
+      if (tune) tune(options);
+      const Backends backends{
+          {"journal", [this, at] { return std::make_unique<Journal>(applied_.at(at), on_command_); }},
+          {"memory", [] { return std::make_unique<machines::MemoryKv>(); }}};
+      const auto log = [this](LogLevel level, std::string_view text) {
+        if (level == LogLevel::error) errors_.add(std::string(text));
+      };
+      nodes_.push_back(EmbeddedHost::start(options, backends, log).value());
+      peers_.push_back(name + "@" + nodes_.back()->address());
+    }
+  }
+  std::unique_ptr<client::Client> client_of(const std::string& group = "g") {
+    return client::Client::connect({.hosts = {nodes_.front()->address()}, .group = group, .tls = client_tls_}).value();
+  }
+  void create(const std::string& group = "g", const std::string& backend = "journal") {
+    const Result<> made = client_of(group)->ensure_group({.name = group, .peers = peers_, .backend = backend}, timeout);
+    ASSERT_TRUE(made) << made.error().text;
+  }
+  void let_lead(std::size_t node) {
+    ASSERT_EQ(outcome_of(client_of()->transfer_leadership("g", peers_[node], timeout)), "ok");
+  }
+  // Starts one node with the group "g", and returns its handle.
+  std::unique_ptr<LocalMember> alone(MemberCallbacks callbacks = {}) {
+    start(1);
+    create();
+    return handle(0, std::move(callbacks));
+  }
+  std::unique_ptr<LocalMember> handle(std::size_t node, MemberCallbacks callbacks = {},
+                                      const std::string& group = "g") {
+    return nodes_[node]->member(group, std::move(callbacks)).value();
+  }
+  static MemberCallbacks noting(Notes& notes) {
+    return {.on_leadership_start = [&notes](raft::Term term) { notes.add("start " + std::to_string(term.value)); },
+            .on_leadership_end = [&notes](raft::Term term) { notes.add("end " + std::to_string(term.value)); },
+            .on_failed = [&notes](const Error& why) { notes.add(why.text); }};
+  }
+  // Proposes numbers, and notes the answers as the journal does.
+  static void propose_many(LocalMember& member, int from, int to, Notes& told) {
+    for (int number = from; number < to; ++number) {
+      member.propose(std::to_string(number), timeout, [&told](const Result<Proposed>& done) {
+        told.add(done ? done->result + " at " + std::to_string(done->index.value) : done.error().text);
+      });
+    }
+  }
+  static void expect_numbers(const Lines& lines) {
+    for (std::size_t at = 0; at < lines.size(); ++at) {
+      ASSERT_TRUE(lines[at].starts_with(std::to_string(at) + " at ")) << lines[at];
+    }
+  }
+
+  const std::filesystem::path place_ =
+      std::filesystem::temp_directory_path() / ("zraft_local_member_test." + std::to_string(::getpid()));
+  std::array<Notes, 3> applied_;
+  Notes errors_;
+  Notes told_;
+  std::function<void(BytesView)> on_command_;
+  net::TlsFiles client_tls_;
+  std::vector<std::unique_ptr<EmbeddedHost>> nodes_;
+  Lines peers_;
+};
+
+// --- requests ---
+
+TEST_F(Handles, ProposalsKeepTheirOrderWhileTheLeaderChangesAndStops) {
+  start(3, [](EmbedOptions& options) { options.shards = 2; });
+  create();
+  let_lead(0);
+  const auto member = handle(2);
+  propose_many(*member, 0, 1'000, told_);
+  told_.first(1);
+  let_lead(2);
+  propose_many(*member, 1'000, 2'000, told_);
+  let_lead(1);
+  propose_many(*member, 2'000, 3'000, told_);
+  told_.first(2'001);
+  nodes_[1].reset();
+  const Lines told = told_.first(3'000);
+  expect_numbers(told);
+  ASSERT_TRUE(barrier(*member));
+  EXPECT_EQ(applied_[2].all(), told) << "each once, and with the index of its entry";
+}
+
+TEST_F(Handles, ProposalsKeepTheirOrderInAnOlderGroup) {
+  start(2, [](EmbedOptions& options) { options.host.version = 10; });
+  create();
+  let_lead(0);
+  const auto member = handle(1);
+  propose_many(*member, 0, 30, told_);
+  expect_numbers(told_.first(30));
+  expect_numbers(applied_[0].first(30));
+}
+
+TEST_F(Handles, ARefusalHoldsBackNoLaterCommand) {
+  const auto member = alone();
+  for (const Bytes& command : {Bytes("a"), Bytes("refused"), Bytes(3'000'000, 'x'), Bytes("b")}) {
+    member->propose(command, timeout, [this](const auto& result) { told_.add(outcome_of(result)); });
+  }
+  member->propose("c", timeout, nullptr);
+  EXPECT_EQ(told_.first(4), (Lines{"ok", "bad_request", "too_large", "ok"}));
+  EXPECT_EQ(applied_[0].first(3).back().front(), 'c');
+}
+
+TEST_F(Handles, WithoutAMajorityRequestsTimeOutOrFillTheHandle) {
+  start(2);
+  create();
+  let_lead(0);
+  auto member = handle(1);
+  nodes_[0].reset();
+  EXPECT_EQ(outcome_of(wait_for<Proposed>(*member, &LocalMember::propose, "x", Duration(50ms))), "timeout");
+  EXPECT_EQ(outcome_of(barrier(*member, 1s)), "timeout");
+  const auto note = [this](const auto& result) { told_.add(outcome_of(result)); };
+  member->propose(Bytes(LocalMember::bytes_max, 'x'), timeout, note);
+  EXPECT_EQ(outcome_of(*member, "x"), "busy");
+  member->read_barrier(timeout, note);
+  for (std::size_t count = 2; count < LocalMember::requests_max; ++count) member->propose({}, timeout, nullptr);
+  EXPECT_EQ(outcome_of(status_of(*member)), "busy");
+  member.reset();
+  EXPECT_EQ(told_.all(), (Lines{"timeout_unknown_outcome", "stopped"}));
+}
+
+TEST_F(Handles, ABarrierAtAFollowerWaitsForALeaderAndForEarlierWrites) {
+  start(3, [](EmbedOptions& options) { options.shards = 3; });
+  create();
+  let_lead(0);
+  const auto writer = handle(0);
+  const auto reader = handle(1);
+  const Result<Proposed> written = begin_propose(*writer, "x").get();
+  nodes_[0].reset();
+  EXPECT_GE(barrier(*reader).value(), written.value().index);
+  EXPECT_EQ(applied_[1].all().size(), 1U);
+}
+
+TEST_F(Handles, MayBeMadeBeforeTheGroupAndOutliveIt) {
+  start(1);
+  EXPECT_EQ(outcome_of(nodes_[0]->member("")), "bad_request");
+  const auto member = handle(0, noting(told_));
+  EXPECT_EQ(outcome_of(*member, "x"), "not_found");
+  EXPECT_EQ(outcome_of(barrier(*member)), "not_found");
+  EXPECT_EQ(outcome_of(status_of(*member)), "not_found");
+  create();
+  EXPECT_EQ(outcome_of(*member, "first"), "ok");
+  ASSERT_TRUE(client_of()->destroy_group("g", "", timeout));
+  create();
+  const auto other = handle(0);  // its session gets the id that the first one had
+  EXPECT_EQ(outcome_of(*other, "second"), "ok");
+  EXPECT_EQ(outcome_of(*other, "third"), "ok");
+  EXPECT_EQ(begin_propose(*member, "fourth").get().value().result, "fourth");
+  EXPECT_EQ(told_.first(3), (Lines{"start 1", "end 1", "start 1"}));
+}
+
+TEST_F(Handles, GiveStatusAndMetrics) {
+  const auto member = alone();
+  ASSERT_EQ(outcome_of(*member, "x"), "ok");
+  EXPECT_EQ(status_of(*member).value().peer, peers_[0]);
+  const std::string text = wait_for<std::string>(*member, &LocalMember::metrics).value();
+  EXPECT_TRUE(text.contains("\nzraft_is_leader{group=\"g\"} 1\n")) << text;
+  EXPECT_TRUE(text.contains("\nzraft_log_sync_seconds_count ")) << text;
+}
+
+TEST_F(Handles, AnUpgradeRaisesTheVersionToWhatAllMembersSupport) {
+  start(2, [](EmbedOptions& options) { options.host.program_version = options.host.name == "n0" ? 3 : 2; });
+  create();
+  let_lead(0);
+  const auto member = handle(1);
+  EXPECT_EQ(member->program_version(), 0U);
+  EXPECT_EQ(wait_for<std::uint32_t>(*member, &LocalMember::upgrade, timeout), 2U);
+  EXPECT_EQ(member->program_version(), 2U);
+  EXPECT_EQ(handle(1)->program_version(), 2U);
+}
+
+TEST_F(Handles, ForwardWithTheRightsOfTheirNode) {
+  const net::test::Authority authority("handles");
+  client_tls_ = authority.issue({.name = "admin", .use = net::CertificateUse::client});
+  start(2, [&](EmbedOptions& options) { options.tls = authority.issue({.name = options.host.name}); });
+  create();
+  let_lead(0);
+  create(roles::roles_group, "memory");
+  const kv::Command roles = kv::Transaction().put(roles::roles_key, "admin admin\n* read\n");
+  ASSERT_EQ(outcome_of(client_of(roles::roles_group)->propose(kv::encode(roles), timeout)), "ok");
+  client_tls_ = authority.issue({.name = "guest", .use = net::CertificateUse::client});
+  while (outcome_of(client_of()->propose("x", timeout)) != "denied") {
+  }
+  EXPECT_EQ(outcome_of(*handle(1), "x"), "ok");
+}
+
+TEST_F(Handles, ShareThreadsAndConnections) {
+  start(2);
+  create();
+  let_lead(0);
+  const auto count = [](const char* folder) {
+    return std::ranges::distance(std::filesystem::directory_iterator(folder));
+  };
+  const auto before = count("/proc/self/task") + count("/proc/self/fd");
+  std::vector<std::unique_ptr<LocalMember>> members;
+  for (int number = 0; number < 300; ++number) {
+    propose_many(*members.emplace_back(handle(1)), number, number + 1, told_);
+  }
+  told_.first(300);
+  EXPECT_LT(count("/proc/self/task") + count("/proc/self/fd"), before + 50);
+  EXPECT_EQ(applied_[1].first(300).size(), 300U);
+}
+
+struct Detached {
+  struct promise_type {
+    Detached get_return_object() { return {}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_void() {}
+    void unhandled_exception() { std::terminate(); }
+  };
+};
+
+Detached propose_twice(std::unique_ptr<LocalMember> member, Notes& told) {
+  const Result<Proposed> first = co_await Proposal(*member, "a");
+  const Result<Proposed> second = co_await Proposal(*member, first.value().result + "b");
+  member.reset();
+  told.add(second.value().result);
+}
+
+TEST_F(Handles, ServeACoroutineThatOwnsItsHandle) {
+  propose_twice(alone(), told_);
+  EXPECT_EQ(told_.first(1), Lines{"ab"});
+}
+
+// --- leadership and failure ---
+
+TEST_F(Handles, LeadershipEndsWithTheHandleAndWithTheNode) {
+  auto first = alone(noting(told_));
+  told_.first(1);
+  first.reset();
+  EXPECT_EQ(told_.all(), (Lines{"start 1", "end 1"}));
+  const auto late = handle(0, noting(told_));
+  nodes_[0]->stop();
+  EXPECT_EQ(told_.all(), (Lines{"start 1", "end 1", "start 1", "end 1"}));
+  EXPECT_EQ(outcome_of(nodes_[0]->member("g")), "stopped");
+  nodes_.clear();
+  EXPECT_EQ(outcome_of(*late, "x"), "stopped");
+  EXPECT_EQ(outcome_of(barrier(*late)), "stopped");
+}
+
+TEST_F(Handles, HandOverMovesTheLeadership) {
+  start(2);
+  create();
+  let_lead(0);
+  const auto next = handle(1);
+  nodes_[0]->hand_over();
+  ASSERT_TRUE(barrier(*next));
+  EXPECT_EQ(status_of(*next).value().role, "leader");
+}
+
+TEST_F(Handles, AFailureIsToldAlsoToALaterHandle) {
+  const auto member = alone(noting(told_));
+  member->propose("fatal", timeout, nullptr);
+  EXPECT_TRUE(told_.gets("my state is broken"));
+  EXPECT_TRUE(told_.gets("end 1"));
+  Notes later;
+  const auto late = handle(0, noting(later));
+  EXPECT_TRUE(later.gets("my state is broken"));
+  EXPECT_EQ(status_of(*late).value().role, "stopped");
+  EXPECT_EQ(outcome_of(barrier(*late)), "stopped");
+  nodes_[0]->stop();
+  EXPECT_TRUE(nodes_[0]->wait()) << "the program was told";
+}
+
+TEST_F(Handles, WaitReturnsTheFailureOfTheLastMemberIfNothingElseTellsIt) {
+  start(1);
+  create("g");
+  create("last");
+  EXPECT_NE(outcome_of(nodes_[0]->propose("g", "fatal", timeout)), "ok");
+  EXPECT_EQ(outcome_of(*handle(0, {}, "last"), "x"), "ok");
+  EXPECT_NE(outcome_of(nodes_[0]->propose("last", "fatal", timeout)), "ok");
+  const Result<> why = nodes_[0]->wait();
+  ASSERT_FALSE(why);
+  EXPECT_TRUE(why.error().text.contains("group last") && why.error().text.contains("my state is broken"));
+}
+
+TEST_F(Handles, OnFailedOfTheNodeHearsOfAMemberAndMayThrow) {
+  start(1, [this](EmbedOptions& options) {
+    options.host.on_loaded = [](const Result<>&) { throw std::runtime_error("too early"); };
+    options.host.on_failed = [this](const Error& why) {
+      told_.add(why.text);
+      throw std::runtime_error("too bad");
+    };
+  });
+  create();
+  EXPECT_NE(outcome_of(nodes_[0]->propose("g", "fatal", timeout)), "ok");
+  EXPECT_TRUE(told_.gets("group g") && told_.gets("my state is broken"));
+  EXPECT_TRUE(errors_.gets("on_loaded threw: too early") && errors_.gets("on_failed threw: too bad"));
+  create("other");
+  nodes_[0]->stop();
+  EXPECT_TRUE(nodes_[0]->wait());
+}
+
+TEST_F(Handles, BlockedGroupsDelayNoOtherAndCannotWaitForTheNode) {
+  std::promise<void> may_end;
+  on_command_ = [this, released = may_end.get_future().share()](BytesView command) {
+    told_.add(outcome_of(nodes_[0]->query("g", {}, timeout)));
+    if (command == "block") released.wait();
+  };
+  start(1);
+  std::vector<std::unique_ptr<LocalMember>> members;
+  for (const std::string group : {"a", "b", "c", "g"}) {
+    create(group);
+    members.push_back(handle(0, {}, group));
+  }
+  for (std::size_t at = 0; at < 3; ++at) members[at]->propose("block", timeout, nullptr);
+  EXPECT_EQ(told_.first(3), Lines(3, "bad_request"));
+  EXPECT_EQ(outcome_of(*members.back(), "x"), "ok");
+  may_end.set_value();
+}
+
+// --- callbacks that break the rules ---
+
+TEST_F(Handles, ACallbackThatThrowsIsLogged) {
+  const auto member = alone({.on_leadership_start = [](raft::Term) { throw 1; }});
+  member->propose("x", timeout, [](const auto&) { throw std::runtime_error("oops"); });
+  EXPECT_EQ(outcome_of(*member, "y"), "ok");
+  EXPECT_TRUE(errors_.gets("group g: the callback of propose() threw: oops"));
+  EXPECT_TRUE(errors_.gets("group g: on_leadership_start threw"));
+}
+
+TEST_F(Handles, ACallbackThatWaitsForItsOwnHandleIsLoggedAndGetsItsAnswer) {
+  const auto member = alone();
+  member->status([&](const auto&) {
+    told_.add("begun");
+    told_.add(outcome_of(*member, "x"));
+  });
+  told_.first(1);
+  EXPECT_EQ(outcome_of(status_of(*handle(0))), "ok");
+  EXPECT_EQ(told_.first(2).back(), "ok");
+  EXPECT_TRUE(errors_.gets("the callback of status() has blocked"));
+  EXPECT_EQ(outcome_of(*member, "y"), "ok");
+}
+
+TEST_F(Handles, ACallbackCannotWaitForTheNodeButMayStopIt) {
+  const auto member = alone();
+  member->status([this](const auto&) {
+    told_.add(outcome_of(nodes_[0]->propose("g", "x", timeout)));
+    nodes_[0]->stop();
+  });
+  EXPECT_TRUE(nodes_[0]->wait());
+  nodes_[0]->stop();
+  EXPECT_EQ(told_.all(), Lines{"bad_request"});
+}
+
+TEST_F(Handles, ACallbackMayDestroyTheNodeAndItsHandle) {
+  auto member = alone(noting(told_));
+  told_.first(1);
+  member->status([&](const auto&) {
+    member->read_barrier(timeout, [this](const auto&) { told_.add("barrier"); });
+    nodes_.clear();
+    member.reset();
+    told_.add("destroyed");
+  });
+  const Lines told = told_.first(4);
+  EXPECT_EQ(std::set(told.begin(), told.end()), (std::set<std::string>{"start 1", "end 1", "barrier", "destroyed"}));
+  EXPECT_EQ(told.back(), "destroyed");
+}
+
+TEST_F(Handles, AStateMachineThatDestroysItsNodeIsLogged) {
+  std::unique_ptr<EmbeddedHost> doomed;
+  on_command_ = [&](BytesView) { doomed.reset(); };
+  const auto member = alone();
+  doomed = std::move(nodes_[0]);
+  member->propose("x", timeout, nullptr);
+  EXPECT_TRUE(errors_.gets("the node was destroyed by one of its own"));
+  start(1);  // when the directory is free
+}
+
+TEST_F(Handles, EachCallbackRunsOnceWhileThreadsCallAndTheNodeStops) {
+  auto member = alone();
+  std::atomic<int> calls = 0;
+  int callbacks = 0;  // no lock: they run one at a time
+  {
+    const auto call = [&] {
+      for (int count = 0; count < 300; ++count, calls += 2) {
+        member->propose("x", timeout, [&](const auto&) { ++callbacks; });
+        member->read_barrier(timeout, [&](const auto&) { ++callbacks; });
+        if (count == 100) applied_[0].first(1);
+      }
+    };
+    const std::jthread one(call);
+    const std::jthread other(call);
+    applied_[0].first(1);
+    nodes_.clear();
+  }
+  member.reset();
+  EXPECT_EQ(callbacks, calls);
+}
+
+TEST_F(Handles, AreRefusedInAChildOfFork) {
+  auto member = alone();
+  ASSERT_EQ(outcome_of(*member, "x"), "ok");
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const bool are_refused = outcome_of(*member, "y") == "stopped" && outcome_of(nodes_[0]->member("g")) == "stopped";
+    nodes_.clear();
+    member.reset();
+    ::_exit(are_refused ? 0 : 1);
+  }
+  int status = -1;
+  ASSERT_EQ(::waitpid(child, &status, 0), child);
+  EXPECT_EQ(status, 0);
+}
+
+}  // namespace
+}  // namespace zraft::host::handles

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Calls a callback of the program on a thread of zraft, where an exception would end the process.
+#pragma once
+
+#include <cstdio>
+#include <utility>
+
+#include "zraft/node/guarded.h"
+
+namespace zraft::client {
+
+// Errors: bad_request, if the callback throws. The text begins with `name`.
+template <class Callback, class... Arguments>
+[[nodiscard]] Result<> call_guarded(const char* name, Callback& callback, Arguments&&... arguments) {
+  const auto call = [&]() -> Result<> {
+    callback(std::forward<Arguments>(arguments)...);
+    return {};
+  };
+  Result<> called = node::guarded(call, name);
+  if (!called) called.error().text += "; catch exceptions inside the callback";
+  return called;
+}
+
+// For the callbacks of a Client, which has no log: the error goes to stderr.
+template <class Callback, class... Arguments>
+void call_back(Callback& callback, Arguments&&... arguments) {
+  const Result<> called = call_guarded("a callback of a client", callback, std::forward<Arguments>(arguments)...);
+  if (!called) static_cast<void>(std::fprintf(stderr, "zraft: %s\n", called.error().text.c_str()));
+}
+
+// Returns a function of the same type that uses call_back(). Null stays null.
+template <class Function>
+[[nodiscard]] Function without_exceptions(Function callback) {
+  if (callback == nullptr) return callback;
+  return [callback = std::move(callback)]<class... Arguments>(Arguments&&... arguments) mutable {
+    call_back(callback, std::forward<Arguments>(arguments)...);
+  };
+}
+
+}  // namespace zraft::client

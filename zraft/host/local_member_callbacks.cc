@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See local_member_callbacks.h. The time of a callback is counted in looks of the loop, so that a pause of the whole
+// process does not count.
+#include "zraft/host/local_member_callbacks.h"
+
+#include <algorithm>
+
+#include "zraft/client/callback_guard.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration callback_look_interval = Duration::milliseconds(100);
+constexpr int callback_looks_max = 20;
+
+}  // namespace
+
+void CallbackQueue::add(Callback callback) {
+  const std::lock_guard lock(mutex_);
+  waiting_.push_back({++added_, std::move(callback)});
+  if (!has_runner_) start_runner();
+}
+
+std::uint64_t CallbackQueue::current() {
+  const std::lock_guard lock(mutex_);
+  return running_here();
+}
+
+// --- these functions require that the mutex is held ---
+
+std::uint64_t CallbackQueue::running_here() const {
+  for (const auto& [number, running] : running_) {
+    if (running.thread == std::this_thread::get_id()) return number;
+  }
+  return 0;
+}
+
+void CallbackQueue::start_runner() {
+  has_runner_ = true;
+  pool_.run([self = shared_from_this(), runner = ++runners_] { self->run_all(runner); }, [] {});
+  if (std::exchange(is_watched_, true)) return;
+  loop_.post([self = shared_from_this()] { self->look(0, 0); });
+}
+
+// Beside a callback that blocks, the results of its own requests come first.
+CallbackQueue::Place CallbackQueue::next() {
+  if (running_.empty()) return waiting_.begin();
+  const auto is_awaited = [this](const Waiting& one) { return running_.contains(one.callback.asked_in); };
+  if (const auto awaited = std::ranges::find_if(waiting_, is_awaited); awaited != waiting_.end()) return awaited;
+  const bool is_in_event = std::ranges::any_of(running_, [](const auto& one) { return one.second.is_event; });
+  return std::ranges::find_if(waiting_, [&](const Waiting& one) { return !is_in_event || !one.callback.is_event; });
+}
+
+void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) {
+  auto [number, callback] = std::move(*place);
+  waiting_.erase(place);
+  running_[number] = {.thread = std::this_thread::get_id(), .name = callback.name, .is_event = callback.is_event};
+  ++started_;
+  lock.unlock();
+  if (const Result<> ran = client::call_guarded(callback.name, callback.task); !ran) complain_(ran.error().text);
+  callback.task = nullptr;  // its destructor is the program's code too
+  lock.lock();
+  running_.erase(number);
+  has_run_.notify_all();
+}
+
+// --- these lock it ---
+
+void CallbackQueue::run_all(std::uint64_t runner) {
+  std::unique_lock lock(mutex_);
+  while (runner == runners_) {
+    const Place place = next();
+    if (place == waiting_.end()) {
+      has_runner_ = false;
+      return;
+    }
+    run(place, lock);
+  }
+  if (!has_runner_ && !waiting_.empty()) start_runner();  // for events that have waited for this one
+}
+
+void CallbackQueue::finish(Until until) {
+  std::unique_lock lock(mutex_);
+  const std::uint64_t last = until == Until::is_empty ? UINT64_MAX : added_;
+  const bool is_inside = running_here() != 0;
+  const auto runs_elsewhere = [last](const auto& one) {
+    return one.first <= last && one.second.thread != std::this_thread::get_id();
+  };
+  for (;;) {
+    const bool has_waiting = !waiting_.empty() && waiting_.front().number <= last;
+    if (has_waiting && is_inside) {
+      run(waiting_.begin(), lock);
+    } else if (has_waiting || std::ranges::any_of(running_, runs_elsewhere)) {
+      has_run_.wait(lock);
+    } else {
+      return;
+    }
+  }
+}
+
+// `looks`: how many in a row have found the same callback running.
+void CallbackQueue::look(std::uint64_t started_before, int looks) {
+  std::unique_lock lock(mutex_);
+  is_watched_ = has_runner_;
+  if (!is_watched_) return;
+  const auto unreported = std::ranges::find_if(running_, [](const auto& one) { return !one.second.is_reported; });
+  looks = started_ == started_before && unreported != running_.end() ? looks + 1 : 0;
+  loop_.wake_at(loop_.now() + callback_look_interval,
+                [self = shared_from_this(), started = started_, looks] { self->look(started, looks); });
+  if (looks != callback_looks_max) return;
+  const std::string name = unreported->second.name;
+  for (auto& [number, running] : running_) running.is_reported = true;
+  lock.unlock();
+  complain_(name +
+            " has blocked for 2 s, so the later callbacks of its handle now run beside it; wait for futures and do "
+            "slow work on a thread of your own");
+  lock.lock();
+  if (std::ranges::any_of(running_, [](const auto& one) { return one.second.is_reported; })) start_runner();
+}
+
+}  // namespace zraft::host
