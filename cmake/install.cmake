@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `cmake --install` installs the programs, the libraries, the public headers, and a CMake package. find_package(zraft)
-# defines the targets zraft::host, zraft::client, zraft::machines and zraft::c; with COMPONENTS rocksdb also
-# zraft::rocksdb.
+# defines the targets zraft::host, zraft::client, zraft::machines, zraft::testing and zraft::c; with COMPONENTS
+# rocksdb also zraft::rocksdb.
 include(CMakePackageConfigHelpers)
 include(${CMAKE_CURRENT_LIST_DIR}/public_headers.cmake)
 
@@ -22,14 +22,14 @@ write_basic_package_version_file(${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake CO
 install(FILES ${CMAKE_BINARY_DIR}/zraftConfig.cmake ${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake DESTINATION ${package})
 
 # pkg-config, for programs that are built without CMake. `up` leads from the folder of these files to the prefix. Two
-# libraries need others that few programs have, so they have files of their own.
+# libraries need others that few programs have, so they have files of their own, like the simulator.
 string(REGEX REPLACE "[^/]+" ".." up ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 get_property(layers GLOBAL PROPERTY zraft_installed)
-list(REMOVE_ITEM layers backup rocksdb)
+list(REMOVE_ITEM layers backup rocksdb simworld testing)
 list(REVERSE layers)
 list(TRANSFORM layers PREPEND "-lzraft_")
 list(JOIN layers " " libraries)
-foreach(name zraft zraft_backup zraft_rocksdb zraft_c)
+foreach(name zraft zraft_backup zraft_rocksdb zraft_c zraft_testing)
   if(NOT name STREQUAL "zraft" AND NOT TARGET ${name})
     continue()
   endif()

@@ -73,7 +73,7 @@ function(zraft_compile_only_what_is_linked)
   endforeach()
 endfunction()
 
-zraft_part(host TARGETS storage net snapshots directories roles monitoring host client c
+zraft_part(host TARGETS storage net snapshots directories roles monitoring host client c simworld testing
   HEADERS openssl/ssl.h libssl-dev liburing.h liburing-dev nlohmann/json.hpp nlohmann-json3-dev)
 zraft_part(backup NEEDS host TARGETS backup HEADERS zstd.h libzstd-dev)
 zraft_part(rocksdb TARGETS rocksdb HEADERS rocksdb/db.h librocksdb-dev)

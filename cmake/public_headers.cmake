@@ -9,6 +9,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/base/codec.h
   zraft/base/key_access.h
   zraft/base/log_sink.h
+  zraft/base/random.h
   zraft/base/result.h
   zraft/base/time.h
   zraft/c/zraft_c.h
@@ -39,4 +40,5 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/raft/membership.h
   zraft/raft/numbers.h
   zraft/raft/replication_limits.h
+  zraft/testing/simulation.h
 )

@@ -1,19 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# zraft_simworld contains the simulated world, network and disk, and the checkers. It depends only on the seams and the
-# core.
-# zraft_simcluster runs whole clusters of real hosts in that world. zraft-sim is the program.
-add_library(zraft_simworld STATIC world.cc partitions.cc network.cc disk.cc files.cc history.cc linearizability.cc
-            damage.cc raft_checker.cc)
-target_link_libraries(zraft_simworld PUBLIC zraft_node zraft_storage)
-target_include_directories(zraft_simworld PUBLIC ${PROJECT_SOURCE_DIR})
+# zraft_simworld runs real hosts with any state machine in a simulated world: network, disks, faults, and the checker of
+# Raft. It is installed for zraft::testing, so it needs no more packages than a host.
+# zraft_simcluster adds the key-value store, with its clients and checkers. zraft-sim is the program.
+zraft_layer(simworld DEPENDS zraft_host zraft_client
+  SOURCES world.cc partitions.cc network.cc disk.cc files.cc mirror.cc damage.cc raft_checker.cc sim_host.cc operator.cc
+    forger.cc nemesis.cc churn.cc)
+if(NOT ZRAFT_TESTS)
+  return()
+endif()
 
-add_library(zraft_simcluster STATIC sim_host.cc kv_client.cc kv_model.cc revision_messages.cc session_checker.cc
+add_library(zraft_simhistory STATIC history.cc linearizability.cc)
+target_link_libraries(zraft_simhistory PUBLIC zraft_simworld)
+
+add_library(zraft_simcluster STATIC kv_machines.cc kv_client.cc kv_model.cc revision_messages.cc session_checker.cc
                                session_client.cc session_clients.cc watch_client.cc revision_checker.cc follower.cc
-                               lease_holder.cc locker.cc front_end.cc operator.cc restorer.cc scenario.cc forger.cc
-                               nemesis.cc churn.cc cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc)
-target_link_libraries(zraft_simcluster PUBLIC zraft_simworld zraft_host zraft_client zraft_backup zraft_machines
-                      zraft_etcd_group)
+                               lease_holder.cc locker.cc front_end.cc restorer.cc scenario.cc
+                               cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc)
+target_link_libraries(zraft_simcluster PUBLIC zraft_simhistory zraft_backup zraft_machines zraft_etcd_group)
 
 add_executable(zraft-sim main.cc)
 target_link_libraries(zraft-sim PRIVATE zraft_simcluster)

@@ -19,6 +19,14 @@
 
 namespace zraft::sim {
 
+// Changes of members and leaders by an operator. Mean times; 0 disables a change.
+struct ChurnPlan {
+  Duration change_every{};
+  Duration wipe_every{};                     // a host loses its disk, and its members are replaced
+  Duration patience = Duration::seconds(2);  // the operator's timeout for one change
+  std::size_t members_max = 5;
+};
+
 class Churn {
  public:
   struct Target {

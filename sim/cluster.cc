@@ -35,18 +35,19 @@ bool has_peer_of(const host::Host& host, const std::string& group, raft::GroupId
 }  // namespace
 
 Cluster::Cluster(const Scenario& scenario, World::Narrator narrator)
-    : scenario_(scenario), world_(scenario.seed), fabric_(world_, {}) {
+    : scenario_(scenario),
+      world_(scenario.seed),
+      fabric_(world_, {}),
+      machines_(world_, scenario.store, scenario.sessions.clients > 0 ? &session_checkers_ : nullptr,
+                scenario.revisions.front_ends > 0 ? &revision_checkers_ : nullptr) {
   world_.set_narrator(std::move(narrator));
   for (std::size_t i = 0; i < scenario_.members + scenario_.spares; ++i) {
     const HostId id = world_.add_host("n" + std::to_string(i + 1));
     SimHost::Options options = scenario_.host;
     if (scenario_.has_uneven_shards) options.shards += i % 2;
-    if (i > 0) options.distort = nullptr;
     if (scenario_.has_bulk_listeners) options.host.snapshot_listen = "n" + std::to_string(i + 1) + ":2";
-    hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, id, std::move(options)));
+    hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, machines_, id, std::move(options)));
     hosts_.back()->disk().set_settings({});
-    if (scenario_.sessions.clients > 0) hosts_.back()->set_session_checkers(&session_checkers_);
-    if (scenario_.revisions.front_ends > 0) hosts_.back()->set_revision_checkers(&revision_checkers_);
   }
   for (std::size_t i = 0; i < scenario_.groups; ++i) {
     groups_.push_back(std::make_unique<Group>());
@@ -201,7 +202,7 @@ void Cluster::restore(Group& group) {
   // Until then, the group would not survive the loss of its first member.
   const bool is_complete = run_until(Duration::seconds(20), [&] { return has_converged(group); });
   if (broken_.empty()) expect(is_complete, "restore", "a member does not fetch the state\n" + state_of(group));
-  if (!broken_.empty() || scenario_.host.revisions != machines::Revisions::counted) return;
+  if (!broken_.empty() || scenario_.store.revisions != machines::Revisions::counted) return;
   const std::uint64_t skipped = next(checkers_.at(group.id).begins_after()) - (*taken)->index;
   if (scenario_.sessions.clients > 0) session_checkers_.at(group.id).skip(skipped);
   if (scenario_.revisions.front_ends > 0) revision_checkers_.at(group.id).skip(skipped);

@@ -103,8 +103,9 @@ class Cluster {
   World world_;
   Fabric fabric_;
   SimHost::RaftCheckers checkers_;
-  SimHost::SessionCheckers session_checkers_;
-  SimHost::RevisionCheckers revision_checkers_;
+  KvMachines::SessionCheckers session_checkers_;
+  KvMachines::RevisionCheckers revision_checkers_;
+  KvMachines machines_;
   std::vector<std::unique_ptr<SimHost>> hosts_;
   std::vector<std::unique_ptr<Group>> groups_;
   std::unique_ptr<Operator> operator_;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sim/kv_client.h"
+#include "sim/kv_machines.h"
 #include "sim/operator.h"
 #include "sim/partitions.h"
 #include "sim/sim_host.h"
@@ -35,7 +36,7 @@ class CutCluster {
     std::vector<std::string> addresses;
     for (std::size_t i = 0; i < cut_.graph.members(); ++i) {
       const HostId id = world_.add_host("n" + std::to_string(i + 1));
-      hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, id, options));
+      hosts_.push_back(std::make_unique<SimHost>(world_, fabric_, checkers_, machines_, id, options));
       hosts_.back()->disk().set_settings({});
       addresses.push_back(hosts_.back()->address());
     }
@@ -173,6 +174,7 @@ class CutCluster {
   World world_;
   Fabric fabric_;
   SimHost::RaftCheckers checkers_;
+  KvMachines machines_{world_, {}, nullptr, nullptr};
   std::vector<std::unique_ptr<SimHost>> hosts_;
   std::unique_ptr<Operator> operator_;
   History history_;

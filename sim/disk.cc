@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sim/distributions.h"
+#include "sim/mirror.h"
 #include "zraft/base/check.h"
 
 namespace zraft::sim {
@@ -56,6 +57,7 @@ Result<> Disk::begin_open(Process process, std::uint64_t fail_ppm, const std::st
 }
 
 void Disk::wipe() {
+  if (mirror_ != nullptr) mirror_->forget("");
   names_.clear();
   durable_names_.clear();
   changes_.clear();
@@ -303,6 +305,7 @@ bool Disk::take_lock(const std::string& path, Process process) {
 }
 
 void Disk::on_end(Ending ending) {
+  if (mirror_ != nullptr) mirror_->on_end_of_process();
   fuse_ = 0;
   burn_ = {};
   locks_.clear();

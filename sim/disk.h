@@ -25,6 +25,8 @@
 
 namespace zraft::sim {
 
+class Mirror;
+
 constexpr std::size_t sector_size = 512;
 
 // Probabilities are in parts per million. The defaults describe a fast disk without faults.
@@ -84,6 +86,9 @@ class Disk {
   // While the gate is closed, no log write completes.
   [[nodiscard]] Gate& gate() { return gate_; }
   [[nodiscard]] const DiskCounts& counts() const { return counts_; }
+  // Without a mirror, Files::system_path() is unsupported. Requires: the mirror outlives the disk.
+  void set_mirror(Mirror* mirror) { mirror_ = mirror; }
+  [[nodiscard]] Mirror* mirror() const { return mirror_; }
 
   // To be called when the process that used the disk has ended.
   void on_end(Ending ending);
@@ -156,6 +161,7 @@ class Disk {
   bool is_full_ = false;
   bool is_out_of_descriptors_ = false;
   Gate gate_;
+  Mirror* mirror_ = nullptr;
   Names names_;  // as processes see them
   Names durable_names_;
   std::vector<NameChange> changes_;  // from durable_names_ to names_

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/disk.h"
+#include "sim/mirror.h"
 
 namespace zraft::sim {
 
@@ -160,6 +161,9 @@ Result<std::vector<std::string>> SimFiles::list(const std::string& given) {
   if (const Result<> begun = disk_.begin_open(process_, 0, "list of " + path); !begun) return fail(begun);
   const Disk::InodePtr directory = disk_.find(path);
   if (!directory || !directory->is_directory) return fail(Code::not_found, path + " is no directory");
+  if (disk_.mirror() != nullptr) {
+    if (const Result<> taken = disk_.mirror()->take_back(disk_, path); !taken) return fail(taken);
+  }
   return disk_.names_in(path);
 }
 
@@ -182,6 +186,7 @@ Result<> SimFiles::rename(const std::string& given_from, const std::string& give
   }
   if (inode->is_directory && to.starts_with(from + "/")) return fail(Code::io, to + " is inside of " + from);
   disk_.rename(from, to);
+  if (disk_.mirror() != nullptr) disk_.mirror()->forget(from);
   return {};
 }
 
@@ -192,6 +197,7 @@ Result<> SimFiles::remove(const std::string& given) {
   if (!inode) return fail(Code::not_found, path + " does not exist");
   if (inode->is_directory && !disk_.names_in(path).empty()) return fail(Code::io, path + " is not empty");
   disk_.unlink(path);
+  if (disk_.mirror() != nullptr) disk_.mirror()->forget(path);
   return {};
 }
 
@@ -251,7 +257,10 @@ Result<std::shared_ptr<node::SendableFile>> SimFiles::open_to_send(const std::st
 }
 
 Result<std::string> SimFiles::system_path(const std::string& path) {
-  return fail(Code::unsupported, full(path) + " is on a simulated disk");
+  if (disk_.mirror() == nullptr) return fail(Code::unsupported, full(path) + " is on a simulated disk");
+  // The simulated directory stands for its twin, so that the host finds and removes it.
+  if (const Result<> made = make_directory(path); !made) return fail(made);
+  return disk_.mirror()->lend(disk_, full(path));
 }
 
 Result<storage::Space> SimFiles::space() {

@@ -13,9 +13,58 @@
 #include <vector>
 
 #include "sim/forger.h"
-#include "sim/scenario.h"
+#include "sim/partitions.h"
+#include "sim/sim_host.h"
 
 namespace zraft::sim {
+
+// Mean times between faults. 0 disables a fault.
+struct FaultPlan {
+  Duration partition_every{};
+  Duration partition_length{};
+  std::vector<Shape> shapes;
+  std::uint64_t cut_clients_ppm = 0;  // partitions that also cut clients off from some hosts
+
+  Duration crash_every{};
+  Duration restart_after{};
+  std::uint64_t power_ppm = 0;     // crashes in which the machine loses power
+  std::uint64_t fuse_ppm = 0;      // crashes between two disk calls
+  std::uint64_t all_down_ppm = 0;  // crashes of all hosts at once
+  std::uint64_t new_term_ppm = 0;  // chance of a power failure soon after a host enters a new term
+
+  // The disk loses the newest batches of a log. This affects one host at a time: the next one only after the members of
+  // the last one have recovered all entries.
+  Duration lost_batches_every{};
+
+  // A bit flips on a disk. This affects the same host for the whole run, so that a majority stays intact.
+  Duration flipped_bit_every{};
+
+  Duration pause_every{};
+  Duration pause_max{};
+
+  Duration reset_every{};  // connection resets
+
+  Duration swap_every{};  // two hosts get each other's address
+  Duration stale_names_length{};
+
+  Duration full_disk_every{};
+  Duration full_disk_length{};
+
+  // Log writes that do not complete, and state machines that hang. Both last for a limited time, and often affect the
+  // leader.
+  Duration hung_log_every{};
+  Duration hung_machine_every{};
+  Duration hang_max{};
+
+  Duration no_descriptors_every{};  // a host cannot open files
+  Duration no_descriptors_length{};
+
+  Duration forgery_every{};  // see forger.h
+
+  Duration slow_disk_every{};
+  Duration slow_disk_length{};
+  std::int64_t slow_disk_factor = 1;
+};
 
 class Nemesis {
  public:

@@ -22,9 +22,9 @@ Operator::~Operator() {
 }
 
 void Operator::create(const std::string& group, std::vector<std::string> peers, Duration patience,
-                      std::function<void(Result<>)> done) {
-  client::create_group(loop_, session_, {.name = group, .peers = std::move(peers)}, loop_.now() + patience,
-                       random_.fork(), std::move(done));
+                      std::function<void(Result<>)> done, const std::string& backend) {
+  client::create_group(loop_, session_, {.name = group, .peers = std::move(peers), .backend = backend},
+                       loop_.now() + patience, random_.fork(), std::move(done));
 }
 
 void Operator::change(client::MemberChange change, Duration patience, std::function<void(Result<>)> done) {

@@ -24,7 +24,7 @@ class Operator {
 
   // Calls `done` within `patience` plus two seconds, which a rollback may take. Peers have the form "name@host:port".
   void create(const std::string& group, std::vector<std::string> peers, Duration patience,
-              std::function<void(Result<>)> done);
+              std::function<void(Result<>)> done, const std::string& backend = "memory");
   // Calls `done` at latest shortly after `patience`.
   void change(client::MemberChange change, Duration patience, std::function<void(Result<>)> done);
   void transfer(const std::string& group, const std::string& peer, Duration patience,

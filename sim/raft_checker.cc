@@ -33,6 +33,12 @@ std::uint64_t mix(std::uint64_t hash, std::uint64_t word) {
   return hash ^ (hash >> 31);
 }
 
+std::uint64_t mix(std::uint64_t hash, const raft::Record& record) {
+  hash = mix(hash, record.term().value);
+  hash = mix(hash, (std::uint64_t{record.payload_checksum()} << 8) | static_cast<std::uint64_t>(record.type()));
+  return mix(hash, static_cast<std::uint64_t>(record.time().ns));
+}
+
 }  // namespace
 
 // The log of a new group is empty. That of a restored one begins after the state in the backup, which only the first
@@ -391,6 +397,10 @@ void RaftChecker::vote(NodeId voter, Term term, NodeId candidate) {
   }
 }
 
+void RaftChecker::on_committed(const raft::Record& record) {
+  if (record.index() == next(fed_hash_.last())) fed_hash_.push_back(mix(fed_hash_.back(), record));
+}
+
 void RaftChecker::on_applied(NodeId id, const raft::Record& record) {
   Member& member = members_.at(id);
   if (!record.is_intact()) broken("I41: " + text(id) + " applies the corrupt entry " + text(record.index()));
@@ -398,10 +408,7 @@ void RaftChecker::on_applied(NodeId id, const raft::Record& record) {
     broken("I13: " + text(id) + " applies " + text(record.index()) + " out of order");
   }
   member.fed = record.index();
-  member.fed_hash = mix(member.fed_hash, record.term().value);
-  member.fed_hash = mix(member.fed_hash, (std::uint64_t{record.payload_checksum()} << 8) |
-                                             static_cast<std::uint64_t>(record.type()));
-  member.fed_hash = mix(member.fed_hash, static_cast<std::uint64_t>(record.time().ns));
+  member.fed_hash = mix(member.fed_hash, record);
   if (record.index() == next(fed_hash_.last())) fed_hash_.push_back(member.fed_hash);
   if (fed_hash_.has(record.index()) && fed_hash_[record.index()] != member.fed_hash) {
     broken("I13: " + text(id) + " applies a different entry " + text(record.index()) + " than other members");

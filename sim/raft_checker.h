@@ -62,6 +62,9 @@ class RaftChecker {
   void on_vote(raft::NodeId voter, raft::Term term, raft::NodeId candidate) { given_[{voter, term}] = candidate; }
   // A member sends a message, whether or not it arrives.
   void on_sent(const raft::Message& message, const raft::Core& core, const Moment& moment);
+  // For state machines on disk, which may keep an entry that a crash hides from on_applied(): announces each committed
+  // entry, in order, before any member applies it.
+  void on_committed(const raft::Record& record);
   void on_applied(raft::NodeId member, const raft::Record& record);
   // A snapshot has replaced the state of the member's state machine.
   void on_installed(raft::NodeId member, const raft::SnapshotMeta& snapshot);

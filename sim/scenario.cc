@@ -149,14 +149,14 @@ void draw_hangs(Dice dice, Scenario& s) {
   FaultPlan& faults = s.faults;
   faults.hang_max = s.host.host.election_timeout * dice.between(1, 20);
   if (dice.one_in(3)) faults.hung_log_every = dice.ms(300, 6'000);
-  s.host.has_blocking_machines = dice.one_in(3);
-  if (s.host.has_blocking_machines && dice.even()) faults.hung_machine_every = dice.ms(300, 6'000);
+  s.store.has_blocking_machines = dice.one_in(3);
+  if (s.store.has_blocking_machines && dice.even()) faults.hung_machine_every = dice.ms(300, 6'000);
   if (dice.one_in(4)) faults.no_descriptors_every = dice.ms(500, 5'000);
   faults.no_descriptors_length = dice.ms(50, 3'000);
 }
 
 void draw_slow_machines(Dice dice, Scenario& s) {
-  if (dice.one_in(4)) s.host.command_time = Duration::microseconds(dice.between(20, 500));
+  if (dice.one_in(4)) s.store.command_time = Duration::microseconds(dice.between(20, 500));
 }
 
 void draw_forgeries(Dice dice, Scenario& s) {
@@ -261,10 +261,10 @@ void draw_revisions(Dice dice, Scenario& s) {
 void draw_store(Dice dice, Scenario& s) {
   s.client.is_counted = dice.even();
   if (s.client.is_counted) {
-    s.host.revisions = machines::Revisions::counted;
+    s.store.revisions = machines::Revisions::counted;
     allow_for_history(s);
   }
-  if (dice.one_in(3)) s.host.limits.steps_on_loop_max = dice.up_to(40);
+  if (dice.one_in(3)) s.store.limits.steps_on_loop_max = dice.up_to(40);
   if (s.revisions.front_ends == 0 || dice.even()) return;
   FrontEndOptions& user = s.revisions.front_end;
   user.configure_ppm = dice.up_to(10 * percent);
@@ -276,8 +276,8 @@ void draw_store(Dice dice, Scenario& s) {
 
 // Stores are small here, so the parts of their snapshots must be small too. Version 9 has snapshots without parts.
 void draw_parts(Dice dice, Scenario& s) {
-  s.host.limits.snapshot_part_bytes = (64 + s.client.value_bytes_max) << dice.up_to(5);
-  if (s.revisions.front_ends != 0 || s.client.is_counted) s.host.limits.snapshot_part_bytes *= 16;
+  s.store.limits.snapshot_part_bytes = (64 + s.client.value_bytes_max) << dice.up_to(5);
+  if (s.revisions.front_ends != 0 || s.client.is_counted) s.store.limits.snapshot_part_bytes *= 16;
   if (dice.one_in(8)) s.host.host.version = 9;
 }
 
@@ -419,9 +419,9 @@ std::string describe(const Scenario& s) {
   add("full disks", s.faults.full_disk_every);
   add("lost batches", s.faults.lost_batches_every);
   add("flipped bits", s.faults.flipped_bit_every);
-  if (s.host.has_blocking_machines) text += ", machines that block";
-  if (!s.host.has_blocking_machines && s.host.command_time > Duration{}) {
-    text += ", " + shown(s.host.command_time) + " for a command";
+  if (s.store.has_blocking_machines) text += ", machines that block";
+  if (!s.store.has_blocking_machines && s.store.command_time > Duration{}) {
+    text += ", " + shown(s.store.command_time) + " for a command";
   }
   add("hung logs", s.faults.hung_log_every);
   add("hung machines", s.faults.hung_machine_every);

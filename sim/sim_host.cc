@@ -7,54 +7,16 @@
 #include <utility>
 
 #include "sim/damage.h"
-#include "sim/snapshot_state.h"
 #include "zraft/base/check.h"
-#include "zraft/kv/messages.h"
-#include "zraft/machines/memory_kv.h"
 #include "zraft/raft/describe.h"
 
 namespace zraft::sim {
 
-namespace {
-
-// Like many state machines of users, it needs time for a command, and it is left with wrong contents if a restore fails
-// in the middle. If it is used afterwards, its state differs from that of the other members.
-template <class Kv>
-class FragileKv final : public Kv {
- public:
-  FragileKv(const SimHost::Options& options, std::function<void()> work)
-      : Kv(options.limits, options.revisions),
-        may_block_(options.has_blocking_machines),
-        work_(std::move(work)),
-        distort_(options.distort) {}
-
- private:
-  node::Applied apply(const node::Command& command) override {
-    if (!may_block_) work_();
-    if (distort_ == nullptr) return Kv::apply(command);
-    const Bytes data = distort_(command.data);
-    node::Command distorted = command;
-    distorted.data = data;
-    return Kv::apply(distorted);
-  }
-  [[nodiscard]] bool may_block() const override { return may_block_; }
-  Result<> restore(node::SnapshotReader& reader) override {
-    const Bytes wrong = kv::encode(kv::Command(kv::Put{.key = "a part of a snapshot", .value = ""}));
-    Kv::apply({.index = {1}, .time = {}, .data = wrong});
-    return Kv::restore(reader);
-  }
-
-  const bool may_block_;
-  const std::function<void()> work_;
-  const std::function<Bytes(BytesView)> distort_;
-};
-
-}  // namespace
-
-SimHost::SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, HostId id, Options options)
+SimHost::SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, Machines& machines, HostId id, Options options)
     : world_(world),
       fabric_(fabric),
       checkers_(checkers),
+      machines_(machines),
       id_(id),
       options_(std::move(options)),
       random_(world.fork()),
@@ -89,7 +51,9 @@ Result<> SimHost::start(Disk& data) {
                                                   SimWorker(world_, process_, options_.worker_delay),
                                                   SimWorker(world_, process_, options_.worker_delay),
                                                   {},
+                                                  {},
                                                   {}});
+  if (options_.snapshot_delay) running_->snapshot_worker.emplace(world_, process_, *options_.snapshot_delay);
   std::vector<host::Host::Seams> seams;
   running_->files.reserve(options_.shards);
   running_->data.reserve(options_.shards);
@@ -99,7 +63,7 @@ Result<> SimHost::start(Disk& data) {
                      .network = running_->network,
                      .log_worker = running_->log_worker,
                      .worker = running_->worker,
-                     .snapshot_worker = running_->worker,
+                     .snapshot_worker = running_->snapshot_worker ? *running_->snapshot_worker : running_->worker,
                      .files = running_->data.emplace_back(data, process_, directories::directory_of_shard(number)),
                      .log_files = files,
                      .snapshot_files = files});
@@ -117,16 +81,13 @@ Result<> SimHost::start(Disk& data) {
     world_.narrate(id_, "stops: " + why.text);
     last_words_ = why.text;
   };
-  host::Backends backends;
-  backends["memory"] = [this]() -> std::unique_ptr<node::StateMachine> {
-    const auto work = [this] { world_.spend(id_, options_.command_time); };
-    if (session_checkers_ != nullptr) return std::make_unique<FragileKv<IndexedKv>>(options_, work);
-    return std::make_unique<FragileKv<machines::MemoryKv>>(options_, work);
+  const auto say = [this](LogLevel, std::string_view text) {
+    world_.narrate(id_, text);
+    machines_.on_log_line(*this, text);
   };
-  const auto say = [this](LogLevel, std::string_view text) { world_.narrate(id_, text); };
   seen_.clear();
   snapshots_.clear();
-  auto opened = host::Host::open(std::move(seams), options_.host, std::move(backends), say, this);
+  auto opened = host::Host::open(std::move(seams), options_.host, machines_.backends_of(*this), say, this);
   if (!opened) {
     const Error why = opened.error();
     world_.narrate(id_, "does not start: " + why.text);
@@ -164,10 +125,7 @@ void SimHost::look() {
   for (const auto& shard : host_->shards()) {
     for (const auto& [key, group] : shard->peers()) {
       const auto [found, is_new] = checkers_.try_emplace(key.first, true);
-      const raft::Index begins_after = group->node().core().log().base().last.index;
-      const bool is_counted = options_.revisions == machines::Revisions::counted;
-      if (is_new && session_checkers_) (*session_checkers_)[key.first].begin_after(begins_after, is_counted);
-      if (is_new && revision_checkers_) (*revision_checkers_)[key.first].begin_after(begins_after, is_counted);
+      if (is_new) machines_.on_group(key.first, group->node().core().log().base().last.index);
       if (std::find(seen_.begin(), seen_.end(), key) == seen_.end()) {
         seen_.push_back(key);
         found->second.on_start(key.second, group->node().core());
@@ -177,7 +135,7 @@ void SimHost::look() {
       const auto& complete = group->snapshots().complete();
       if (complete.empty() || snapshots_[key] == complete.back().meta.last.index) continue;
       snapshots_[key] = complete.back().meta.last.index;
-      const auto state = checksum_of_state(disk_, group->entry().log, complete.back());
+      const auto state = machines_.checksum_of(disk_, group->entry().log, complete.back());
       if (!state) found->second.on_difference(key.second, "its snapshot cannot be restored: " + state.error().text);
       if (state && *state) found->second.on_snapshot(key.second, complete.back().meta, **state);
     }
@@ -244,22 +202,14 @@ void SimHost::on_applied(const directories::CatalogueEntry& entry, const raft::R
   world_.trace((record.index().value << 32) | record.payload_checksum());
   const auto found = checkers_.find(entry.group_id);
   if (found != checkers_.end()) found->second.on_applied(entry.self, record);
-  if (revision_checkers_ != nullptr) {
-    (*revision_checkers_)[entry.group_id].on_applied(entry.self, record, outcome, world_.now());
-  }
-  if (session_checkers_ == nullptr) return;
-  const host::Group* group = peer(entry.group_id, entry.self);
-  (*session_checkers_)[entry.group_id].on_applied(entry.self, record, outcome,
-                                                  group == nullptr ? nullptr : group->shared_machine().get());
+  machines_.on_applied(*this, entry, record, outcome);
 }
 
 void SimHost::on_installed(const directories::CatalogueEntry& entry, const raft::SnapshotMeta& snapshot) {
   world_.trace(snapshot.last.index.value);
   const auto found = checkers_.find(entry.group_id);
   if (found != checkers_.end()) found->second.on_installed(entry.self, snapshot);
-  const host::Group* group = peer(entry.group_id, entry.self);
-  if (session_checkers_ == nullptr || group == nullptr) return;
-  (*session_checkers_)[entry.group_id].on_installed(entry.self, snapshot.last.index, *group->shared_machine());
+  machines_.on_installed(*this, entry, snapshot.last.index);
 }
 
 }  // namespace zraft::sim

@@ -15,13 +15,32 @@
 #include "sim/disk.h"
 #include "sim/network.h"
 #include "sim/raft_checker.h"
-#include "sim/revision_checker.h"
-#include "sim/session_checker.h"
 #include "sim/worker.h"
 #include "sim/world.h"
 #include "zraft/host/host.h"
 
 namespace zraft::sim {
+
+class SimHost;
+
+// The state machines that the hosts of a cluster run, and the checks that depend on them. No call may change the run.
+class Machines {
+ public:
+  virtual ~Machines() = default;
+  // Called at each start of the host.
+  [[nodiscard]] virtual host::Backends backends_of(SimHost& host) = 0;
+  // A group has its first member, whose log begins after this index.
+  virtual void on_group(raft::GroupId /*group*/, raft::Index /*begins_after*/) {}
+  virtual void on_applied(SimHost& /*host*/, const directories::CatalogueEntry& /*peer*/,
+                          const raft::Record& /*record*/, const node::Outcome& /*outcome*/) {}
+  virtual void on_installed(SimHost& /*host*/, const directories::CatalogueEntry& /*peer*/, raft::Index /*last*/) {}
+  virtual void on_log_line(SimHost& /*host*/, std::string_view /*text*/) {}
+  // A checksum of the state in a snapshot, which is the same at all members (I14). Nothing: it is not known.
+  [[nodiscard]] virtual Result<std::optional<std::uint32_t>> checksum_of(
+      const Disk& /*disk*/, raft::GroupId /*log*/, const storage::SnapshotManifest& /*manifest*/) const {
+    return std::nullopt;
+  }
+};
 
 class SimHost : private host::Watcher {
  public:
@@ -31,20 +50,13 @@ class SimHost : private host::Watcher {
     Duration worker_delay = Duration::milliseconds(1);
     std::int64_t drift_ppm_max = 0;
     std::size_t shards = 1;
-    bool has_blocking_machines = false;  // state machines run off the loop, as those that use a disk
-    Duration command_time{};             // that the others need for a command, on the loop
-    machines::Revisions revisions = machines::Revisions::index;  // of the backend `memory`
-    machines::KvLimits limits = {};
-    bool is_timely = false;              // it is never paused, so it must meet all deadlines
-    // For tests of the checkers: replaces the commands that the first host applies. Null: it applies those in its log.
-    std::function<Bytes(BytesView command)> distort = {};
+    bool is_timely = false;                  // it is never paused, so it must meet all deadlines
+    std::optional<Duration> snapshot_delay;  // of the tasks for snapshots. None: the worker of the machines runs them
   };
   using RaftCheckers = std::map<raft::GroupId, RaftChecker>;
-  using SessionCheckers = std::map<raft::GroupId, SessionChecker>;
-  using RevisionCheckers = std::map<raft::GroupId, RevisionChecker>;
 
   // The host "n1" listens at "n1:1". Requires: the referenced objects outlive this one.
-  SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, HostId id, Options options);
+  SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, Machines& machines, HostId id, Options options);
   ~SimHost() override;
   SimHost(const SimHost&) = delete;
   SimHost& operator=(const SimHost&) = delete;
@@ -56,10 +68,6 @@ class SimHost : private host::Watcher {
   // another host, or empty if `other` is null. The process ends again at once. Returns nothing if the host has no log
   // yet. Requires: the other host is not up.
   std::optional<Result<>> start_without_data(SimHost* other);
-  // May be null: the laws of sessions are not checked. Requires: the host has not been started.
-  void set_session_checkers(SessionCheckers* checkers) { session_checkers_ = checkers; }
-  // The same for those of revisions and leases.
-  void set_revision_checkers(RevisionCheckers* checkers) { revision_checkers_ = checkers; }
   // The error if the host started but could not load. end() must follow. It does not report crashes; see has_died().
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   [[nodiscard]] RaftChecker::Moment moment() const { return {world_.local_now(process_), options_.is_timely}; }
@@ -100,6 +108,7 @@ class SimHost : private host::Watcher {
     SimNetwork network;
     SimWorker log_worker;
     SimWorker worker;
+    std::optional<SimWorker> snapshot_worker;
     std::vector<SimFiles> files;  // one for each shard
     std::vector<SimFiles> data;   // the same for its data directory
   };
@@ -113,8 +122,7 @@ class SimHost : private host::Watcher {
   World& world_;
   Fabric& fabric_;
   RaftCheckers& checkers_;
-  SessionCheckers* session_checkers_ = nullptr;
-  RevisionCheckers* revision_checkers_ = nullptr;
+  Machines& machines_;
   const HostId id_;
   Options options_;
   Random random_;

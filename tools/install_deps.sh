@@ -12,7 +12,8 @@ library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
 build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
-test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio)
+test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio
+  libsqlite3-dev)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
 lint=(clang-format-19 python3-venv)
 chaos=(iproute2 python3)
@@ -20,7 +21,7 @@ packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
-bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind)
+bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind libsqlite3-dev)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)

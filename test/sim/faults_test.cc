@@ -52,7 +52,7 @@ INSTANTIATE_TEST_SUITE_P(
                           }},
                     Fault{"HungMachines", "hung machines",
                           [](Scenario& s) {
-                            s.host.has_blocking_machines = true;
+                            s.store.has_blocking_machines = true;
                             s.faults.hung_machine_every = often * 5;
                             s.faults.hang_max = Duration::seconds(1);
                           }},

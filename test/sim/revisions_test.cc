@@ -85,7 +85,7 @@ TEST_P(DifferentMember, IsFound) {
   scenario.network = {};
   scenario.host.disk = {};
   scenario.revisions.front_end.compact_ppm = 100'000;
-  scenario.host.distort = [](BytesView command) {
+  scenario.store.distort = [](BytesView command) {
     auto decoded = kv::decode_revision_command(command);
     if (!decoded) return Bytes(command);
     GetParam().change(*decoded);

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The state machines of zraft-sim: the backend `memory`, with the checkers of its sessions, revisions and snapshots.
+#pragma once
+
+#include <functional>
+#include <map>
+
+#include "sim/revision_checker.h"
+#include "sim/session_checker.h"
+#include "sim/sim_host.h"
+
+namespace zraft::sim {
+
+struct KvOptions {
+  bool has_blocking_machines = false;  // state machines run off the loop, as those that use a disk
+  Duration command_time{};             // that the others need for a command, on the loop
+  machines::Revisions revisions = machines::Revisions::index;
+  machines::KvLimits limits = {};
+  // For tests of the checkers: replaces the commands that the first host applies. Null: it applies those in its log.
+  std::function<Bytes(BytesView command)> distort = {};
+};
+
+class KvMachines final : public Machines {
+ public:
+  using SessionCheckers = std::map<raft::GroupId, SessionChecker>;
+  using RevisionCheckers = std::map<raft::GroupId, RevisionChecker>;
+
+  // Checkers that are null: their laws are not checked. Requires: the referenced objects outlive this one.
+  KvMachines(World& world, KvOptions options, SessionCheckers* sessions, RevisionCheckers* revisions)
+      : world_(world), options_(std::move(options)), sessions_(sessions), revisions_(revisions) {}
+
+  [[nodiscard]] host::Backends backends_of(SimHost& host) override;
+  void on_group(raft::GroupId group, raft::Index begins_after) override;
+  void on_applied(SimHost& host, const directories::CatalogueEntry& peer, const raft::Record& record,
+                  const node::Outcome& outcome) override;
+  void on_installed(SimHost& host, const directories::CatalogueEntry& peer, raft::Index last) override;
+  [[nodiscard]] Result<std::optional<std::uint32_t>> checksum_of(
+      const Disk& disk, raft::GroupId log, const storage::SnapshotManifest& manifest) const override;
+
+ private:
+  World& world_;
+  const KvOptions options_;
+  SessionCheckers* const sessions_;
+  RevisionCheckers* const revisions_;
+};
+
+}  // namespace zraft::sim

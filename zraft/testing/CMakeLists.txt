@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+zraft_layer(testing DEPENDS zraft_simworld)

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Wraps the state machine of a user, of either form, so that a Witness sees its results and can crash it before a
+// commit. The wrapper always runs off the loop: each entry is seen to be committed before an instance applies it.
+#pragma once
+
+#include <memory>
+
+#include "zraft/host/options.h"
+
+namespace zraft::testing {
+
+// Observes one instance. The errors of its other functions stop the member, so the host reports them.
+class Witness {
+ public:
+  virtual ~Witness() = default;
+  virtual void on_applied(const node::Command& command, const node::Applied& applied) = 0;
+  // Called before a commit that has commands. Returns true if the process has crashed instead.
+  [[nodiscard]] virtual bool crashes() { return false; }
+  // `is_late`: commands were applied between snapshot() and its task.
+  virtual void on_snapshot(const Result<>& /*written*/, bool /*is_late*/) {}
+  virtual void on_restore(const Result<>& /*restored*/) {}
+};
+
+// Errors: those of the factory. A null pointer stays null.
+[[nodiscard]] host::Factory::Made make_watched(const host::Factory& factory, const host::MachinePlace& place,
+                                               std::unique_ptr<Witness> witness);
+
+}  // namespace zraft::testing
