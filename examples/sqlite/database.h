@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An SQLite database as a replicated state machine. A command is SQL that takes effect completely or not at all, and a
+// query is SQL that only reads. The answer is "ok" and a line for each row, or "error: " and the reason.
+#pragma once
+
+#include <sqlite3.h>
+#include <zraft/zraft.h>
+
+class Database final : public zraft::DiskStateMachine {
+ public:
+  zraft::Result<> open(const zraft::MachinePlace& place) override {
+    db_ = connect(path_ = place.directory + "/state.db");
+    // These functions would give each member another result. Replacing them also covers the defaults of columns.
+    for (const char* name : {"random", "randomblob", "date", "time", "datetime", "julianday", "unixepoch", "strftime",
+                             "timediff", "current_date", "current_time", "current_timestamp", "changes",
+                             "total_changes", "last_insert_rowid", "sqlite_version", "fts3_tokenizer"}) {
+      const auto refuse = [](sqlite3_context* call, int, sqlite3_value**) {
+        sqlite3_result_error(call, "the result of a function would differ between members: pass a value instead", -1);
+      };
+      sqlite3_create_function(db_.get(), name, -1, SQLITE_UTF8, nullptr, refuse, nullptr, nullptr);
+    }
+    sqlite3_drop_modules(db_.get(), nullptr);  // some virtual tables show the file or the connection
+    sqlite3_set_authorizer(db_.get(), authorize, this);
+    sqlite3_progress_handler(db_.get(), 100'000'000, [](void*) { return 1; }, nullptr);  // ends an endless statement
+    const auto on_row = [](void* self, int, const char*, const char*, sqlite3_int64 rowid) {
+      if (rowid == INT64_MAX) static_cast<Database*>(self)->has_last_rowid_ = true;  // the next one would be random
+    };
+    sqlite3_update_hook(db_.get(), on_row, this);
+    return run(db_,
+               "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 67108864;"
+               "CREATE TABLE IF NOT EXISTS zraft_bookmark(id INTEGER PRIMARY KEY, bookmark BLOB)");
+  }
+
+  zraft::Result<zraft::Bytes> bookmark() override {
+    const Statement select = prepare("SELECT bookmark FROM zraft_bookmark");
+    const int status = sqlite3_step(select.get());
+    if (status != SQLITE_ROW) return status == SQLITE_DONE ? zraft::Result<zraft::Bytes>() : failure(db_);
+    const auto* bytes = static_cast<const char*>(sqlite3_column_blob(select.get(), 0));
+    return zraft::Bytes(bytes, bytes + sqlite3_column_bytes(select.get(), 0));
+  }
+
+  zraft::Applied apply(const zraft::Command& command) override {
+    zraft::Result<> status = run(db_, is_in_transaction() ? "SAVEPOINT one" : "BEGIN; SAVEPOINT one");
+    const auto answer = status ? execute(command.data, Caller::command) : zraft::fail(status);
+    if (!answer) return {.result = {}, .failure = answer.error()};
+    if (answer->starts_with("ok")) {
+      batch_.emplace_back(command.data);
+      status = run(db_, "RELEASE one");
+    } else if (is_in_transaction()) {
+      status = run(db_, "ROLLBACK TO one; RELEASE one");
+    } else {  // a statement such as INSERT OR ROLLBACK has also undone the earlier commands of the batch
+      status = run(db_, "BEGIN");
+      for (const zraft::Bytes& sql : batch_) status = status ? run(db_, sql.c_str()) : status;
+    }
+    return status ? zraft::Applied{*answer} : zraft::Applied{.result = {}, .failure = status.error()};
+  }
+
+  zraft::Applied expire(zraft::raft::Index /*index*/, zraft::SessionId /*session*/) override { return {}; }
+
+  zraft::Result<> commit(zraft::BytesView bookmark) override {
+    batch_.clear();
+    const Statement store = prepare("REPLACE INTO zraft_bookmark VALUES (1, ?)");
+    sqlite3_bind_blob64(store.get(), 1, bookmark.data(), bookmark.size(), SQLITE_STATIC);
+    if (sqlite3_step(store.get()) != SQLITE_DONE) return failure(db_);
+    return is_in_transaction() ? run(db_, "COMMIT") : zraft::Result<>();
+  }
+
+  // Syncs the WAL. Commits that have left it are durable, because SQLite syncs the database before it reuses the WAL.
+  zraft::Result<> sync() override {
+    sqlite3_file* wal = nullptr;
+    sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, static_cast<void*>(&wal));
+    const bool is_synced = wal && wal->pMethods && wal->pMethods->xSync(wal, SQLITE_SYNC_FULL) == SQLITE_OK;
+    return is_synced ? zraft::Result<>() : zraft::fail(zraft::Code::io, "cannot sync the WAL of " + path_);
+  }
+
+  zraft::Result<zraft::Queried> query(zraft::BytesView sql) const override {
+    const auto answer = execute(sql, Caller::query);
+    return answer ? zraft::Result<zraft::Queried>(zraft::Queried{*answer}) : zraft::fail(answer);
+  }
+
+  zraft::Result<zraft::SnapshotTask> snapshot() override {
+    Connection frozen = connect(path_);  // its transaction sees no later commit, and delays none
+    if (auto begun = run(frozen, "BEGIN; SELECT id FROM zraft_bookmark"); !begun) return zraft::fail(begun);
+    return [frozen = std::move(frozen)](zraft::SnapshotWriter& writer) -> zraft::Result<> {
+      const auto directory = writer.directory();
+      if (!directory) return zraft::fail(directory);
+      const Connection file = connect(*directory + "/state.db");
+      const auto copied = copy(frozen, file);
+      return copied ? run(file, "PRAGMA journal_mode = DELETE") : copied;  // so that a reader creates no WAL
+    };
+  }
+
+  zraft::Result<> restore(zraft::SnapshotReader& reader) override {
+    const auto directory = reader.directory();
+    return directory ? copy(connect(*directory + "/state.db", SQLITE_OPEN_READONLY), db_) : zraft::fail(directory);
+  }
+
+ private:
+  using Connection = std::unique_ptr<sqlite3, int (*)(sqlite3*)>;
+  using Statement = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
+  enum class Caller { self, command, query };
+
+  // After an error, the first use of the connection or statement fails.
+  static Connection connect(const std::string& path, int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE) {
+    sqlite3* db = nullptr;
+    sqlite3_open_v2(path.c_str(), &db, flags, nullptr);
+    return {db, sqlite3_close};
+  }
+  Statement prepare(const char* sql) {
+    sqlite3_stmt* statement = nullptr;
+    sqlite3_prepare_v2(db_.get(), sql, -1, &statement, nullptr);
+    return {statement, sqlite3_finalize};
+  }
+  static std::unexpected<zraft::Error> failure(const Connection& db) {
+    const zraft::Code code = sqlite3_errcode(db.get()) == SQLITE_FULL ? zraft::Code::no_space : zraft::Code::io;
+    return zraft::fail(code, std::string("SQLite: ") + sqlite3_errmsg(db.get()));
+  }
+  static zraft::Result<> run(const Connection& db, const char* sql) {
+    return sqlite3_exec(db.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK ? zraft::Result<>() : failure(db);
+  }
+  static zraft::Result<> copy(const Connection& from, const Connection& to) {
+    sqlite3_backup* backup = sqlite3_backup_init(to.get(), "main", from.get(), "main");
+    const bool is_done = backup != nullptr && sqlite3_backup_step(backup, -1) == SQLITE_DONE;
+    return sqlite3_backup_finish(backup) == SQLITE_OK && is_done ? zraft::Result<>() : failure(to);
+  }
+  bool is_in_transaction() const { return sqlite3_get_autocommit(db_.get()) == 0; }
+
+  // Runs the SQL of a client. A mistake in it is an answer, the same at all members. A problem of this member is not.
+  zraft::Result<zraft::Bytes> execute(zraft::BytesView sql, Caller caller) const {
+    zraft::Bytes rows = "ok";
+    const auto add_row = [](void* to, int count, char** values, char**) {
+      zraft::Bytes& text = *static_cast<zraft::Bytes*>(to);
+      for (int i = 0; i < count; ++i) text.append(i == 0 ? "\n" : "|").append(values[i] ? values[i] : "NULL");
+      return text.size() > 1'000'000 ? 1 : 0;
+    };
+    caller_ = caller, has_last_rowid_ = false;
+    const int status = sqlite3_exec(db_.get(), std::string(sql).c_str(), add_row, &rows, nullptr);
+    caller_ = Caller::self;
+    if (has_last_rowid_) return "error: the largest rowid is reserved";
+    if (status == SQLITE_OK) return rows;
+    if (status == SQLITE_ABORT) return "error: the answer is larger than 1 MB: add a LIMIT";
+    for (const int mistake :
+         {SQLITE_ERROR, SQLITE_CONSTRAINT, SQLITE_AUTH, SQLITE_MISMATCH, SQLITE_TOOBIG, SQLITE_INTERRUPT}) {
+      if (status == mistake) return std::string("error: ") + sqlite3_errmsg(db_.get());
+    }
+    return failure(db_);
+  }
+
+  // SQL of clients must not end the transaction, touch the bookmark, or keep anything outside the database.
+  static int authorize(void* self, int action, const char* first, const char* second, const char* schema, const char*) {
+    const Caller caller = static_cast<Database*>(self)->caller_;
+    const auto is = [](const char* name, const char* other) { return sqlite3_stricmp(name, other) == 0; };
+    const auto is_any = [action](auto... actions) { return ((action == actions) || ...); };
+    const bool reads = is_any(SQLITE_SELECT, SQLITE_READ, SQLITE_FUNCTION, SQLITE_RECURSIVE);
+    const bool is_denied = is(first, "zraft_bookmark") || is(second, "zraft_bookmark") ||
+                           (caller == Caller::query && !reads) ||
+                           is_any(SQLITE_TRANSACTION, SQLITE_SAVEPOINT, SQLITE_ATTACH, SQLITE_PRAGMA, SQLITE_ANALYZE) ||
+                           (action == SQLITE_INSERT && (is(schema, "temp") || is(first, "sqlite_sequence"))) ||
+                           (action == SQLITE_UPDATE && is(first, "sqlite_sequence") && is(second, "seq"));
+    return caller != Caller::self && is_denied ? SQLITE_DENY : SQLITE_OK;
+  }
+
+  std::string path_;
+  Connection db_{nullptr, sqlite3_close};
+  std::vector<zraft::Bytes> batch_;  // the commands that have succeeded since the last commit
+  mutable Caller caller_ = Caller::self;
+  mutable bool has_last_rowid_ = false;
+};

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One process of a replicated SQL database. It runs each line of its input as SQL, and prints the answers in order.
+//
+//   sqlite DIRECTORY NAME@HOST:PORT [PEER...]
+//
+// PEER... are the first members, written like this one. Without them, it waits for `zraft add` or `zraft restore`.
+#include <deque>
+#include <future>
+#include <iostream>
+
+#include "database.h"
+
+using namespace std::chrono_literals;
+
+template <class T>
+T or_exit(zraft::Result<T> result) {
+  if (result) return std::move(result).value();
+  std::cerr << "sqlite: " << result.error().text << "\n";
+  std::_Exit(1);
+}
+
+// The name of the code tells whether a write may have been applied.
+std::string shown(const zraft::Error& error) {
+  return "failed: " + std::string(name_of(error.code)) + ": " + error.text;
+}
+
+std::future<std::string> propose(zraft::LocalMember& member, const std::string& sql) {
+  std::promise<std::string> answer;
+  std::future<std::string> future = answer.get_future();
+  member.propose(sql, 60s, [answer = std::move(answer)](const zraft::Result<zraft::Proposed>& done) mutable {
+    answer.set_value(done ? done->result : shown(done.error()));
+  });
+  return future;
+}
+
+int main(int argc, char** argv) {
+  if (argc < 3) or_exit<void>(zraft::fail({}, "usage: sqlite DIRECTORY NAME@HOST:PORT [PEER...]"));
+  const auto address_of = [](const std::string& peer) { return peer.substr(peer.find('@') + 1); };
+  const std::string self = argv[2];
+  const zraft::NewGroup group{.name = "sql", .peers = {argv + 3, argv + argc}, .backend = "sqlite"};
+  const auto log = [](zraft::LogLevel level, std::string_view text) {
+    if (level >= zraft::LogLevel::warning) std::clog << text << "\n" << std::flush;
+  };
+  std::ios::sync_with_stdio(false);
+  const auto node = or_exit(zraft::Node::start(
+      {.host = {.name = self.substr(0, self.find('@')), .listen = address_of(self)}, .data_dir = argv[1]},
+      {{"sqlite", [] { return std::make_unique<Database>(); }}}, log));
+  zraft::client::Settings settings{.hosts = {node->address()}, .group = group.name};
+  for (const std::string& peer : group.peers) settings.hosts.push_back(address_of(peer));
+  const auto client = or_exit(zraft::Client::connect(settings));
+  if (!group.peers.empty()) or_exit(client->ensure_group(group, 60s));
+  const auto member = or_exit(node->member(group.name));
+  std::cout << "serves\n" << std::flush;
+
+  std::deque<std::future<std::string>> answers;
+  const auto print_until = [&answers](std::size_t left) {
+    for (; answers.size() > left; answers.pop_front()) std::cout << answers.front().get() << "\n" << std::flush;
+  };
+  for (std::string sql; std::getline(std::cin, sql);) {
+    const bool is_query = sqlite3_strnicmp(sql.c_str(), "SELECT", 6) == 0;
+    print_until(is_query ? 0 : 63);  // up to 64 writes are in flight, and a query waits for them
+    if (is_query) {
+      const zraft::Result<zraft::Bytes> rows = client->query(sql, 60s);
+      std::cout << (rows ? *rows : shown(rows.error())) << "\n" << std::flush;
+    } else {
+      answers.push_back(propose(*member, sql));
+    }
+    if (std::cin.rdbuf()->in_avail() <= 0) print_until(0);
+  }
+  print_until(0);
+  or_exit(node->wait());
+}
