@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Tests that another project can use the installed package. Installs it to a temporary directory, builds the examples
-# with find_package(zraft), and runs the counter (test/system/examples_test.py runs the others). Also limits the number
-# of lines of the examples. Other projects add the source tree, with few or no packages; one is the counter of
-# README.md. A C program is built in two ways: by a project without C++, and by the compiler with pkg-config, which also
-# links an example in C++. Also tests the man pages, and the completions for bash and, if they are installed, for zsh
-# and fish.
+# with find_package(zraft), and runs the counter and the simulated test of SQLite (test/system runs the others). Also
+# limits the number of lines of the examples. Other projects add the source tree, with few or no packages; one is the
+# counter of README.md, and one fetches it for the SQLite example. A C program is built in two ways: by a project
+# without C++, and by the compiler with pkg-config, which also links examples in C++. Also tests the man pages, and the
+# completions for bash and, if they are installed, for zsh and fish.
 #
 #   test/install_test.sh BUILD_DIRECTORY CXX
 set -euo pipefail
@@ -35,7 +35,7 @@ build_against() {
 cp -r "$source_dir"/examples/* "$place"
 try_example() {
   local lines
-  lines=$(cat "$place/$1"/*.cc | wc -l)
+  lines=$(find "$place/$1" -name '*.cc' -o -name '*.h' | xargs cat | wc -l)
   if ((lines > $2)); then
     echo "install_test: examples/$1 has $lines lines, more than $2" >&2
     exit 1
@@ -48,16 +48,18 @@ try_example counter 60
 "$place/counter/try.sh" "$place/build/counter/counter"
 try_example lock 40
 try_example election 45
+try_example sqlite 290
+"$place/build/sqlite/sqlite_test" 1 1
 
-if grep -E 'rocksdb|protobuf|nghttp2|zstd|-luring' "$place/build/counter/build.ninja"; then
-  echo "install_test: a program that links zraft::host needs the libraries above" >&2
+if grep -E 'rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd|-luring' "$place"/build/{counter,sqlite}/build.ninja; then
+  echo "install_test: a program that links zraft::host or zraft::testing needs the libraries above" >&2
   exit 1
 fi
 
 # The examples of earlier versions still build, and the counter still counts. A shallow clone does not have them.
-for version in ef23f4b 85c0f8c; do
+for version in ef23f4b 85c0f8c 630555c6; do
   git -C "$source_dir" cat-file -e "$version^{commit}" 2>/dev/null || continue
-  ! git -C "$source_dir" diff --quiet "$version" -- examples || continue  # the same as those above
+  ! git -C "$source_dir" diff --quiet "$version" -- examples ':!examples/sqlite' || continue  # as those above
   mkdir "$place/$version"
   git -C "$source_dir" archive "$version" examples | tar x -C "$place/$version" --strip-components=1
   for example in counter election lock; do
@@ -153,6 +155,29 @@ mkdir "$parent/build"
   $(pkg-config --libs "$(find "$prefix" -name zraft.pc)")
 run_counter "$parent"
 
+# The SQLite example, with FetchContent in place of find_package, and with the same few packages. Only a project that
+# links the simulator compiles it. To save minutes, only the example is compiled, and linked to the installed libraries.
+(
+  parent=$place/fetched
+  cp -r "$place/sqlite" "$parent"
+  ln -s "$source_dir" "$parent/zraft"
+  ln -s /usr/include/sqlite3.h "$sysroot/usr/include"
+  ln -s "$("$cxx" -print-file-name=libsqlite3.so)" "$sysroot/usr/lib"
+  block_of docs/reference.md cmake >"$parent/fetch.cmake"
+  sed -i 's/^find_package(zraft.*/include(fetch.cmake)/' "$parent/CMakeLists.txt"
+  said=$(configure_parent "${confined[@]}" -DZRAFT_URL=unused "-DFETCHCONTENT_SOURCE_DIR_ZRAFT=$parent/zraft") ||
+    { echo "$said" && exit 1; }
+  expect_compiled sqlite "$libraries"
+  expect_compiled all "${libraries/session/session sim} testing"
+  ninja -C "$parent/tree" CMakeFiles/sqlite_test.dir/test.cc.o
+  PKG_CONFIG_PATH=$(dirname "$(find "$prefix" -name zraft.pc)")
+  export PKG_CONFIG_PATH
+  # shellcheck disable=SC2046  # several words
+  "$cxx" "$parent/tree/CMakeFiles/sqlite_test.dir/test.cc.o" $(pkg-config --libs zraft_testing sqlite3) \
+    -o "$parent/test"
+  "$parent/test" 2 1
+)
+
 # Where all packages are installed, it still compiles no server, but can link RocksDB and ask for the programs.
 # A project that links no library gets the programs without asking.
 echo 'target_link_libraries(counter zraft::rocksdb zraft::backup)' >>"$parent/CMakeLists.txt"
@@ -235,4 +260,4 @@ if [[ -n $(type -p zsh) ]]; then
   [[ $(complete_with_zsh zraft create --back) == *--backend:Backend* ]]
   [[ $(complete_with_zsh zraft --output j) == "table json" ]]
 fi
-echo "install_test: 11 passed, 0 failed"
+echo "install_test: 13 passed, 0 failed"

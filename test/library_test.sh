@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Uses the library of the last commit in a new Debian 12, with only the packages that the pages name: first the Raft
-# core through add_subdirectory, then the counter of README.md through FetchContent. Needs root, and a network for apt.
-# With an argument, it uses and keeps the system in this directory.
+# core through add_subdirectory, then the counter of README.md and the SQLite example through FetchContent. Needs root,
+# and a network for apt. With an argument, it uses and keeps the system in this directory.
 #
 #   test/library_test.sh [SYSTEM_DIRECTORY]        (make test-library)
 set -euo pipefail
@@ -18,7 +18,7 @@ if [[ ${1:-} != --inside ]]; then
   git -C "$root/src/zraft" checkout --quiet -B main
   # The mount and all processes end with the test.
   unshare --pid --fork --kill-child --mount-proc="$root/proc" chroot "$root" /src/zraft/test/library_test.sh --inside
-  echo "library_test: 2 passed, 0 failed"
+  echo "library_test: 3 passed, 0 failed"
   exit
 fi
 
@@ -54,3 +54,11 @@ cd /src/counter
 sed -i 's/^add_subdirectory.*/include(fetch.cmake)/' CMakeLists.txt
 eval "$build"
 run_counter /src/counter
+
+# In the same project, so that only the simulator is compiled anew.
+apt install libsqlite3-dev
+cp -r "$source_dir/examples/sqlite" .
+sed -i '/^find_package(zraft/d' sqlite/CMakeLists.txt
+echo 'add_subdirectory(sqlite)' >>CMakeLists.txt
+eval "$build"
+build/sqlite/sqlite_test 1 1
