@@ -133,7 +133,8 @@ fuzz:
 bench-build:
 	@tools/install_deps.sh build bench
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
-	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded
+	@cmake build/release >/dev/null  # finds SQLite if it was installed after the first configuration
+	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded example_sqlite
 
 bench-all: bench-build
 	@$(WITH_GO) bench/run_all.py

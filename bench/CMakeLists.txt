@@ -7,6 +7,13 @@ if(benchmark_FOUND)
   target_link_libraries(micro PRIVATE zraft_storage zraft_net zraft_machines benchmark::benchmark)
 endif()
 
+# For bench/sqlite_costs.py. A build with tests has this program already.
+find_package(SQLite3 QUIET)
+if(SQLite3_FOUND AND NOT TARGET example_sqlite)
+  add_executable(example_sqlite ../examples/sqlite/main.cc)
+  target_link_libraries(example_sqlite PRIVATE zraft::host zraft::client SQLite::SQLite3)
+endif()
+
 add_executable(embedded embedded.cc)
 target_link_libraries(embedded PRIVATE zraft_host zraft_machines)
 zraft_use_tcmalloc(embedded)  # like zraftd

@@ -28,6 +28,7 @@ COMMANDS = {
     "bench/snapshot_costs.py": "bench/snapshot_costs.py",
     "bench/large_store.py": "bench/large_store.py",
     "bench/swap_pause.py": "bench/swap_pause.py",
+    "bench/sqlite_costs.py": "bench/sqlite_costs.py",
 }
 
 

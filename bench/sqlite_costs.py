@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+#
+# Counts what three processes of examples/sqlite do for 64 writers: the syncs of their databases, and the snapshots that
+# they write while their data grows and their logs are dropped. strace records each sync with its file. Fails if a
+# member needs more than one sync for ten commands, writes a snapshot, or drops no log.
+#
+#   bench/sqlite_costs.py [--commands N] [--megabytes N] [--bin DIR] [--data DIR] [--write]
+#
+# mypy: allow-untyped-calls
+import argparse
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import clusters
+import results
+
+WRITERS = 64
+LARGE_ROW = 20_000  # bytes
+PATIENCE = 120  # seconds
+DATABASE_SYNC = re.compile(r"sync\(\d+<[^>]*/machines/[^>]*>")
+SNAPSHOT_SYNC = re.compile(r"sync\(\d+<[^>]*/snapshots/[^>]*/meta>")  # each snapshot has one such file
+
+
+class Members:
+    def __init__(self, programs: pathlib.Path, data: pathlib.Path) -> None:
+        self.programs, self.data = programs, data
+        self.addresses = [f"127.0.0.1:{clusters.FIRST_PORT + number}" for number in range(3)]
+        self.processes: list[subprocess.Popen[str]] = []
+
+    def start(self) -> None:
+        peers = [f"n{number}@{address}" for number, address in enumerate(self.addresses)]
+        for number, peer in enumerate(peers):
+            strace = ["strace", "-f", "-y", "-qq", "--seccomp-bpf", "-e", "trace=fsync,fdatasync"]
+            program = [f"{self.programs}/example_sqlite", f"{self.data}/n{number}", peer, *peers]
+            self.processes.append(subprocess.Popen([*strace, "-o", f"{self.data}/n{number}.calls", *program], text=True,
+                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                   start_new_session=True))
+        for process in self.processes:
+            self.expect(process, "serves")
+
+    @staticmethod
+    def expect(process: subprocess.Popen[str], answer: str) -> None:
+        assert process.stdout
+        if (line := process.stdout.readline().strip()) != answer:
+            clusters.fail(f"a member printed `{line}` instead of `{answer}`")
+
+    def write(self, sql: str, count: int) -> None:
+        """Each writer sends its next command when its last one is answered. Returns when all members have applied."""
+        process = self.processes[0]
+        assert process.stdin
+        for number in range(count + WRITERS):
+            if number >= WRITERS:
+                self.expect(process, "ok")
+            if number < count:
+                print(sql, file=process.stdin, flush=True)
+        commit, deadline = max(row["commit"] for row in self.status()), time.monotonic() + PATIENCE
+        while min(row["applied"] for row in self.status()) < commit:
+            if time.monotonic() > deadline:
+                clusters.fail("a member does not catch up")
+            time.sleep(0.1)  # polls the status
+
+    def zraft(self, *words: str) -> str:
+        hosts = ",".join(self.addresses)
+        return str(clusters.output_of([self.programs / "zraft", "--hosts", hosts, "--timeout", PATIENCE, *words]))
+
+    def status(self) -> Any:
+        return json.loads(self.zraft("--group", "sql", "--output", "json", "status"))["members"]
+
+    def counts(self, call: re.Pattern[str]) -> list[int]:
+        return [len(call.findall((self.data / f"n{number}.calls").read_text())) for number in range(3)]
+
+    def megabytes(self, pattern: str) -> list[int]:
+        return [sum(file.stat().st_size for file in (self.data / f"n{number}").glob(pattern)) // 10**6
+                for number in range(3)]
+
+
+@contextlib.contextmanager
+def running(programs: pathlib.Path, data: pathlib.Path) -> Iterator[Members]:
+    shutil.rmtree(data, ignore_errors=True)
+    data.mkdir(parents=True)
+    members = Members(programs, data)
+    try:
+        members.start()
+        yield members
+    finally:
+        for process in members.processes:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+        shutil.rmtree(data, ignore_errors=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Count the syncs and snapshots of examples/sqlite.")
+    parser.add_argument("--commands", type=int, default=50_000, help="number of small inserts")
+    parser.add_argument("--megabytes", type=int, default=1000, help="size of the large inserts together")
+    parser.add_argument("--bin", type=pathlib.Path, default=clusters.BIN, help="directory of example_sqlite and zraft")
+    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
+    parser.add_argument("--write", action="store_true", help="update bench/results.md")
+    arguments = parser.parse_args()
+    large = arguments.megabytes * 10**6 // LARGE_ROW
+    with running(arguments.bin, arguments.data.resolve() / "sqlite") as members:
+        members.write("CREATE TABLE items(id INTEGER PRIMARY KEY, value)", 1)
+        members.write(f"INSERT INTO items(value) VALUES ('{'x' * 100}')", arguments.commands)
+        syncs = members.counts(DATABASE_SYNC)
+        members.write(f"INSERT INTO items(value) VALUES ('{'x' * LARGE_ROW}')", large)
+        all_syncs, snapshots = members.counts(DATABASE_SYNC), members.counts(SNAPSHOT_SYNC)
+        status, sizes = members.status(), members.megabytes("machines/*/state.db")
+        members.zraft("snapshot", "take", "sql")
+        taken = members.counts(SNAPSHOT_SYNC)
+    rows = {
+        f"syncs of the database for {arguments.commands:,} inserts of 100 bytes": syncs,
+        f"for {large:,} more of {LARGE_ROW // 1000} KB": [total - first for total, first in zip(all_syncs, syncs)],
+        "size of the database, MB": sizes,
+        "entries dropped from the log": [row["first"] - 1 for row in status],
+        "entries left in it": [row["last"] - row["first"] + 1 for row in status],
+        "snapshots written": snapshots,
+        "the same after `zraft snapshot take`": taken,
+    }
+    table = results.table(["", "n0", "n1", "n2"], [[name, *(f"{n:,}" for n in row)] for name, row in rows.items()])
+    page = f"""{results.machine()}.
+
+Three processes of [examples/sqlite](../examples/sqlite), with {WRITERS} commands in flight at n0. `strace` counts each
+`fsync` and `fdatasync` of the database, its WAL and their directory, and of the file `meta` that ends a snapshot.
+
+{table}"""
+    if max(syncs) * 10 > arguments.commands or max(snapshots) > 0 or min(row["first"] for row in status) <= 1:
+        clusters.fail(f"too many syncs, a snapshot, or a log that was not dropped:\n{table}")
+    if min(syncs) == 0 or min(taken) == 0:
+        clusters.fail(f"strace has missed a sync or a snapshot:\n{table}")
+    summary = f"a sync for {arguments.commands // max(syncs):,} commands, and no snapshot"
+    results.report("bench/sqlite_costs.py", summary, page, arguments.write)
+
+
+if __name__ == "__main__":
+    main()
