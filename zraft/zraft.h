@@ -5,6 +5,7 @@
 //   KvClient, Lock, Election   use the key-value store of a cluster (client/kv_client.h, client/lock.h)
 //   StateMachine, Node         run your own replicated state machine (node/state_machine.h, host/embed.h)
 //   DiskStateMachine           a state machine that keeps its state on disk (node/disk_state_machine.h)
+//   LocalMember                write, read and follow leadership in the process of a Node (host/local_member.h)
 //   Client                     send commands and queries to any state machine (client/client.h)
 //
 // Link zraft::client for the clients, and zraft::host for Node. docs/client.md and docs/state_machine.md are guides,
@@ -16,6 +17,7 @@
 #include "zraft/client/kv_client.h"
 #include "zraft/client/lock.h"
 #include "zraft/host/embed.h"
+#include "zraft/host/local_member.h"
 #include "zraft/node/disk_state_machine.h"
 #include "zraft/node/state_machine.h"
 
@@ -30,7 +32,10 @@ using client::NewGroup;
 using Node = host::EmbeddedHost;         // short name of host::EmbeddedHost
 using NodeOptions = host::EmbedOptions;  // short name of host::EmbedOptions
 using host::Backends;
+using host::LocalMember;
+using host::MemberCallbacks;
 using host::MemberEvent;
+using host::Proposed;
 
 using node::Applied;
 using node::Command;
