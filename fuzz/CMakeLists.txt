@@ -38,6 +38,7 @@ zraft_fuzzer(etcd_connection SOURCES ../test/etcd/transport/fake_methods.cc DEPE
 # Data from the disk.
 zraft_fuzzer(session_entry DEPENDS zraft_session)
 zraft_fuzzer(session_table DEPENDS zraft_session)
+zraft_fuzzer(bookmark DEPENDS zraft_session zraft_storage)
 zraft_fuzzer(wal
   SOURCES ../test/storage/groups.cc ../test/storage/memory_files.cc
   DEPENDS zraft_storage)

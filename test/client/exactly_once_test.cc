@@ -130,8 +130,8 @@ TEST_F(OrderedWrites, KeepTheirOrderAcrossAnExpiredSession) {
 TEST_F(OrderedWrites, RestOnlyIfNoWriteCanStillTakeEffect) {
   put("a", 100);
   opened(9);
-  wait_ms(150);
   EXPECT_EQ(letters_of(fresh()), "a");
+  wait_ms(150);
   EXPECT_EQ(told(0), "a: timeout_unknown_outcome");
   writes_->rest();
   put("b");

@@ -180,6 +180,7 @@ TEST_F(LeaderSearch, ALocalReadLeavesAHostThatDiesOrLags) {
   const Ask again = next_within(1'050);
   EXPECT_NE(again.host(), slow.host());
   reply(again, net::Data{"done"});
+  is_dead_.clear();
   net::ReadChoice unapplied(net::Consistency::after);
   unapplied.index = 11;
   session_->query("early", unapplied, in_ms(30'000), [](const Outcome&) {});

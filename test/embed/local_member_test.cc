@@ -291,7 +291,7 @@ TEST_F(Handles, MayBeMadeBeforeTheGroupAndOutliveIt) {
   EXPECT_EQ(outcome_of(*other, "second"), "ok");
   EXPECT_EQ(outcome_of(*other, "third"), "ok");
   EXPECT_EQ(begin_propose(*member, "fourth").get().value().result, "fourth");
-  EXPECT_EQ(told_.first(3), (Lines{"start 1", "end 1", "start 1"}));
+  EXPECT_EQ(told_.first(3), (Lines{"start 2", "end 2", "start 2"}));
 }
 
 TEST_F(Handles, GiveStatusAndMetrics) {
@@ -374,10 +374,10 @@ TEST_F(Handles, LeadershipEndsWithTheHandleAndWithTheNode) {
   auto first = alone(noting(told_));
   told_.first(1);
   first.reset();
-  EXPECT_EQ(told_.all(), (Lines{"start 1", "end 1"}));
+  EXPECT_EQ(told_.all(), (Lines{"start 2", "end 2"}));
   const auto late = handle(0, noting(told_));
   nodes_[0]->stop();
-  EXPECT_EQ(told_.all(), (Lines{"start 1", "end 1", "start 1", "end 1"}));
+  EXPECT_EQ(told_.all(), (Lines{"start 2", "end 2", "start 2", "end 2"}));
   EXPECT_EQ(outcome_of(nodes_[0]->member("g")), "stopped");
   nodes_.clear();
   EXPECT_EQ(outcome_of(*late, "x"), "stopped");
@@ -398,7 +398,7 @@ TEST_F(Handles, AFailureIsToldAlsoToALaterHandle) {
   const auto member = alone(noting(told_));
   member->propose("fatal", timeout, nullptr);
   EXPECT_TRUE(told_.gets("my state is broken"));
-  EXPECT_TRUE(told_.gets("end 1"));
+  EXPECT_TRUE(told_.gets("end 2"));
   Notes later;
   const auto late = handle(0, noting(later));
   EXPECT_TRUE(later.gets("my state is broken"));
@@ -499,7 +499,7 @@ TEST_F(Handles, ACallbackMayDestroyTheNodeAndItsHandle) {
     told_.add("destroyed");
   });
   const Lines told = told_.first(4);
-  EXPECT_EQ(std::set(told.begin(), told.end()), (std::set<std::string>{"start 1", "end 1", "barrier", "destroyed"}));
+  EXPECT_EQ(std::set(told.begin(), told.end()), (std::set<std::string>{"start 2", "end 2", "barrier", "destroyed"}));
   EXPECT_EQ(told.back(), "destroyed");
 }
 

@@ -49,6 +49,7 @@ class HostWorld {
   // Of its process, while it is up.
   [[nodiscard]] node::Loop& loop() { return running_->loop; }
   [[nodiscard]] node::Network& network() { return running_->network; }
+  [[nodiscard]] sim::Gate& worker_gate() { return running_->worker.gate(); }
   [[nodiscard]] bool is_up() const { return host_ != nullptr; }
 
   void run(Duration length) { world.run_until(world.now() + length); }

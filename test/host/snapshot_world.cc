@@ -31,6 +31,7 @@ class Shelf final : public node::StateMachine {
     return {Bytes(command.data) + all_.noise};
   }
   [[nodiscard]] Result<node::Queried> query(BytesView) const override {
+    ++all_.queried;
     return node::Queried{std::to_string(count_) + "/" + std::to_string(crc32c(content_))};
   }
   Result<node::SnapshotTask> snapshot() override {

@@ -26,6 +26,7 @@ struct Shelves {
   std::size_t restored = 0;  // restores
   std::size_t written = 0;   // snapshots begun
   std::size_t applied = 0;   // commands applied by all shelves
+  std::size_t queried = 0;   // queries
 };
 
 class SnapshotWorld {

@@ -266,6 +266,28 @@ TEST_F(BlockingMachineRunner, AlternatesBetweenCommandsAndQueries) {
 // 1. A batch up to index 6 is being applied.
 // 2. A snapshot up to 5 arrives.
 // 3. The batch completes. Installing the snapshot would set the machine back.
+TEST_F(BlockingMachineRunner, DropsQueriesThatNobodyWaitsForAndAppliesBetweenSlowOnes) {
+  make();
+  int runs = 0;
+  machine.on_query = [&] { ++runs, loop.pause(Duration::seconds(10)); };
+  const auto is_abandoned = std::make_shared<std::atomic<bool>>(false);
+  const auto note = [this](const Result<Queried>& answer, raft::Index) {
+    answers.emplace_back(answer ? answer->result : name_of(answer.error().code));
+  };
+  worker.inner.hold();
+  feed("a");
+  runner->ask("first", note);
+  runner->ask("too late", note, loop.now() + Duration::seconds(5));
+  runner->ask("abandoned", note, Instant::never(), is_abandoned);
+  runner->ask("last", note);
+  feed("b");
+  *is_abandoned = true;
+  worker.inner.release();
+  loop.advance(Duration::seconds(1));
+  EXPECT_EQ(answers, (Journal{"a", "timeout", "timeout", "ab"}));
+  EXPECT_EQ(runs, 2);
+}
+
 TEST_F(BlockingMachineRunner, P60_DoesNotInstallASnapshotThatABatchHasOvertaken) {
   make();
   feed("abcdef");

@@ -301,7 +301,7 @@ TEST_F(SessionsKept, W26_ASnapshotWithoutTheSessionTableIsRefused) {
     EXPECT_FALSE(restore(cut).has_value()) << length;
   }
   Files newer = whole;
-  newer[sessions_file][0] = 3;
+  newer[sessions_file][0] = 4;
   EXPECT_EQ(restore(newer).error().code, Code::unsupported);
   EXPECT_EQ(machine_->table().size(), 1u) << "the previous state is unchanged";
 }
@@ -334,7 +334,30 @@ TEST_F(SessionsKept, AStateMachineOnDiskRestoresTheTable) {
   EXPECT_EQ(disk.session_records_of_each.back(), 1u) << "only the changed header is written";
 }
 
-TEST_F(SessionsKept, DamagedSessionRecordsAreRefused) {
+TEST_F(SessionsKept, OrderedWritesWaitForEarlierOnesAndKeepTheirIndex) {
+  Disk disk;
+  make(&disk);
+  give(raft::EntryType::version, raft::encode_version(version_of_order));
+  const SessionId session = open(1);
+  const auto ordered = [&](std::uint64_t sequence, std::uint64_t acknowledged = 0) {
+    return give(Write{session, sequence, acknowledged, false, "x", true});
+  };
+  EXPECT_EQ(ordered(2).refusal.code, Code::busy);
+  EXPECT_EQ(ordered(1).result, "r1");
+  EXPECT_EQ(ordered(2).result, "r2");
+  const raft::Index second{index_};
+  EXPECT_EQ(ordered(4).refusal.code, Code::busy);
+  const Files held = snapshot();
+  make(&disk);
+  EXPECT_EQ(ordered(2).repeats, second);
+  make(nullptr);
+  ASSERT_TRUE(restore(held));
+  EXPECT_EQ(ordered(2).repeats, second);
+  EXPECT_EQ(ordered(4, 3).result, "r3") << "the client has given up the third";
+  EXPECT_EQ(ordered(3).refusal.code, Code::bad_request);
+}
+
+TEST_F(SessionsKept, DamagedSessionRecordsAreNotUsed) {
   Disk disk;
   make(&disk);
   const SessionId session = open(1);
@@ -342,11 +365,11 @@ TEST_F(SessionsKept, DamagedSessionRecordsAreRefused) {
   for (auto& [key, value] : std::map(disk.records)) {
     Disk damaged = disk;
     damaged.records[key] = value.substr(1);
-    EXPECT_FALSE(SessionMachine::open(std::make_unique<Shelf>(&damaged)).has_value());
+    EXPECT_TRUE(SessionMachine::open(std::make_unique<Shelf>(&damaged)).value()->doubt());
   }
   Disk orphan = disk;
   orphan.records.erase(orphan.records.begin());  // the header
-  EXPECT_EQ(SessionMachine::open(std::make_unique<Shelf>(&orphan)).error().code, Code::corrupt);
+  EXPECT_TRUE(SessionMachine::open(std::make_unique<Shelf>(&orphan)).value()->doubt());
 }
 
 TEST_F(SessionsKept, AStateMachineOnDiskKeepsTheRestoredSessionRecords) {

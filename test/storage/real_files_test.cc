@@ -302,22 +302,37 @@ TEST_P(RealFiles, MoveTheFilesOfALibraryIntoASnapshot) {
   EXPECT_EQ((*reader)->directory().error().code, Code::corrupt) << "the whole file is verified first";
 }
 
-TEST_P(RealFiles, AcceptOnlyPlainFilesWithPlainNamesFromALibrary) {
-  for (const bool has_directory : {false, true}) {
-    const auto task = [&](node::SnapshotWriter& writer) -> Result<> {
-      const std::filesystem::path directory = writer.directory().value();
-      if (has_directory) {
-        std::filesystem::create_directories(directory / "a" / "b");
-      } else {
-        std::ofstream(directory / "meta");
-      }
-      return {};
-    };
-    const auto written = storage::write_snapshot(*files_, "peer", {10}, "own", meta_at(3, 7), task);
-    ASSERT_FALSE(written);
-    EXPECT_EQ(written.error().code, Code::bad_request) << written.error().text;
-    EXPECT_TRUE(files_->list("peer").value().empty());
-  }
+TEST_P(RealFiles, KeepTheFoldersAndNamesOfALibrary) {
+  namespace fs = std::filesystem;
+  const auto task = [&](node::SnapshotWriter& writer) -> Result<> {
+    const fs::path directory = writer.directory().value();
+    fs::create_directories(directory / "a b" / "empty");
+    for (const char* name : {"meta", ".hidden", "a b/c"}) std::ofstream(directory / name) << name;
+    return {};
+  };
+  const auto written = storage::write_snapshot(*files_, "peer", {10}, "own", meta_at(3, 7), task);
+  ASSERT_TRUE(written) << written.error().text;
+  auto reader = storage::open_snapshot(*files_, "peer", {{3}, {7}}).value();
+  EXPECT_EQ(reader->files(), (std::vector<std::string>{".hidden", "a b/c", "meta"}));
+  EXPECT_EQ(reader->read("meta", 0, 100).value(), "meta");
+  const fs::path directory = reader->directory().value();
+  EXPECT_EQ(fs::file_size(directory / "a b" / "c"), 5U);
+  EXPECT_TRUE(fs::is_empty(directory / "a b" / "empty"));
+  EXPECT_EQ(std::ranges::distance(fs::directory_iterator(directory)), 3);
+  reader.reset();
+  EXPECT_EQ(files_->list("peer").value(), std::vector<std::string>{"snap-7-3"});
+}
+
+TEST_P(RealFiles, RefuseALinkToAFolderFromALibraryAndLeaveItsFiles) {
+  std::filesystem::create_directory(root_ / "library");
+  std::ofstream(root_ / "library" / "live");
+  const auto task = [&](node::SnapshotWriter& writer) -> Result<> {
+    std::filesystem::create_directory_symlink(root_ / "library", writer.directory().value() + "/linked");
+    return {};
+  };
+  EXPECT_EQ(storage::write_snapshot(*files_, "peer", {10}, "own", meta_at(3, 7), task).error().code, Code::bad_request);
+  EXPECT_TRUE(files_->list("peer").value().empty());
+  EXPECT_TRUE(std::filesystem::exists(root_ / "library" / "live"));
 }
 
 TEST_P(RealFiles, StoreSnapshotsFromTheirCreationToTheirRemoval) {

@@ -92,11 +92,21 @@ TEST_F(SnapshotStore, KeepsAnExistingSnapshot) {
 TEST_F(SnapshotStore, RefusesNamesOutsideTheDirectory) {
   const std::string too_long(65, 'x');
   for (const std::string& name : {std::string(), std::string("meta"), std::string(".x"), std::string("../x"),
-                                  std::string("a/b"), std::string("a\0b", 3), std::string("\xc3\xa4"), too_long}) {
+                                  std::string("a/../b"), std::string("a\0b", 3), std::string("\xc3\xa4"), too_long}) {
     const auto written = save(files_, dir_, meta_at(3, 7), {{name, "x"}});
     ASSERT_FALSE(written) << name;
     EXPECT_EQ(written.error().code, Code::bad_request);
     EXPECT_TRUE(files_.list(dir_).value().empty()) << "no files remain";
+  }
+}
+
+TEST_F(SnapshotStore, KeepsFilesInFolders) {
+  const Contents contents{{"a", "1"}, {"tables/a", "2"}, {"tables/old/a", ""}};
+  const auto written = save(files_, dir_, meta_at(3, 7), contents);
+  ASSERT_TRUE(written) << written.error().text;
+  EXPECT_EQ(read_all(files_, dir_, written->meta.last), contents);
+  for (const char* name : {"a/b", "/a", "b/", "b//c", "zraft.paths", "zraft.file-0"}) {
+    EXPECT_EQ(save(files_, dir_, meta_at(3, 8), {{"a", "x"}, {name, "x"}}).error().code, Code::bad_request) << name;
   }
 }
 

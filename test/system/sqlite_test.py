@@ -146,6 +146,21 @@ class SqliteExample(SystemTest):
         for node in restored:
             self.expect_all_rows_at(node)
 
+    def test_the_last_member_recovers_the_group_without_a_snapshot(self):
+        nodes = self.begin()
+        nodes[0].send(*[f"INSERT INTO ballast VALUES ('{'x' * 1_000_000}')"] * 20)  # an idle member then syncs
+        self.assertEqual(nodes[0].read(20), ["ok"] * 20)
+        self.write(nodes[0])
+        self.expect_all_rows_at(nodes[2])
+        for node in nodes:
+            node.kill()
+        self.expect(None, 0, "recover", "sql", "--data", str(nodes[2].data), "--apply")
+        nodes[2].peers = []
+        self.start(nodes[2])
+        self.write(nodes[2])
+        nodes[2].send(TOTALS)
+        self.assertEqual(nodes[2].read(2), ["ok", f"{self.rows}|{self.rows}"])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

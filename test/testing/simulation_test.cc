@@ -162,7 +162,7 @@ class OnDisk : public DiskStateMachine {
   }
 
  protected:
-  void save() const { store(path_, tally_.encoded() + bookmark_); }
+  virtual void save() const { store(path_, tally_.encoded() + bookmark_); }
 
  private:
   void decode(const Bytes& all) {
@@ -222,6 +222,14 @@ std::string expect_found(std::string_view sign) {
 TEST(Simulation, AMachineInMemoryPasses) { expect_passes<InMemory>(); }
 TEST(Simulation, AMachineWithSessionRecordsPasses) { expect_passes<WithRecords>(); }
 TEST(Simulation, ADiskMachineWithFoldersPasses) { expect_passes<OnDisk>(); }
+
+TEST(Simulation, ADiskMachineThatLosesAllUnsyncedCommitsPasses) {
+  struct Lazy : OnDisk {
+    void save() const override {}
+    Result<> sync() override { return OnDisk::save(), Result<>(); }
+  };
+  expect_passes<Lazy>();
+}
 
 TEST(Simulation, AMachineWithoutSnapshotsPassesAlsoWithOneMember) {
   Simulation simulation = simulation_of<WithoutSnapshots>(1);

@@ -11,6 +11,7 @@ namespace zraft {
 
 class Random {
  public:
+  // The same seed gives the same numbers everywhere.
   explicit Random(std::uint64_t seed) {
     for (auto& word : state_) {
       seed += 0x9e3779b97f4a7c15;
@@ -21,6 +22,7 @@ class Random {
     }
   }
 
+  // Returns 64 random bits.
   std::uint64_t next() {
     const std::uint64_t result = rotate(state_[1] * 5, 7) * 9;
     const std::uint64_t t = state_[1] << 17;

@@ -133,6 +133,8 @@ Json json_of(const MemberStatus& member) {
                {"version", member.version},
                {"group_version", peer.version},
                {"newest_group_version", peer.version_newest},
+               {"program_version", peer.program_version},
+               {"newest_program_version", peer.program_version_newest},
                {"role", peer.role},
                {"leader", peer.leader},
                {"term", peer.term.value},

@@ -49,8 +49,9 @@ struct MemberCallbacks {
 
 class LocalMember {
  public:
+  // Receives the result of a request.
   template <class T>
-  using Done = std::move_only_function<void(Result<T>)>;  // receives the result of a request
+  using Done = std::move_only_function<void(Result<T>)>;
 
   // Limits of the requests whose callback has not started. A request beyond them gets `busy`, ahead of earlier ones.
   static constexpr std::size_t requests_max = 100'000;

@@ -21,6 +21,7 @@
 
 namespace zraft::host {
 
+// Where a state machine with its own storage lives.
 using MachinePlace = node::MachinePlace;
 
 // Creates state machines. A new state machine is empty, unless it has its own storage and finds its previous state
@@ -80,7 +81,7 @@ struct MemberEvent {
     failed,            // it has stopped, or cannot start; the other members of the host go on
     program_version,   // it starts, or the version of the program that its group has reached was raised
   };
-  What what = What::failed;
+  What what = What::failed;           // decides which of the other fields are set
   std::string group = {};             // name
   raft::Term term = {};               // of the leadership
   Error why = {};                     // of a failure. An attempt that fails for the same reason is not reported again

@@ -9,6 +9,7 @@ namespace zraft::http {
 
 constexpr const char* metrics_type = "text/plain; version=0.0.4";
 
+using monitoring::Labels;
 using monitoring::Metrics;
 
 }  // namespace zraft::http

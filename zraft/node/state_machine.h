@@ -238,7 +238,7 @@ class StateMachine {
   // True if the machine keeps its state on disk, and so implements the functions below.
   [[nodiscard]] virtual bool is_on_disk() const { return false; }
   // Returns the last entry up to which all effects are durable. These entries are not applied again. Called before
-  // anything is applied, and after restore().
+  // anything is applied, and before and after each restore().
   [[nodiscard]] virtual raft::Index durable() const;
   // Called at the end of every entry of the log, even if apply() and expire() were not called for it. Their effects,
   // the records in `aside`, and the index must become durable atomically: after a crash, all of them are there or none.
