@@ -146,7 +146,8 @@ TEST_F(MemberEvents, TheStatusNamesAFunctionThatDoesNotReturn) {
   begin({1});
   world_.host(1).worker_gate().close();
   const auto propose = [&] { world_.host(1).told(net::Propose{"kv", Bytes(900, 'x')}, Duration::seconds(1)); };
-  propose();
+  const Error late = world_.host(1).told(net::Propose{"kv", Bytes(900, 'x')}, Duration::seconds(1)).error;
+  EXPECT_TRUE(has(late.text, "the state machine of this member did not answer in time")) << late.text;
   EXPECT_EQ(problem(1), "");
   world_.run(Duration::seconds(30));
   EXPECT_TRUE(problem(1).starts_with("apply() of its state machine has not returned for 3")) << problem(1);

@@ -408,6 +408,22 @@ TEST_F(MachineOnDisk, DropsItsLogWhileItsSnapshotsFail) {
   EXPECT_GT(world_.peer(1)->node().core().log().base().last.index.value, 50U);
 }
 
+TEST_F(MachineOnDisk, TellsWhyItHasNoSnapshotForALaggingMember) {
+  begin();
+  const std::uint64_t leader = world_.leader();
+  const std::uint64_t late = follower();
+  drawer(leader).failing["snapshot"] = {Code::no_space, "no room for a copy"};
+  lose_power(late);
+  world_.write(70);
+  world_.run(Duration::seconds(5));
+  world_.host(late).must_start();
+  ASSERT_TRUE(world_.wait([&] { return !problem(leader).empty(); }));
+  EXPECT_TRUE(has(problem(leader), "the snapshot that another member needs: no room for a copy")) << problem(leader);
+  drawer(leader).failing.clear();
+  EXPECT_TRUE(world_.agree({1, 2, 3}));
+  EXPECT_EQ(problem(leader), "");
+}
+
 TEST_F(OwnStorage, AMachineOnDiskTakesOverTheSnapshotAndLogOfOneInMemory) {
   begin({1});
   ASSERT_EQ(write_in_session(1, 30), "30");  // a shelf answers with the command

@@ -100,7 +100,8 @@ Result<GroupCopy> copy_of(std::size_t number, const StoppedHost& host, const Cat
     copy.problem = "its log begins after index " + std::to_string(base.value) + ", but no intact snapshot in " +
                    snapshots::snapshot_directory_of(entry.log) +
                    " reaches this index, so earlier data is missing. Restore these files, or pass the "
-                   "snapshot_dir of the node with --snapshot-dir";
+                   "snapshot_dir of the node with --snapshot-dir. A state machine on disk needs its files in " +
+                   snapshots::machine_directory_of(entry.log);
   }
   auto newest = check_entries(entry, copy.log);
   if (!newest) return fail(newest);

@@ -241,8 +241,12 @@ std::string Group::problem() const {
     return "its log is full (log_bytes_max), so it refuses writes: see its log output for the reason why no "
            "snapshot frees it";
   }
-  const std::string why = stall(stalled_after);
-  return why.empty() ? difference() : why;
+  const std::string way_out = core.is_leader() ? "; to let another member lead: zraft transfer " + entry_.group : "";
+  if (const std::string why = stall(stalled_after); !why.empty()) return why + way_out;
+  if (const auto& why = node_.runner().unreplaced(); why && node_.runner().can_sync()) {
+    return "it cannot write the snapshot that another member needs: " + why->text + way_out;
+  }
+  return difference();
 }
 
 std::string Group::stall(Duration at_least) const {

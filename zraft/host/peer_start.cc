@@ -9,7 +9,6 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/node/guarded.h"
-#include "zraft/node/own_storage.h"
 #include "zraft/session/records_check.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
@@ -85,7 +84,7 @@ class MachineStart {
                                          " returned a null pointer instead of a state machine");
     }
     session::MachineHome home{.program_version = options_.program_version, .has_commands = has_commands(peer_)};
-    if (node::disk_machine_of(**machine) != nullptr) {
+    if ((*machine)->disk_machine() != nullptr) {
       if (Result<> made = files_.data.make_directory(own); !made) return made;
       const auto found = snapshots::read_machine_mark(files_.snapshots, entry_.log);
       if (!found) return fail(found);

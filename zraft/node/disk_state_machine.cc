@@ -6,8 +6,6 @@
 #include <memory>
 #include <utility>
 
-#include "zraft/node/own_storage.h"
-
 namespace zraft::node {
 namespace {
 
@@ -15,7 +13,7 @@ class OnDisk final : public StateMachine {
  public:
   explicit OnDisk(std::unique_ptr<DiskStateMachine> machine) : machine_(std::move(machine)) {}
 
-  [[nodiscard]] DiskStateMachine* machine() const { return machine_.get(); }
+  [[nodiscard]] DiskStateMachine* disk_machine() noexcept override { return machine_.get(); }
   Applied apply(const Command& command) override { return machine_->apply(command); }
   Applied expire(raft::Index index, SessionId session) override { return machine_->expire(index, session); }
   [[nodiscard]] Result<Queried> query(BytesView query) const override { return machine_->query(query); }
@@ -30,11 +28,6 @@ class OnDisk final : public StateMachine {
 
 std::unique_ptr<StateMachine> as_state_machine(std::unique_ptr<DiskStateMachine> machine) {
   return machine == nullptr ? nullptr : std::make_unique<OnDisk>(std::move(machine));
-}
-
-DiskStateMachine* disk_machine_of(StateMachine& machine) {
-  const auto* on_disk = dynamic_cast<const OnDisk*>(&machine);
-  return on_disk == nullptr ? nullptr : on_disk->machine();
 }
 
 }  // namespace zraft::node

@@ -45,7 +45,8 @@ class DiskStateMachine {
 
   // Captures the state after the last commit, with its bookmark, and returns a task that writes it. Further batches are
   // applied while the task runs on another thread, and must not reach the snapshot. Called only if another member, a
-  // backup or an operator needs a snapshot. After an error, it is retried later.
+  // backup or an operator needs a snapshot. After an error, it is retried later. The machine outlives the task, also
+  // if its member is destroyed.
   virtual Result<SnapshotTask> snapshot() = 0;
 
   // Replaces the whole state, with its bookmark, by that of a snapshot. It need not be atomic or durable: after a

@@ -476,6 +476,7 @@ void MachineRunner::end_save(const raft::SnapshotMeta& meta, Result<> written) {
   if (written) {
     retry_after_ = rules_.retry_min;
     is_lost_ = false;
+    unreplaced_.reset();
     written_ = meta.last.index;
     snapshot_ = std::max(snapshot_, meta.last.index);
     owner_.on_saved(meta);
@@ -494,6 +495,7 @@ void MachineRunner::retry(const Error& why) {
   retry_after_ = std::min(retry_after_ * 2, rules_.retry_max);
   is_wanted_ = true;
   is_sync_wanted_ = can_sync_;
+  if (is_lost_) unreplaced_ = why;
   retry_timer_ = seams_.loop.wake_at(seams_.loop.now() + again, [this] {
     retry_timer_ = {};
     pump();
@@ -532,6 +534,7 @@ void MachineRunner::restore() {
     if (to_install_->last.index <= meta.last.index) to_install_.reset();
     applied_ = snapshot_ = meta.last.index;
     is_lost_ = false;
+    unreplaced_.reset();
     state_ = State::idle;
     read_usage();
     snapshot_work_ = usage_.snapshot_work;

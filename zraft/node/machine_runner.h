@@ -117,6 +117,8 @@ class MachineRunner {
   [[nodiscard]] bool can_sync() const { return can_sync_; }
   // The end of the newest snapshot. If the machine can sync: of the newest one that this runner has written.
   [[nodiscard]] raft::Index saved() const { return can_sync_ ? written_ : snapshot_; }
+  // Why the last attempt of replace() has failed. Empty: it has not.
+  [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_installing() const { return to_install_.has_value(); }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
@@ -197,6 +199,7 @@ class MachineRunner {
   bool is_wanted_ = false;             // write a snapshot as soon as possible
   bool is_sync_wanted_ = false;        // sync as soon as possible, although a failed snapshot waits for its retry
   bool is_lost_ = false;               // the newest snapshot is lost: write another one, even at the same index
+  std::optional<Error> unreplaced_;
   std::optional<Error> no_snapshots_;  // set if the machine has no snapshots: its error
   std::vector<Saved> waiting_;         // for the next snapshot
   std::vector<Saved> served_;          // for the snapshot in progress

@@ -40,10 +40,12 @@ void Node::sweep() {
   // A proposal that is still in the queue will reach the core, so its outcome is unknown too.
   for (auto& [index, request] : late) {
     tell_times(request, {.is_answered = false, .committed = commits_.of(index), .ended = now});
-    request.done(request.is_read
-                     ? refusal(Code::timeout, "no answer in time; nothing was changed", core_.leader())
-                     : refusal(Code::timeout_unknown_outcome,
-                               "no majority answered in time: the write may or may not be applied", core_.leader()));
+    const bool is_committed = index != raft::Index{} && index <= core_.commit();
+    const std::string why =
+        is_committed ? "the state machine of this member did not answer in time" : "no majority answered in time";
+    request.done(request.is_read ? refusal(Code::timeout, "no answer in time; nothing was changed", core_.leader())
+                                 : refusal(Code::timeout_unknown_outcome,
+                                           why + ": the write may or may not be applied", core_.leader()));
   }
 }
 

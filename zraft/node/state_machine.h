@@ -19,6 +19,7 @@
 
 namespace zraft::node {
 
+class DiskStateMachine;
 class LargeState;
 
 // A client's session. The id is the index of the entry that opened it, so it is never reused.
@@ -258,6 +259,8 @@ class StateMachine {
   [[nodiscard]] virtual bool may_block() const { return true; }
   // For the built-in store: tells which of its tasks are long, and how much memory it uses. Null: none is long.
   [[nodiscard]] virtual LargeState* large_state() noexcept { return nullptr; }
+  // For as_state_machine(): the machine that this one stands for. A cast would fail in a program without RTTI.
+  [[nodiscard]] virtual DiskStateMachine* disk_machine() noexcept { return nullptr; }
 };
 
 }  // namespace zraft::node

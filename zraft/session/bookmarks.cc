@@ -119,7 +119,8 @@ Result<> Bookmarks::restore(node::SnapshotReader& reader) {
   if (!captured || *stored == *captured) return {};
   return fail(Code::unsupported,
               breach("after restore(), the bookmark is not that of the snapshot. The task of snapshot() must write the "
-                     "state and the bookmark as they were at the call, and restore() must replace both"));
+                     "state and the bookmark as they were at the call, and restore() must replace both. If the "
+                     "snapshot is wrong, correct the program at all members, then run `zraft replace` for this one"));
 }
 
 Result<> Bookmarks::set_restoring(bool is_restoring) {

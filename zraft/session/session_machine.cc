@@ -9,14 +9,13 @@
 
 #include "zraft/base/codec.h"
 #include "zraft/base/digest.h"
-#include "zraft/node/own_storage.h"
 #include "zraft/session/session_records.h"
 
 namespace zraft::session {
 namespace {
 
 std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineHome& home) {
-  node::DiskStateMachine* const on_disk = node::disk_machine_of(machine);
+  node::DiskStateMachine* const on_disk = machine.disk_machine();
   if (on_disk != nullptr) return std::make_unique<Bookmarks>(*on_disk, std::move(home.disk));
   return std::make_unique<SessionRecords>(machine, home.has_commands);
 }

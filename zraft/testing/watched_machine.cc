@@ -5,8 +5,8 @@
 
 #include <utility>
 
+#include "zraft/node/disk_state_machine.h"
 #include "zraft/node/guarded.h"
-#include "zraft/node/own_storage.h"
 
 namespace zraft::testing {
 namespace {
@@ -100,7 +100,7 @@ host::Factory::Made make_watched(const host::Factory& factory, const host::Machi
   host::Factory::Made made = factory.make(place);
   if (!made || *made == nullptr) return made;
   node::StateMachine& machine = **made;
-  node::DiskStateMachine* const on_disk = node::disk_machine_of(machine);
+  node::DiskStateMachine* const on_disk = machine.disk_machine();
   if (on_disk == nullptr) return std::make_unique<WatchedMachine>(std::move(*made), machine, std::move(witness));
   return node::as_state_machine(std::make_unique<WatchedDiskMachine>(std::move(*made), *on_disk, std::move(witness)));
 }
