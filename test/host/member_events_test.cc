@@ -23,7 +23,6 @@ class MemberEvents : public ::testing::Test {
   MemberEvents() {
     for (std::size_t n = 1; n <= told_.size(); ++n) {
       world_.shelves(n).may_block = true;
-      world_.host(n).options.seed = n;  // hosts tell the beats of others apart by a random number
       world_.host(n).options.on_leadership = [this, n](const std::string& group, bool leads) {
         if (group == "kv") told(n).emplace_back(leads ? "leads" : "follows");
         if (leads) content_at_start_ = world_.content(n);
@@ -46,6 +45,7 @@ class MemberEvents : public ::testing::Test {
   }
   void restart(std::size_t n, std::uint32_t program_version) {
     world_.host(n).end();
+    world_.host(n).options.seed += 10;  // the beats of each run have their own random number
     world_.host(n).options.program_version = program_version;
     world_.host(n).must_start();
     world_.run(Duration::seconds(2));

@@ -292,6 +292,7 @@ TEST_F(MachineOnDisk, WritesASnapshotWhenALaggingOrNewMemberNeedsOne) {
   ASSERT_EQ(world_.host(4).told(world_.newcomer(4)).error.code, Code::ok);
   world_.change_to({1, 2, 3, 4});
   ASSERT_TRUE(world_.agree({1, 2, 3, 4}));
+  EXPECT_EQ(drawer(4).calls["restore"], 1U);
   lose_power(4);
   world_.host(4).must_start();
   EXPECT_TRUE(world_.agree({1, 2, 3, 4}));

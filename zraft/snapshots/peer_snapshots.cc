@@ -76,6 +76,7 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
         damages_healed_ = may_share ? damages : damages_;
         if (can_sync_) {
           fresh_until_ = seams_.loop.now() + settings_.keep_sent;
+          askers_served_ = std::exchange(askers_, {});
           static_cast<void>(pin(written->meta.last, settings_.keep_sent));
         }
         add(std::move(*written));
@@ -153,21 +154,26 @@ void PeerSnapshots::open(const net::FetchSnapshot& asked, SnapshotSender::Found 
   const storage::SnapshotManifest* doubted = asked.damaged ? find(asked.partial) : nullptr;
   if (doubted == nullptr || doubted->files.size() <= asked.damaged->file ||
       doubted->files[asked.damaged->file].chunks.size() <= asked.damaged->chunk) {
-    return open_newest(asked.partial, std::move(found));
+    return open_newest(asked.to, asked.partial, std::move(found));
   }
   on_disk<Result<>>(
       [&files = seams_.files, directory = peer_.directory, manifest = *doubted, chunk = *asked.damaged] {
         return storage::verify_chunk(files, directory, manifest, chunk.file, chunk.chunk);
       },
-      [this, partial = asked.partial, found = std::move(found)](const Result<>& how) mutable {
+      [this, to = asked.to, partial = asked.partial, found = std::move(found)](const Result<>& how) mutable {
         if (!how) on_damaged(*partial, how.error());
-        open_newest(partial, std::move(found));
+        open_newest(to, partial, std::move(found));
       });
 }
 
-void PeerSnapshots::open_newest(std::optional<raft::Position> partial, SnapshotSender::Found found) {
+// The log may not follow a superseded snapshot. So a member gets one only if it was written for this member, because
+// under load each snapshot is superseded before it is fetched. A backup needs no log.
+void PeerSnapshots::open_newest(raft::NodeId to, std::optional<raft::Position> partial, SnapshotSender::Found found) {
   const storage::SnapshotManifest* wanted = find(partial);
-  if (complete_.empty() || (wanted == nullptr && is_superseded() && fresh_until_ <= seams_.loop.now())) {
+  const bool is_member = can_sync_ && to != raft::NodeId{};
+  const bool is_fresh = seams_.loop.now() < fresh_until_ && (!is_member || askers_served_.erase(to) > 0);
+  if (complete_.empty() || (wanted == nullptr && is_superseded() && !is_fresh)) {
+    if (is_member && askers_.size() < askers_max) askers_.insert(to);
     want_one();  // none may be due for a long time
     return found(fail(Code::not_found, "this member has no snapshot yet, and writes one now; try again later"));
   }

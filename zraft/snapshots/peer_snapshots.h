@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -105,7 +106,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] bool is_superseded() const { return complete_.back().meta.last.index < synced_; }  // the newest one
   void prune();
   [[nodiscard]] const storage::SnapshotManifest* find(std::optional<raft::Position> position) const;
-  void open_newest(std::optional<raft::Position> partial, SnapshotSender::Found found);
+  void open_newest(raft::NodeId to, std::optional<raft::Position> partial, SnapshotSender::Found found);
   void on_damaged(raft::Position position, const Error& why);
   void want_one();
   void remove(raft::Position position);
@@ -122,6 +123,9 @@ class PeerSnapshots final : public node::Snapshots {
   const bool can_sync_;
   raft::Index synced_;   // see supersede()
   Instant fresh_until_;  // the newest snapshot is served until then, even if it is superseded
+  static constexpr std::size_t askers_max = 1'024;
+  std::set<raft::NodeId> askers_;         // the members that wait for the next snapshot
+  std::set<raft::NodeId> askers_served_;  // those that have waited for the newest one, and have not got it yet
   std::vector<storage::SnapshotManifest> complete_;  // oldest first
   Random random_;
   const LogSink tell_;
