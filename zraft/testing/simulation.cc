@@ -113,7 +113,7 @@ sim::SimHost::Options draw_host(Random& random) {
   options.host.log_bytes_retained = random.below(2) * 1'000;
   options.disk.latency_mean = draw_ms(random, 1, 3);
   options.worker_delay = draw_ms(random, 1, 4);
-  options.snapshot_delay = draw_ms(random, 5, 30);
+  options.snapshot_delay = draw_ms(random, 10, 150);
   return options;
 }
 
