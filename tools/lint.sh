@@ -25,7 +25,7 @@ tidy() {
   for file in "$@"; do
     [[ $file == *.cc ]] || continue
     unit=${file%/*}
-    case $unit in fuzz | bench/drivers) unit=$file ;; esac
+    case $unit in fuzz | bench/drivers | examples/*) unit=$file ;; esac
     echo "#include \"$file\"" >>"$units/${unit//\//_}.cc"
   done
   local lines
@@ -33,7 +33,8 @@ tidy() {
   find "$units" -maxdepth 1 -name '*.cc' -print0 |
     xargs -0 -P "$(nproc)" -I UNIT build/lint/bin/clang-tidy --quiet --header-filter='.*' \
       --line-filter="[${lines%,}]" --checks=-bugprone-suspicious-include UNIT \
-      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" 2> >(grep -v ' warnings\? generated' >&2)
+      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' \
+      2> >(grep -v ' warnings\? generated' >&2)
 }
 
 mapfile -t files < <(added '*.cc' '*.h')

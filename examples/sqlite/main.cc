@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 template <class T>
 T or_exit(zraft::Result<T> result) {
-  if (result) return std::move(result).value();
+  if (result) return *std::move(result);
   std::cerr << "sqlite: " << result.error().text << "\n";
   std::_Exit(1);
 }

@@ -458,6 +458,7 @@ TEST_F(Handles, BlockedGroupsDelayNoOtherAndCannotWaitForTheNode) {
 // --- callbacks that break the rules ---
 
 TEST_F(Handles, ACallbackThatThrowsIsLogged) {
+  // NOLINTNEXTLINE(bugprone-std-exception-baseclass): a program may throw anything
   const auto member = alone({.on_leadership_start = [](raft::Term) { throw 1; }});
   member->propose("x", timeout, [](const auto&) { throw std::runtime_error("oops"); });
   EXPECT_EQ(outcome_of(*member, "y"), "ok");

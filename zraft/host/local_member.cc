@@ -408,6 +408,7 @@ LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> 
     : hub_(std::move(hub)), state_(std::move(state)) {}
 
 // The threads do not exist in a child of fork(). There the hub keeps the state, and is never destroyed.
+// NOLINTNEXTLINE(bugprone-exception-escape): shared_from_this() has an owner
 LocalMember::~LocalMember() {
   if (hub_->loop().is_in_child()) {
     static_cast<void>(std::make_unique<std::shared_ptr<MemberHub>>(std::move(hub_)).release());
