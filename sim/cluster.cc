@@ -118,7 +118,10 @@ void Cluster::gather_of_clients() {
 }
 
 bool Cluster::run_until(Duration limit, const std::function<bool()>& is_over) {
-  const Instant end = world_.now() + limit;
+  return run_to(std::max(world_.now(), slow_writes_end_) + limit, is_over);
+}
+
+bool Cluster::run_to(Instant end, const std::function<bool()>& is_over) {
   while (world_.now() < end) {
     if (is_over()) return true;
     const Instant next = std::min(end, world_.now() + glance);
@@ -134,7 +137,7 @@ bool Cluster::run_until(Duration limit, const std::function<bool()>& is_over) {
 }
 
 void Cluster::run_for(Duration length) {
-  run_until(length, [] { return false; });
+  run_to(world_.now() + length, [] { return false; });
 }
 
 std::vector<std::string> Cluster::addresses() const {

@@ -72,6 +72,7 @@ class Cluster {
   // Runs until `is_over` returns true, a law is broken, or `limit` has passed. Returns whether `is_over` returned true
   // in time.
   bool run_until(Duration limit, const std::function<bool()>& is_over);
+  bool run_to(Instant end, const std::function<bool()>& is_over);
   void run_for(Duration length);
   void on_event(HostId host);
   void end_churn();
@@ -114,6 +115,7 @@ class Cluster {
   std::unique_ptr<Churn> churn_;
   std::optional<Result<>> created_under_faults_;
   std::vector<std::string> broken_;
+  Instant slow_writes_end_;  // of those that began before the faults were healed; no limit begins earlier
   std::uint64_t undecided_ = 0;
 };
 

@@ -28,6 +28,7 @@ constexpr Duration lease_end_takes = Duration::seconds(10);
 void Cluster::live() {
   const Duration timeout = scenario_.host.host.election_timeout;
   const Instant healed = world_.now();
+  for (const auto& host : hosts_) slow_writes_end_ = std::max(slow_writes_end_, host->disk().busy_until());
   nemesis_->rest();
   churn_->rest();
   for (const auto& group : groups_) {

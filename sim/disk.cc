@@ -105,6 +105,7 @@ void Disk::write_async(InodePtr inode, Process process, std::uint64_t offset, By
     ++counts_.stalls;
     latency = latency + draw_between(random_, {}, settings_.stall_max);
   }
+  busy_until_ = std::max(busy_until_, world_.now() + latency);
   const std::uint64_t id = ++last_write_;
   const std::uint64_t detail = (offset << 24) ^ bytes.size();
   const bool is_busy = std::any_of(under_way_.begin(), under_way_.end(),

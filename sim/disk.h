@@ -129,6 +129,7 @@ class Disk {
     return !is_full_ || size <= inode.seen.size();
   }
   [[nodiscard]] bool is_full() const { return is_full_; }
+  [[nodiscard]] Instant busy_until() const { return busy_until_; }  // the end of all writes that have begun
 
  private:
   struct NameChange {
@@ -167,6 +168,7 @@ class Disk {
   std::vector<NameChange> changes_;  // from durable_names_ to names_
   std::map<std::uint64_t, UnderWay> under_way_;
   std::uint64_t last_write_ = 0;
+  Instant busy_until_;
   std::map<std::string, Process> locks_;
   std::uint64_t fuse_ = 0;
   Task burn_;

@@ -96,5 +96,10 @@ TEST(Calm, BeginsWhenTheLogsKnowThatTheirDisksAreNoLongerFull) {
   EXPECT_EQ(Cluster(draw_session_scenario(29'017'077), {}).run().broken, std::vector<std::string>{});
 }
 
+// A write that began on a slow disk lasts for more than six seconds after the faults are healed.
+TEST(Calm, BeginsWhenTheWritesOfASlowDiskHaveEnded) {
+  EXPECT_EQ(Cluster(draw_scenario(62'000'772), {}).run().broken, std::vector<std::string>{});
+}
+
 }  // namespace
 }  // namespace zraft::sim
