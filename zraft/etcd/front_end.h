@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The API of etcd on one node: unmodified etcd clients read and write the keys of a zraft group. The front end has its
-// own thread, and reaches the group like a client, through the current leader.
+// own thread, and reaches the group like a client. Writes go to the leader. The member of this node serves reads and
+// watches while it follows, and the leader otherwise.
 #pragma once
 
 #include <functional>

@@ -214,6 +214,10 @@ kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
   return result;
 }
 
+Result<kv::RangeResult> Evaluator::read_now(const kv::RangeOperation& range, std::size_t overhead) const {
+  return read(store_, range, overhead);
+}
+
 kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) {
   const bool was_read = may_be_large(range) && range.limit > 0 && plan_.next_read < plan_.read_early.size();
   return was_read ? std::move(plan_.read_early[plan_.next_read++]) : take(read(store_, range));

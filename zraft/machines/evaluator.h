@@ -39,6 +39,8 @@ class Evaluator {
   [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
   // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
+  // Fast path for a single range at the present revision, which needs no checks. `overhead`: see read() in ranges.h.
+  [[nodiscard]] Result<kv::RangeResult> read_now(const kv::RangeOperation& range, std::size_t overhead) const;
   // Deletes the keys of sessions or leases that have ended.
   void erase_keys_of(std::span<const std::uint64_t> owners);
 

@@ -83,7 +83,8 @@ Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const nod
   if (!result) return refused();
   if (result->has_held) return done();
   Conflict conflict{.actual = std::nullopt, .condition = static_cast<std::uint32_t>(evaluator.failed_comparison())};
-  auto actual = read(store, {.keys = operations->comparisons[conflict.condition].keys, .without_count = true});
+  auto actual = evaluator.read_now({.keys = operations->comparisons[conflict.condition].keys, .without_count = true},
+                                   item_overhead);
   if (!actual) return fail(actual);
   if (!actual->items.empty()) conflict.actual = std::move(actual->items.front().value);
   return conflict;
@@ -213,7 +214,7 @@ Result<node::Queried> answer_query(const KvStore& store, BytesView query, const 
   if (!decoded) return fail(decoded);
   return std::visit(
       [&](auto& any) -> Result<node::Queried> {
-        Result<RangeResult> range = read(store, range_of(any, limits), page_item_overhead);
+        Result<RangeResult> range = Evaluator(store).read_now(range_of(any, limits), page_item_overhead);
         if (!range) return fail(range);
         return answer_of(std::move(any), std::move(*range));
       },

@@ -41,7 +41,7 @@ class MemoryKv : public node::StateMachine {
   // Counting reads only a few keys, however many it counts.
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override;
 
-  // Copies only the leases. Members with the same contents write the same bytes.
+  // Shares the keys and their history with the task. Copies the leases, settings, users and tokens.
   Result<node::SnapshotTask> snapshot() override;
   // After an error the previous contents remain.
   Result<> restore(node::SnapshotReader& reader) override;

@@ -48,7 +48,7 @@ Result<VersionedMap> read_values(const std::vector<std::string>& files, bool has
     return VersionedMap(std::move(*values));
   }
   return fail(Code::corrupt,
-              "the snapshot is not from the backend `memory`: it must contain only the file kv; use the backend that "
+              "the snapshot is not from the backend `memory`, because it has other files; use the backend that "
               "wrote it");
 }
 
