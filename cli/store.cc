@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cli/output.h"
+#include "zraft/base/sizes.h"
 #include "zraft/client/json.h"
 
 namespace zraft::cli {
@@ -76,12 +77,9 @@ Result<kv::StoreStatus> read_store(const Command& command, client::Client& clien
 CLI::Validator size_or(const std::string& word) {
   const auto convert = [word](std::string& text) -> std::string {
     if (!word.empty() && text == word) return (text = "0", "");
-    const std::string given = text;
-    std::uint64_t bytes = 0;
-    const bool is_whole = !text.empty() && !text.starts_with('-') && !text.contains('.');
-    const bool is_good = is_whole && CLI::AsSizeValue(false)(text).empty() && CLI::detail::lexical_cast(text, bytes) &&
-                         bytes >= size_min;
-    return is_good ? "" : "\"" + given + "\" is no size of at least 1M: give a whole number with M or G, such as 512M";
+    const Result<std::size_t> bytes = parse_bytes(text);
+    if (bytes && *bytes >= size_min) return (text = std::to_string(*bytes), "");
+    return "\"" + text + "\" is no size of at least 1M: give a number with M or G, such as 512M";
   };
   return {convert, ""};
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/settings.h"
+#include "zraft/base/sizes.h"
 #include "zraft/net/url.h"
 
 namespace zraft::server {

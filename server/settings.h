@@ -62,9 +62,6 @@ struct Setting {
 [[nodiscard]] const std::vector<Setting>& all_settings();
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 
-// A size with an optional suffix K, M, G or T (1024 each), also as in 2Gi, 2 GiB, 2GB or 1.5g. Errors: bad_request.
-[[nodiscard]] Result<std::size_t> parse_bytes(std::string_view text);
-
 // Returns one sentence for each problem, with the name of the setting and what to do.
 [[nodiscard]] std::vector<std::string> problems_of(const Settings& settings);
 

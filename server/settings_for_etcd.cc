@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/setting_kinds.h"
+#include "zraft/etcd/auth/jwt_algorithms.h"
 #include "zraft/etcd/auth/passwords.h"
 
 namespace zraft::server {
@@ -62,12 +63,7 @@ Setting quota(const Words& words) {
 Setting tokens(const Words& words) {
   Setting made = text(words, [](Settings& s) -> auto& { return s.auth.tokens; });
   made.set = [](Settings& settings, std::string_view value) -> Result<> {
-    const auto is_one_of = [](std::string_view word, std::initializer_list<std::string_view> all) {
-      return std::ranges::find(all, word) != all.end();
-    };
-    const bool has_size = is_one_of(value.substr(0, 2), {"HS", "RS", "PS", "ES"});
-    if (has_size ? !is_one_of(value.substr(2), {"256", "384", "512"})
-                 : !is_one_of(value, {"simple", "none", "EdDSA"})) {
+    if (value != "simple" && value != "none" && etcd::find_jwt_algorithm(value) == nullptr) {
       return fail(Code::bad_request, "invalid value \"" + std::string(value) +
                                          "\": use simple, none, EdDSA, or HS, RS, PS or ES with 256, 384 or 512");
     }

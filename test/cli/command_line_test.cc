@@ -383,7 +383,7 @@ TEST_F(CommandLineTest, RefusesFlagsWithoutANumberInTheirRange) {
 }
 
 TEST_F(CommandLineTest, SaysWhichSettingOfTheStoreIsWrong) {
-  for (const char* size : {"5", "0", "-1G", "1.5G", ""}) {
+  for (const char* size : {"5", "0", "-1G", "0.5M", ""}) {
     is_refused({"store", "--quota", size}, "is no size of at least 1M");
     is_refused({"store", "--retention-size", size}, "is no size of at least 1M");
   }

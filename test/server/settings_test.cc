@@ -163,22 +163,6 @@ TEST(Settings, CombineTheAddressForSnapshots) {
   EXPECT_EQ(in_force(settings).host.host.snapshot_listen, "[::1]:7201");
 }
 
-TEST(Settings, SizesMayHaveASuffix) {
-  EXPECT_EQ(parse_bytes("0"), std::size_t{0});
-  EXPECT_EQ(parse_bytes("4096"), std::size_t{4096});
-  EXPECT_EQ(parse_bytes("64K"), std::size_t{65536});
-  EXPECT_EQ(parse_bytes("3M"), std::size_t{3} << 20);
-  EXPECT_EQ(parse_bytes("2G"), std::size_t{2} << 30);
-  for (const char* same : {"2Gi", "2GiB", "2GB", "2g", "2 GiB", "2048Mi", "2.0G", "2147483648B"}) {
-    EXPECT_EQ(parse_bytes(same), std::size_t{2} << 30) << same;
-  }
-  EXPECT_EQ(parse_bytes("1.5M"), std::size_t{3} << 19);
-  EXPECT_EQ(parse_bytes("1Ti"), std::size_t{1} << 40);
-  for (const char* wrong : {"", "K", "-1", "+1", "1.5", "1.M", "1.2.3M", "1i", "1 ", "1MM", "99999999999G", "0x10"}) {
-    EXPECT_FALSE(parse_bytes(wrong)) << wrong;
-  }
-}
-
 TEST_F(SettingsFile, TakesOrdinarySpellings) {
   const std::string path = write("cluster = 'production'\nelection_timeout = '1.5s'\nlog_level = 'WARN'\n");
   const CommandLine asked = parse({"--config", path, "--slow_request", "250ms", "--snapshot_backup_age", "2d"});

@@ -49,7 +49,7 @@ class Store(AdminTest):
             "revisions": "counted", "revision": 1, "compacted": -1, "keys": 0, "data_bytes": 0, "history_bytes": 0,
             "quota_bytes": new["quota_bytes"], "is_default_quota": True, "retention": "default", "retention_amount": 0})
         self.expect("ok\n", 0, "put", "a", "1")
-        self.assertRegex(self.expect(None, 0, "store", GROUP, "--quota", "8G").stdout,
+        self.assertRegex(self.expect(None, 0, "store", GROUP, "--quota", "8.0Gi").stdout,
                          r"^revision +2 \(counted\)\nkeys +1\ndata +114 B\nquota +8.0 GiB\nhistory +\d+ B\n"
                          r"retention +default: a quarter of the quota\n$")
         for option, value, kind, amount, text in (

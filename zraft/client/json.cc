@@ -5,46 +5,12 @@
 
 #include <utility>
 
+#include "zraft/base/base64.h"
 #include "zraft/client/snapshot_progress.h"
 #include "zraft/kv/revisions.h"
 
 namespace zraft::client {
 namespace {
-
-// RFC 4648, section 4.
-constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-std::string base64(BytesView bytes) {
-  std::string out;
-  for (std::size_t at = 0; at < bytes.size(); at += 3) {
-    std::uint32_t group = 0;
-    for (std::size_t i = 0; i < 3; ++i) {
-      group = group << 8 | (at + i < bytes.size() ? static_cast<unsigned char>(bytes[at + i]) : 0U);
-    }
-    for (std::size_t i = 0; i < 4; ++i) {
-      out += at + i <= bytes.size() ? digits[group >> (18 - 6 * i) & 63] : '=';
-    }
-  }
-  return out;
-}
-
-std::optional<Bytes> decode_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  while (text.ends_with('=')) text.remove_suffix(1);
-  Bytes out;
-  std::uint32_t bits = 0;
-  std::size_t held = 0;
-  for (const char c : text) {
-    const std::size_t digit = digits.find(c);
-    if (digit == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    held += 6;
-    if (held < 8) continue;
-    held -= 8;
-    out += static_cast<char>(bits >> held & 0xff);
-  }
-  return out;
-}
 
 bool is_utf8(const Bytes& bytes) {
   try {
@@ -90,7 +56,7 @@ void set(Json& json, const std::string& name, const Bytes& bytes) {
   if (is_utf8(bytes)) {
     json[name] = bytes;
   } else {
-    json[name + "_base64"] = base64(bytes);
+    json[name + "_base64"] = encode_base64(bytes);
   }
 }
 

@@ -9,10 +9,10 @@
 #include <ranges>
 
 #include "test/etcd/calls/one_node.h"
+#include "zraft/base/base64.h"
 #include "zraft/etcd/auth/hash_queue.h"
 #include "zraft/etcd/auth/jwt.h"
 #include "zraft/etcd/auth/passwords.h"
-#include "zraft/etcd/messages/base64.h"
 
 namespace zraft::etcd {
 namespace {

@@ -9,8 +9,8 @@
 #include <fstream>
 #include <utility>
 
+#include "zraft/base/base64.h"
 #include "zraft/etcd/files/sha256.h"
-#include "zraft/etcd/messages/base64.h"
 
 namespace zraft::etcd {
 namespace {

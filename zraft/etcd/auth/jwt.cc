@@ -16,7 +16,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "zraft/etcd/messages/base64.h"
+#include "zraft/base/base64.h"
+#include "zraft/etcd/auth/jwt_algorithms.h"
 
 namespace zraft::etcd {
 namespace {
@@ -28,28 +29,6 @@ struct Releaser {
 using OwnedKey = std::unique_ptr<EVP_PKEY, Releaser<EVP_PKEY_free>>;
 using DigestContext = std::unique_ptr<EVP_MD_CTX, Releaser<EVP_MD_CTX_free>>;
 using CurveSignature = std::unique_ptr<ECDSA_SIG, Releaser<ECDSA_SIG_free>>;
-
-struct Algorithm {
-  std::string_view name;
-  const char* key_type;
-  const char* digest;
-  int curve_bits = 0;
-};
-constexpr auto algorithms = std::to_array<Algorithm>({
-    {"HS256", "HMAC", "SHA256"},
-    {"HS384", "HMAC", "SHA384"},
-    {"HS512", "HMAC", "SHA512"},
-    {"RS256", "RSA", "SHA256"},
-    {"RS384", "RSA", "SHA384"},
-    {"RS512", "RSA", "SHA512"},
-    {"PS256", "RSA", "SHA256"},
-    {"PS384", "RSA", "SHA384"},
-    {"PS512", "RSA", "SHA512"},
-    {"ES256", "EC", "SHA256", 256},
-    {"ES384", "EC", "SHA384", 384},
-    {"ES512", "EC", "SHA512", 521},
-    {"EdDSA", "ED25519", nullptr},
-});
 
 const unsigned char* unsigned_bytes(BytesView bytes) { return reinterpret_cast<const unsigned char*>(bytes.data()); }
 unsigned char* writable_bytes(Bytes& bytes) { return reinterpret_cast<unsigned char*>(bytes.data()); }
@@ -151,16 +130,15 @@ struct Jwt::Key {
     return is_good;
   }
 
-  Algorithm algorithm;
+  JwtAlgorithm algorithm;
   OwnedKey key;
   bool is_private = false;
 };
 
 Result<Jwt> Jwt::with_keys(std::string_view algorithm, BytesView private_key, BytesView public_key) {
   const std::string name(algorithm);
-  const auto* known = std::ranges::find(algorithms, algorithm, &Algorithm::name);
-  if (known == algorithms.end())
-    return fail(Code::bad_request, "unknown algorithm " + name + " for JWT; use one like RS256");
+  const JwtAlgorithm* known = find_jwt_algorithm(algorithm);
+  if (known == nullptr) return fail(Code::bad_request, "unknown algorithm " + name + " for JWT; use one like RS256");
   Key made{.algorithm = *known, .key = nullptr, .is_private = !private_key.empty()};
   OwnedKey other;
   if (made.algorithm.name.starts_with("HS")) {

@@ -9,11 +9,12 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/base64.h"
 #include "zraft/etcd/auth/passwords.h"
+#include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/account_messages.h"
-#include "zraft/etcd/messages/base64.h"
 #include "zraft/etcd/messages/json_format.h"
 
 namespace zraft::etcd {
@@ -41,22 +42,6 @@ struct Desk {
   Instant next_warning = {};
   std::uint64_t unreported_failures = 0;
 };
-
-template <class Answer>
-Answer answer_at(const GroupClient& group, kv::Revision revision) {
-  Answer answer;
-  answer.mutable_header()->set_revision(revision.value);
-  group.complete(*answer.mutable_header());
-  return answer;
-}
-
-// Returns the store's result if it has the type Result. Otherwise ends the call and returns null.
-template <class Result, class Outcome>
-const Result* result_of_store(Answers& answers, const std::expected<Outcome, Status>& outcome) {
-  if (outcome && std::holds_alternative<Result>(*outcome)) return &std::get<Result>(*outcome);
-  answers.finish(outcome ? status_of(kv::Refusal{.why = kv::Refusal::Why::no_revisions}) : outcome.error());
-  return nullptr;
-}
 
 // --- changes ---
 
@@ -99,7 +84,7 @@ void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answ
   GroupClient& group = desk.group;
   group.write(reply.caller(), change, [&desk, &group, change, reply](const auto& outcome) {
     if (!outcome && group.lacks_accounts(outcome.error())) return reply.refuse(in_older_group(change, outcome.error()));
-    const auto* done = result_of_store<kv::Admitted>(*reply.answers(), outcome);
+    const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done == nullptr) return;
     if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + reply.caller()->remote());
     group.read_newest(nullptr, kv::ReadOverview{}, [&group, reply, revision = done->revision](const auto& /*read*/) {
@@ -251,7 +236,7 @@ void log_in(Desk& desk, kv::LogIn login, const LoginReply& reply) {
     if (!token) return reply.refuse(status_of(kv::Denial::wrong_password));
   }
   desk.group.write(nullptr, std::move(login), [&desk, token, reply](const auto& outcome) {
-    const auto* done = result_of_store<kv::Admitted>(*reply.answers(), outcome);
+    const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, reply);
   });
 }

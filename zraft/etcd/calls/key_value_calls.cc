@@ -11,6 +11,7 @@
 
 #include "zraft/etcd/calls/bulk.h"
 #include "zraft/etcd/calls/large_answer.h"
+#include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
@@ -34,14 +35,6 @@ void run(GroupClient& group, Way way, const Answers* caller, kv::Txn&& operation
   if (way == Way::read) return group.read(caller, query, std::move(then));
   if (way == Way::read_here) return group.read_here(caller, query, std::move(then));
   group.read_newest(caller, query, std::move(then));
-}
-
-// Ends the call and returns null if the request has failed, or if the store has refused it.
-template <class Result, class Outcome>
-Result* result_or_end(Answers& answers, std::expected<Outcome, Status>& outcome) {
-  if (outcome && !std::holds_alternative<kv::Refusal>(*outcome)) return &std::get<Result>(*outcome);
-  answers.finish(outcome ? status_of(std::get<kv::Refusal>(*outcome)) : std::move(outcome.error()));
-  return nullptr;
 }
 
 template <class Outcome>
@@ -191,11 +184,7 @@ void txn(const LargeAnswers& large, int operations_max, const pb::TxnRequest& re
 void compact(GroupClient& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {
   group.write(reply.caller(), kv::Compact{request.revision()}, [&group, reply](auto outcome) {
     const auto* const applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
-    if (applied == nullptr) return;
-    pb::CompactionResponse answer;
-    answer.mutable_header()->set_revision(applied->revision.value);
-    group.complete(*answer.mutable_header());
-    reply(answer);
+    if (applied != nullptr) reply(answer_at<pb::CompactionResponse>(group, applied->revision));
   });
 }
 

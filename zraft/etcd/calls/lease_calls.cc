@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "zraft/etcd/calls/allowance.h"
+#include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
@@ -34,14 +35,11 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
   if (!kv::has_own_number(request.id())) return reply.refuse(reserved_id);
   const std::int64_t id = request.id() == 0 ? group.draw_lease() : request.id();
   group.write(reply.caller(), kv::GrantLease{.lease = id, .seconds = request.ttl()}, [&group, reply](auto outcome) {
-    if (!outcome) return reply.refuse(outcome.error());
-    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
-    const auto& granted = std::get<kv::Granted>(*outcome);
-    pb::LeaseGrantResponse answer;
-    answer.mutable_header()->set_revision(granted.revision.value);
-    group.complete(*answer.mutable_header());
-    answer.set_id(granted.lease);
-    answer.set_ttl(granted.seconds);
+    const auto* granted = result_or_end<kv::Granted>(*reply.answers(), outcome);
+    if (granted == nullptr) return;
+    auto answer = answer_at<pb::LeaseGrantResponse>(group, granted->revision);
+    answer.set_id(granted->lease);
+    answer.set_ttl(granted->seconds);
     reply(answer);
   });
 }
@@ -57,12 +55,8 @@ kv::Txn all_of(const auto& keys) {
 void revoke_allowed(GroupClient& group, std::int64_t lease, GroupClient::Audited audited,
                     const Reply<pb::LeaseRevokeResponse>& reply) {
   group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
-    if (!outcome) return reply.refuse(outcome.error());
-    if (const auto* refusal = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(status_of(*refusal));
-    pb::LeaseRevokeResponse answer;
-    answer.mutable_header()->set_revision(std::get<kv::Applied>(*outcome).revision.value);
-    group.complete(*answer.mutable_header());
-    reply(answer);
+    const auto* applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
+    if (applied != nullptr) reply(answer_at<pb::LeaseRevokeResponse>(group, applied->revision));
   });
 }
 

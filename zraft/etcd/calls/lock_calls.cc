@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/candidate.h"
 #include "zraft/etcd/group/operations.h"
@@ -24,12 +25,6 @@ namespace elections = ::v3electionpb;
 const Status nobody_leads{Status::Code::unknown, "election: no leader"};
 const Status is_not_leader{Status::Code::unknown, "election: not leader"};
 const Status no_leader_given{Status::Code::unknown, "\"leader\" field must be provided"};
-
-template <class Answer>
-void complete(Answer& answer, const GroupClient& group, kv::Revision revision) {
-  answer.mutable_header()->set_revision(revision.value);
-  group.complete(*answer.mutable_header());
-}
 
 Bytes value_of(const locks::LockRequest&) { return {}; }
 Bytes value_of(const elections::CampaignRequest& request) { return request.value(); }
@@ -76,8 +71,7 @@ class QueueCall final : public Call {
         Candidate::Campaign{.name = request.name(), .lease = request.lease(), .value = value_of(request)},
         [this, name = request.name()](std::expected<Candidate::Won, Status> won) {
           if (!won) return answers_->finish(won.error());
-          Answer answer;
-          complete(answer, group_, won->revision);
+          auto answer = answer_at<Answer>(group_, won->revision);
           fill_place(answer, name, std::move(won->place));
           answers_->send(answer);
           answers_->finish({});
@@ -99,9 +93,7 @@ void write(GroupClient& group, const kv::Txn& operations, const Status& refusal,
     if (const auto* refused = std::get_if<kv::Refusal>(&*outcome)) return reply.refuse(refusal_of(*refused));
     const auto& result = std::get<kv::TxnResult>(*outcome);
     if (!result.has_held && refusal.code != Status::Code::ok) return reply.refuse(refusal);
-    Answer answer;
-    complete(answer, group, result.revision);
-    reply(answer);
+    reply(answer_at<Answer>(group, result.revision));
   });
 }
 
@@ -139,8 +131,7 @@ void read_leader(GroupClient& group, const Answers* caller, const Bytes& name, L
 }
 
 elections::LeaderResponse leader_response(const GroupClient& group, kv::RangeResult& found) {
-  elections::LeaderResponse answer;
-  complete(answer, group, found.revision);
+  auto answer = answer_at<elections::LeaderResponse>(group, found.revision);
   fill(*answer.mutable_kv(), std::move(found.items.front()));
   return answer;
 }

@@ -5,10 +5,10 @@
 
 #include <utility>
 
+#include "zraft/base/base64.h"
 #include "zraft/etcd/auth/passwords.h"
 #include "zraft/etcd/auth_settings.h"
 #include "zraft/etcd/messages/account_messages.h"
-#include "zraft/etcd/messages/base64.h"
 
 namespace zraft::etcd {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "zraft/base/bytes.h"
 
-#include "zraft/etcd/messages/base64.h"
+#include "zraft/base/base64.h"
 
 namespace zraft::etcd {
 namespace {

@@ -1,31 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See base64.h.
-#include "zraft/etcd/messages/base64.h"
+#include "zraft/base/base64.h"
 
 #include <array>
 #include <cstdint>
 #include <string_view>
 
-namespace zraft::etcd {
+namespace zraft {
 namespace {
 
-// Maps each digit of both base64 alphabets to its value, and every other byte to -1.
+constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr std::string_view url_base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+// Maps each digit of both alphabets to its value, and every other byte to -1.
 constexpr auto base64_values = [] {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   std::array<int, 256> values{};
   values.fill(-1);
-  for (std::size_t at = 0; at < digits.size(); ++at)
-    values[static_cast<std::uint8_t>(digits[at])] = static_cast<int>(at);
-  values['-'] = values['+'];
-  values['_'] = values['/'];
+  for (const std::string_view digits : {base64_digits, url_base64_digits}) {
+    for (std::size_t at = 0; at < digits.size(); ++at)
+      values[static_cast<std::uint8_t>(digits[at])] = static_cast<int>(at);
+  }
   return values;
 }();
 
-}  // namespace
-
-std::string url_base64(BytesView bytes) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+std::string without_padding(BytesView bytes, std::string_view digits) {
   std::string text;
   std::uint32_t bits = 0;
   int count = 0;
@@ -36,6 +35,16 @@ std::string url_base64(BytesView bytes) {
   if (count > 0) text += digits[bits << (6 - count) & 63];
   return text;
 }
+
+}  // namespace
+
+std::string encode_base64(BytesView bytes) {
+  std::string text = without_padding(bytes, base64_digits);
+  text.resize((text.size() + 3) / 4 * 4, '=');
+  return text;
+}
+
+std::string url_base64(BytesView bytes) { return without_padding(bytes, url_base64_digits); }
 
 std::optional<Bytes> decode_base64(std::string text) {
   std::erase_if(text, [](char each) { return each == '\r' || each == '\n'; });
@@ -58,4 +67,4 @@ std::optional<Bytes> decode_base64(std::string text) {
   return bytes;
 }
 
-}  // namespace zraft::etcd
+}  // namespace zraft

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Turns what the store has answered into the answer of a call, or into its error.
+#pragma once
+
+#include <variant>
+
+#include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/transport/call.h"
+
+namespace zraft::etcd {
+
+// Returns an answer that has only its header.
+template <class Answer>
+[[nodiscard]] Answer answer_at(const GroupClient& group, kv::Revision revision) {
+  Answer answer;
+  answer.mutable_header()->set_revision(revision.value);
+  group.complete(*answer.mutable_header());
+  return answer;
+}
+
+// Returns the result in an outcome of GroupClient. Ends the call and returns null if the request has failed, or if the
+// store has refused it.
+template <class Wanted>
+[[nodiscard]] auto* result_or_end(Answers& answers, auto& outcome) {
+  auto* const result = outcome ? std::get_if<Wanted>(&*outcome) : nullptr;
+  if (result != nullptr) return result;
+  const auto* refusal = outcome ? std::get_if<kv::Refusal>(&*outcome) : nullptr;
+  const kv::Refusal unexpected{.why = kv::Refusal::Why::no_revisions};
+  answers.finish(outcome ? status_of(refusal == nullptr ? unexpected : *refusal) : outcome.error());
+  return result;
+}
+
+}  // namespace zraft::etcd
