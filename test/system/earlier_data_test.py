@@ -20,6 +20,7 @@ DATA = pathlib.Path(__file__).parent / "data"
 GROUPS = {GROUP: "memory", "disk": "rocksdb"}
 LEASES = (7, -5)
 WITHOUT_HISTORY = ("ef23f4b", "85c0f8c")
+WITHOUT_QUOTA = (*WITHOUT_HISTORY, "f0706b5")
 FIRST_PORT = 23300  # of a block in processes.PORT_BLOCKS. The stored memberships name the next three
 
 
@@ -61,7 +62,7 @@ class EarlierData(SystemTest):
                         *(node.peer for node in self.nodes))
             expected = json.loads((self.place / f"{group}.expected.json").read_text())
             self.assertEqual(wait.until(f"{copy} can be read", lambda copy=copy: self.scan(copy)), expected)
-        self.check_etcd(has_history=commit not in WITHOUT_HISTORY)
+        self.check_etcd(has_history=commit not in WITHOUT_HISTORY, has_quota=commit not in WITHOUT_QUOTA)
 
     def call(self, path, **request):
         return call_in_json(self.nodes[0].etcd, path, **request)
@@ -69,11 +70,12 @@ class EarlierData(SystemTest):
     def range(self, key):
         return self.call("kv/range", key=key)
 
-    def check_etcd(self, has_history):
+    def check_etcd(self, has_history, has_quota):
         if not has_history:
             self.assertIn(f"run zraft upgrade {GROUP}", self.range("new").get("message", ""))
-        self.assertRegex(self.expect(None, 0, "store").stdout, r"(?s)index.*quota +none, until `zraft upgrade`")
-        self.assertIn(f"run zraft upgrade {GROUP}", self.expect("", 5, "store", "--quota", "1G").stderr)
+        if not has_quota:
+            self.assertRegex(self.expect(None, 0, "store").stdout, r"(?s)index.*quota +none, until `zraft upgrade`")
+            self.assertIn(f"run zraft upgrade {GROUP}", self.expect("", 5, "store", "--quota", "1G").stderr)
         self.expect(None, 0, "upgrade", GROUP)
         self.assertRegex(self.expect(None, 0, "store", "--quota", "1G").stdout, "quota +1.0 GiB")
         found = wait.until("the version has risen", lambda: self.range("new").get("kvs"))
