@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Every flag of etcd 3.4 to 3.7, and what becomes of it. The parser, the translation, --help and docs/etcd.md all
-// use this table.
+// Every flag of etcd 3.4 to 3.7, and what becomes of it. The parser, the translation, --help and
+// docs/etcd_flags.md all use this table.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Translates the settings of etcd into those of zraftd. The translation sets them by name, as a settings file does, so
-// plain zraftd can do everything that zraftd can do under the name etcd. Documented in docs/etcd.md.
+// plain zraftd can do everything that zraftd can do under the name etcd. See docs/etcd_flags.md.
 #pragma once
 
 #include <string>

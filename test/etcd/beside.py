@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# What zraft promises beyond etcd (docs/etcd.md), shown beside a real etcd: the same clients (test/etcd/load) do the
-# same to three nodes of each. Prints what happened to both, and fails if zraft breaks a promise.
+# What zraft promises beyond etcd (docs/etcd_differences.md), shown beside a real etcd: the same clients
+# (test/etcd/load) do the same to three nodes of each. Prints what happened to both, and fails if zraft breaks a
+# promise.
 #
 #   test/etcd/beside.py [--system zraft|etcd] [PART...]
 from __future__ import annotations

@@ -349,7 +349,7 @@ TEST(SettingsWithUrls, LetNobodyInWithoutACertificateUnlessInsecure) {
 }
 
 TEST(PageOfEtcdFlags, HasTheTablesOfTheCode) {
-  const std::string path = ZRAFT_SOURCE_DIR "/docs/etcd.md";
+  const std::string path = ZRAFT_SOURCE_DIR "/docs/etcd_flags.md";
   std::ostringstream page;
   page << std::ifstream(path).rdbuf();
   const std::string wanted = page.str().substr(0, page.str().find("\n### ")) + markdown_tables();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limits of the etcd port that an operator can set. docs/etcd.md lists them with the fixed ones.
+// The limits of the etcd port that an operator can set. docs/etcd_differences.md lists them with the fixed ones.
 #pragma once
 
 #include <cstddef>
