@@ -97,15 +97,15 @@ test-etcd:
 	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 ifeq ($(SUITE)$(value RUN),)
-	@$(WITH_GO) go -C test/etcd/load test .
-	@$(WITH_GO) test/etcd/certificates.py --rounds 300
-	@$(WITH_GO) test/etcd/beside.py
-	@$(WITH_GO) test/etcd/restore.py
-	@$(WITH_GO) test/etcd/move_in.py
-	@$(WITH_GO) test/etcd/runbooks.py --seed 1 --rounds 6
+	@$(WITH_GO) go -C tools/harness/load test .
+	@$(WITH_GO) test/suites/comparisons/certificates.py --rounds 300
+	@$(WITH_GO) test/suites/comparisons/beside.py
+	@$(WITH_GO) test/suites/migration/restore.py
+	@$(WITH_GO) test/suites/migration/move_in.py
+	@$(WITH_GO) test/suites/runbooks/runbooks.py --seed 1 --rounds 6
 	@REAL_ETCD=$$(echo build/etcd/programs-*/etcd) python3 test/system/etcd_cluster_test.py
 endif
-	@$(WITH_GO) test/etcd/suites.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS)) \
+	@$(WITH_GO) test/suites/run.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS)) \
 		$(if $(value RUN),--run "$$TEST_PATTERN") $(SUITE)
 
 test-aarch64:

@@ -336,7 +336,7 @@ def build_go_load(program):
     if shutil.which("go") is None:
         fail("the client is written in Go: install Go")
     fetch_etcd()
-    output_of(["go", "build", "-o", program, "."], cwd=ROOT / "test/etcd/load")
+    output_of(["go", "build", "-o", program, "."], cwd=ROOT / "tools/harness/load")
 
 
 def fetch_zookeeper():

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Certificates on which Go and OpenSSL disagree, and the checks before a start. test/etcd/certificates has many more,
-// with Go as the oracle.
+// Certificates on which Go and OpenSSL disagree, and the checks before a start. test/suites/comparisons/certificates
+// has many more, with Go as the oracle.
 #include <gtest/gtest.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>

@@ -2,127 +2,21 @@
 #
 # Real zraftd processes on loopback, each with its own directory and log file, and zraft as their client. All processes
 # end with the test, even if the test itself is killed.
-import ctypes
-import functools
 import os
 import pathlib
-import random
 import shutil
-import signal
-import socket
 import subprocess
 import tempfile
 import unittest
 
-import wait
+import wait  # adds tools/ to sys.path
+from harness.nodes import Node, die_with_parent, serves_etcd
+from harness.ports import can_bind, free_ports
+from harness.programs import BIN
 
-BIN = pathlib.Path(os.environ.get("ZRAFT_BIN", "build/release/bin")).resolve()
+__all__ = ["BIN", "GROUP", "Node", "SystemTest", "can_bind", "die_with_parent", "free_ports", "serves_etcd"]
+
 GROUP = "kv"
-# Below the range for outgoing connections, because such a connection could take the port of a stopped node.
-PORT_BLOCKS = range(20000, 32000, 20)
-PR_SET_PDEATHSIG = 1
-
-
-def can_bind(probe, port):
-    try:
-        probe.bind(("127.0.0.1", port))
-    except OSError:
-        return False
-    return True
-
-
-def own_ports():
-    """Ports that no other test gets, each once. A process owns a block of ports if it has bound the first of them."""
-    for first in random.sample(PORT_BLOCKS, len(PORT_BLOCKS)):
-        with socket.socket() as owner:
-            if not can_bind(owner, first):
-                continue
-            owner.detach()  # It stays bound until the process ends.
-        yield from range(first + 1, first + PORT_BLOCKS.step)
-
-
-PORTS = own_ports()
-
-
-def free_ports(count):
-    found = []
-    while len(found) < count:
-        port = next(PORTS)
-        with socket.socket() as probe:
-            if can_bind(probe, port):
-                found.append(port)
-    return found
-
-
-def die_with_parent():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-
-
-@functools.cache
-def serves_etcd(build):
-    """Builds before version 0.4 do not know the setting, and have no such port."""
-    return build == BIN or b"--etcd_listen" in subprocess.run([build / "zraftd", "--help"], capture_output=True).stdout
-
-
-class Node:
-    """One zraftd that can be started, stopped, killed, and restarted on the same directory."""
-
-    def __init__(self, name, port, place, flags=(), wrapper=()):
-        self.name = name
-        self.move(port)
-        self.data = place / name
-        self.log_path = place / f"{name}.log"
-        self.flags = list(flags)
-        self.wrapper = list(wrapper)
-        self.admin = "none"
-        self.etcd = "none"
-        self.bin = BIN
-        self.process = None
-
-    def move(self, port):
-        self.port = port
-        self.address = f"127.0.0.1:{port}"
-        self.peer = f"{self.name}@{self.address}"
-
-    def command(self):
-        etcd = ["--etcd-listen", self.etcd] if serves_etcd(self.bin) else []
-        return [*self.wrapper, str(self.bin / "zraftd"), "--name", self.name, "--listen", self.address,
-                "--data", str(self.data), "--admin-listen", self.admin, *etcd, *self.flags]
-
-    def start(self):
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=die_with_parent)
-        wait.until(f"{self.name} listens", self.listens_or_died)
-
-    def listens_or_died(self):
-        if not self.is_running():
-            raise AssertionError(f"{self.name} ended instead of listening:\n{self.log()}")
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.port)) == 0
-
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
-
-    def signal(self, number):
-        self.process.send_signal(number)
-
-    def kill(self):
-        """Kills the process with kill -9 and waits until it has ended."""
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait(wait.PATIENCE)
-
-    def stop(self):
-        """Stops the process with SIGTERM and returns its exit status."""
-        self.process.terminate()
-        return self.ended()
-
-    def ended(self):
-        return self.process.wait(wait.PATIENCE)
-
-    def log(self):
-        return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
 
 class SystemTest(unittest.TestCase):

@@ -1,26 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The only place that waits for real processes. It polls with a deadline. No test sleeps.
-import time
+# The tests poll with a deadline, through tools/harness. No test sleeps.
+import pathlib
+import sys
 
-PATIENCE = 30  # seconds; the limit for each wait
-PAUSE = 0.02
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
+from harness.wait import PATIENCE, PAUSE, TookTooLong, until
 
-
-class TookTooLong(AssertionError):
-    pass
-
-
-def until(what, happened, patience=PATIENCE):
-    """Calls `happened` until it returns a true value, and returns that. `what` is for the error message."""
-    end = time.monotonic() + patience
-    while True:
-        try:
-            found = happened()
-        except FileNotFoundError:  # a node has removed a directory while the condition listed it
-            found = None
-        if found:
-            return found
-        if time.monotonic() > end:
-            raise TookTooLong(f"{what}: did not happen within {patience} s")
-        time.sleep(PAUSE)
+__all__ = ["PATIENCE", "PAUSE", "TookTooLong", "until"]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A certificate as Go's package x509 sees it, and so etcd. OpenSSL decodes the fields. Which of them count, and which
-// make a certificate unreadable, differs between the two. test/etcd/certificates compares these rules with Go's.
+// make a certificate unreadable, differs between the two. test/suites/comparisons compares these rules with Go's.
 #pragma once
 
 #include <openssl/x509.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The method RangeStream. test/etcd/compare compares its answers with etcd's.
+// The method RangeStream. test/suites/comparisons/compare compares its answers with etcd's.
 #include "zraft/etcd/calls/range_stream.h"
 
 #include "test/etcd/calls/one_node.h"

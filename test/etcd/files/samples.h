@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes the files of etcd, for tests and fuzzers. test/etcd/move_in.py checks the readers with those of a real etcd.
+// Writes the files of etcd, for tests and fuzzers. test/suites/migration checks the readers with a real etcd's.
 #pragma once
 
 #include <cstdint>
