@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Starts the systems that the benchmarks measure, on this machine, and puts load on them: zraft, the limit without
-# consensus (drivers/floor.cc), etcd, ZooKeeper, and one node of redis. All of them acknowledge a write when it is on
-# disk, the first four when it is on the disks of a majority of three members.
+# The systems that the benchmarks measure on this machine, and the load on them: zraft, the limit without consensus
+# (drivers/floor.cc), etcd, ZooKeeper, and one node of redis. All of them acknowledge a write when it is on disk, the
+# first four when it is on the disks of a majority of three members. tools/harness starts and stops their nodes.
+import contextlib
 import csv
 import json
 import os
@@ -13,14 +14,16 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from dataclasses import dataclass
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-BIN = ROOT / "build/release/bin"
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tools"))
+from harness import cluster, programs, wait
+from harness.nodes import EtcdNode, Node, Server
+from harness.ports import free_address, free_port, free_ports, port_of
+
+ROOT, BIN, output_of = programs.ROOT, programs.RELEASE, programs.output_of
 BUILT = ROOT / "build/bench"
 DRIVERS = ROOT / "bench/drivers"
-FIRST_PORT = 17301
 VALUE_BYTES = 256
 CONNECTIONS = 8
 KEYS = 10000
@@ -40,21 +43,6 @@ def fail(text):
     sys.exit(f"bench: {text}")
 
 
-def output_of(command, **more):
-    return subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True, **more).stdout
-
-
-def wait_for_port(port, process, log):
-    for _ in range(600):
-        if process.poll() is not None:
-            fail(f"a node ended instead of listening on port {port}:\n{log.read_text()[-2000:]}")
-        with socket.socket() as probe:
-            if probe.connect_ex(("127.0.0.1", port)) == 0:
-                return
-        time.sleep(0.05)  # polls until the process listens
-    fail(f"nothing listens on port {port} after 30 s:\n{log.read_text()[-2000:]}")
-
-
 def cpu_seconds(pid):
     fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / TICKS
@@ -67,52 +55,26 @@ def written_bytes(path):
     return int(fields[6]) * 512
 
 
-class Cluster:
-    offset = 0  # of its ports
+class Cluster(cluster.Cluster):
     binaries = BIN  # the directory of zraftd and zraft; a subclass can name another build
+    ending = signal.SIGTERM
+    patience = 60
+    size = 3
 
     def __init__(self, name, data):
-        self.name, self.data, self.processes = name, data / name, []
-        self.ports = [FIRST_PORT + self.offset + i for i in range(3)]
-        shutil.rmtree(self.data, ignore_errors=True)
-        self.data.mkdir(parents=True)
+        super().__init__(data / name)
+        self.name = name
 
-    def launch(self, port, command, **more):
-        log = self.data / f"{port}.log"
-        with open(log, "w") as out:
-            process = subprocess.Popen([str(word) for word in command], stdout=out, stderr=out, **more)
-        self.processes.append((process, port, log))
+    def __exit__(self, *problem):
+        super().__exit__()
+        if isinstance(problem[1], AssertionError):
+            fail(problem[1])
 
-    def __enter__(self):
-        try:
-            self.start()
-            for process, port, log in self.processes:
-                wait_for_port(port, process, log)
-            self.ready()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
+    def new_nodes(self):
+        return [self.new_node(f"n{i}") for i in range(self.size)]
 
-    def __exit__(self, *_):
-        for process, _, _ in self.processes:
-            process.send_signal(signal.SIGTERM)
-        for process, _, _ in self.processes:
-            try:
-                process.wait(20)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
-        shutil.rmtree(self.data, ignore_errors=True)
-
-    def ready(self):
-        pass
-
-    def hosts(self):
-        return ",".join(f"127.0.0.1:{port}" for port in self.ports)
-
-    def pids(self):
-        return [process.pid for process, _, _ in self.processes]
+    def etcd_hosts(self):
+        return ",".join(self.endpoints)
 
     def run(self, load, seconds):
         """Puts the load on the cluster. Returns what the load generator measured."""
@@ -121,38 +83,28 @@ class Cluster:
     def measure(self, load, seconds):
         """Adds, for each operation: processor time of all members, of the busiest one and of the load generator, and
         bytes written to disk."""
-        cpu, written = [cpu_seconds(pid) for pid in self.pids()], written_bytes(self.data)
+        cpu, written = [cpu_seconds(pid) for pid in self.pids()], written_bytes(self.place)
         generator = resource.getrusage(resource.RUSAGE_CHILDREN)
         found = self.run(load, seconds)
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         spent = [cpu_seconds(pid) - before for pid, before in zip(self.pids(), cpu)]
         operations = max(found["operations"], 1)
         found["cpu_us"], found["busiest_cpu_us"] = 1e6 * sum(spent) / operations, 1e6 * max(spent) / operations
-        found["disk_bytes"] = (written_bytes(self.data) - written) / operations
+        found["disk_bytes"] = (written_bytes(self.place) - written) / operations
         found["generator_cpu_us"] = 1e6 * (after.ru_utime + after.ru_stime - generator.ru_utime
                                            - generator.ru_stime) / operations
         return found
 
 
 class Zraft(Cluster):
-    settings = ["--admin_listen", "none"]
+    settings = []
     # `zraft put` and the client libraries write in a session by default, and `zraft bench` only with this flag.
     bench_flags = ["--exactly-once"]
 
-    def program(self, port):
-        """The first words of the command that starts the node of this port."""
-        return [self.binaries / "zraftd"]
-
-    def start(self):
-        for i, port in enumerate(self.ports):
-            self.launch(port, [*self.program(port), "--name", f"n{i}", "--listen", f"127.0.0.1:{port}", "--data",
-                               self.data / f"n{i}", *self.settings])
-
-    def zraft(self, *words):
-        return output_of([self.binaries / "zraft", "--hosts", self.hosts(), "--timeout", "60", *words])
-
-    def create(self, group):
-        self.zraft("create", group, *[f"n{i}@127.0.0.1:{port}" for i, port in enumerate(self.ports)])
+    def new_node(self, name):
+        node = Node(name, free_port(), self.place, self.settings)
+        node.bin, node.etcd = self.binaries, free_address()
+        return node
 
     def ready(self):
         self.create("kv")
@@ -165,81 +117,64 @@ class Zraft(Cluster):
 
 
 class Floor(Cluster):
-    offset = 10
-
-    def start(self):
-        leader, *followers = self.ports
-        for port in followers:
-            self.launch(port, [BUILT / "floor", "follower", port, self.data / f"log{port}"])
-        self.launch(leader, [BUILT / "floor", "leader", leader, self.data / f"log{leader}", *followers])
+    def new_nodes(self):
+        leader, *followers = ports = free_ports(3)
+        nodes = [Server(f"n{i}", port, self.place) for i, port in enumerate(ports)]
+        for node in nodes:
+            node.flags = [BUILT / "floor", "follower", node.port, node.data]
+        nodes[0].flags = [BUILT / "floor", "leader", leader, nodes[0].data, *followers]
+        return nodes
 
     # Each client has a connection of its own. With shared ones, this program would measure how many requests fit into a
     # packet: 256 clients on 8 connections reach three times as many writes.
     def load_command(self, load, seconds):
-        return [BUILT / "floor", "load", self.ports[0], load.clients, load.clients, load.value_bytes, seconds]
+        return [BUILT / "floor", "load", self.nodes[0].port, load.clients, load.clients, load.value_bytes, seconds]
 
 
 class Etcd(Cluster):
-    offset = 20
+    settings = ["--log-level", "error"]
 
     def program(self):
         return [etcd_program()]
 
-    def start(self):
-        initial = ",".join(f"n{i}=http://127.0.0.1:{port + 5}" for i, port in enumerate(self.ports))
-        for i, port in enumerate(self.ports):
-            mine, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 5}"
-            self.launch(port, [*self.program(), "--name", f"n{i}", "--data-dir", self.data / f"n{i}", "--log-level",
-                               "error", "--listen-client-urls", mine, "--advertise-client-urls", mine,
-                               "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                               "--initial-cluster", initial])
+    def new_node(self, name):
+        return EtcdNode(name, self.place, self.program(), self.settings)
 
     def ready(self):
-        self.run(Load("put", 1, 1), 0.1)  # waits for a leader
+        for node in self.nodes:
+            node.await_port(port_of(node.etcd))
+        self.await_leader()
+
+    def await_leader(self):
+        self.run(Load("put", 1, 1), 0.1)
 
     def load_command(self, load, seconds):
-        return [BUILT / "etcd_load", self.hosts(), load.clients, load.connections, load.value_bytes, KEYS, seconds,
+        return [BUILT / "etcd_load", self.etcd_hosts(), load.clients, load.connections, load.value_bytes, KEYS, seconds,
                 load.op]
 
 
 class ZraftByEtcd(Zraft):
     """zraft with the load generator of etcd, over the API of etcd."""
-    offset = 50
-
-    def program(self, port):
-        return [*super().program(port), "--etcd_listen", f"127.0.0.1:{port + 5}"]
-
-    def endpoints(self):
-        return ",".join(f"127.0.0.1:{port + 5}" for port in self.ports)
-
-    def load_command(self, load, seconds):
-        return [BUILT / "etcd_load", self.endpoints(), load.clients, load.connections, load.value_bytes, KEYS, seconds,
-                load.op]
+    load_command = Etcd.load_command
 
 
 class ZooKeeper(Cluster):
-    offset = 30
-
-    def start(self):
-        members = "\n".join(f"server.{i + 1}=127.0.0.1:{port + 3}:{port + 6}" for i, port in enumerate(self.ports))
-        for i, port in enumerate(self.ports):
-            place = self.data / f"n{i}"
-            place.mkdir()
-            (place / "myid").write_text(f"{i + 1}\n")
-            (place / "zoo.cfg").write_text(f"tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={place}\n"
-                                           f"clientPort={port}\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\n"
-                                           f"admin.enableServer=false\n{members}\n")
-            self.launch(port, ["java", "-cp", zookeeper_classes(),
-                               "org.apache.zookeeper.server.quorum.QuorumPeerMain", place / "zoo.cfg"])
+    def new_nodes(self):
+        nodes = [Server(f"n{i}", free_port(), self.place) for i in range(self.size)]
+        members = "\n".join(f"server.{i + 1}={free_address()}:{free_port()}" for i in range(self.size))
+        for i, node in enumerate(nodes):
+            node.data.mkdir()
+            (node.data / "myid").write_text(f"{i + 1}\n")
+            (node.data / "zoo.cfg").write_text(f"tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={node.data}\n"
+                                               f"clientPort={node.port}\nclientPortAddress=127.0.0.1\n"
+                                               f"maxClientCnxns=0\nadmin.enableServer=false\n{members}\n")
+            node.flags = ["java", "-cp", zookeeper_classes(), "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+                          node.data / "zoo.cfg"]
+        return nodes
 
     def ready(self):
         """A server without a leader accepts connections, and closes them."""
-        for _, port, log in self.processes:
-            deadline = time.monotonic() + 60
-            while not self.is_serving(port):
-                if time.monotonic() > deadline:
-                    fail(f"ZooKeeper has no leader after 60 s:\n{log.read_text()[-2000:]}")
-                time.sleep(0.05)  # polls until there is a leader
+        wait.until("ZooKeeper has a leader", lambda: all(self.is_serving(node.port) for node in self.nodes), 60)
 
     def is_serving(self, port):
         with socket.create_connection(("127.0.0.1", port)) as link:
@@ -253,14 +188,14 @@ class ZooKeeper(Cluster):
 
 class Redis(Cluster):
     """One node, without replicas. Its load generator runs for a number of requests, not for a time."""
-    offset = 40
 
-    def start(self):
-        self.ports = self.ports[:1]
+    def new_nodes(self):
         # Debian's redis-tools contains the server under this name. The package redis-server would start a service.
-        self.launch(self.ports[0], ["redis-server", "--port", self.ports[0], "--bind", "127.0.0.1", "--dir", self.data,
-                                    "--appendonly", "yes", "--appendfsync", "always", "--save", ""],
-                    executable="/usr/bin/redis-check-rdb")
+        (self.place / "redis-server").symlink_to("/usr/bin/redis-check-rdb")
+        port = free_port()
+        return [Server("n0", port, self.place, [self.place / "redis-server", "--port", port, "--bind", "127.0.0.1",
+                                                "--dir", self.place, "--appendonly", "yes", "--appendfsync", "always",
+                                                "--save", ""])]
 
     def run(self, load, seconds):
         rate = float(self.requests(load, 2000)["rps"])
@@ -269,18 +204,17 @@ class Redis(Cluster):
                 "p50_ms": float(found["p50_latency_ms"]), "p99_ms": float(found["p99_latency_ms"])}
 
     def requests(self, load, count):
-        lines = output_of(["redis-benchmark", "-p", self.ports[0], "-c", load.connections, "-P",
+        lines = output_of(["redis-benchmark", "-p", self.nodes[0].port, "-c", load.connections, "-P",
                            load.clients // load.connections, "-d", load.value_bytes, "-r", KEYS, "-n", count, "-t",
                            {"put": "set", "get": "get"}[load.op], "--csv"], stderr=subprocess.DEVNULL).splitlines()
         return next(csv.DictReader(lines))
 
 
-ETCD = "v3.7.4"
 ZOOKEEPER = "3.9.6"
 
 
 def etcd_program():
-    built = BUILT / "etcd/etcd"
+    built = programs.etcd_place() / "etcd"
     return built if built.exists() else "etcd"
 
 
@@ -296,25 +230,8 @@ def is_done(command, **more):
 
 def fetch_etcd():
     """Builds the current etcd from the Go modules. Without this registry, Debian's is used."""
-    place = BUILT / "etcd"
-    if not (place / "etcd").exists():
-        shutil.rmtree(place, ignore_errors=True)
-        place.mkdir(parents=True)
-        (place / "main.go").write_text("""package main
-
-import (
-  "os"
-
-  "go.etcd.io/etcd/server/v3/etcdmain"
-)
-
-func main() { etcdmain.Main(os.Args) }
-""")
-        if not (is_done(["go", "mod", "init", "etcd"], cwd=place)
-                and is_done(["go", "get", f"go.etcd.io/etcd/server/v3@{ETCD}"], cwd=place)
-                and is_done(["go", "mod", "tidy"], cwd=place)
-                and is_done(["go", "build", "-o", "etcd", "."], cwd=place)):
-            shutil.rmtree(place)
+    with contextlib.suppress(SystemExit):
+        programs.etcd_tools("etcd")
 
 
 def programs_of(commit):
@@ -323,20 +240,20 @@ def programs_of(commit):
     if not clone.exists():
         output_of(["git", "clone", "--quiet", "--shared", ROOT, clone])
         output_of(["git", "checkout", "--quiet", commit], cwd=clone)
-    programs = clone / "build/release/bin"
-    if not all((programs / name).exists() for name in ("zraftd", "zraft")):
+    built = clone / "build/release/bin"
+    if not all((built / name).exists() for name in ("zraftd", "zraft")):
         output_of([clone / "tools/install_deps.sh", "build"])
         output_of(["cmake", "--preset", "release", "-DZRAFT_TESTS=OFF"], cwd=clone)
         output_of(["cmake", "--build", "--preset", "release", "--target", "zraftd", "zraft-cli"], cwd=clone)
-    return programs
+    return built
 
 
-def build_go_load(program):
+def build_go_load():
     """Builds the clients that use etcd's library for Go, and etcd."""
     if shutil.which("go") is None:
         fail("the client is written in Go: install Go")
     fetch_etcd()
-    output_of(["go", "build", "-o", program, "."], cwd=ROOT / "tools/harness/load")
+    programs.go_load()
 
 
 def fetch_zookeeper():

@@ -1,24 +1,24 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Compares zraft with etcd through etcd's own client for Go (test/etcd/load/rush.go), in interleaved rounds. That client
-# needs much more processor time than the load generator of peers.py, and takes it from the servers on a small machine.
-# So a server that does nothing (drivers/etcd_floor.cc) shows what the client can reach there.
+# Compares zraft with etcd through etcd's own client for Go (tools/harness/load/rush.go), in interleaved rounds. That
+# client needs much more processor time than the load generator of peers.py, and takes it from the servers on a small
+# machine. So a server that does nothing (drivers/etcd_floor.cc) shows what the client can reach there.
 #
 #   make bench-build && bench/etcd_client.py [--rounds N] [--seconds S] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
-import json
-import os
 import pathlib
 import statistics
 from collections import defaultdict
 
 import clusters
 import results
+from harness.clients import Clients
+from harness.nodes import Server
+from harness.ports import free_port
 
-PROGRAM = clusters.BUILT / "go_load"
 OPERATIONS = {"put": "put", "get": "linearizable get"}
 FLOOR = clusters.BUILT / "etcd_floor"
 WARM_UP = 5  # seconds
@@ -34,32 +34,30 @@ Figures = dict[str, float]
 Rounds = dict[tuple[str, str], list[Figures]]  # by operation and system
 
 
-def rush(endpoints: str, operation: str, seconds: float) -> Figures:
-    command = [PROGRAM, "rush", *endpoints.split(",")]
+def rush(nodes: list[Server], operation: str, seconds: float) -> Figures:
     # With its small heap, the client would otherwise collect garbage many times a second.
-    environment = os.environ | {"GOGC": "800"}
-    return dict(json.loads(clusters.output_of(command, input=f"{operation} {seconds * 1000:.0f}\n", env=environment)))
+    with Clients("rush", *nodes, GOGC="800") as clients:
+        return dict(clients.step(operation, f"{seconds * 1000:.0f}"))
 
 
 class Etcd(clusters.Etcd):
     def run(self, load: clusters.Load, seconds: float) -> Figures:
-        return rush(self.hosts(), load.op, seconds)
+        return rush(self.nodes, load.op, seconds)
 
 
 class Zraft(clusters.ZraftByEtcd):
     def run(self, load: clusters.Load, seconds: float) -> Figures:
-        return rush(self.endpoints(), load.op, seconds)
+        return rush(self.nodes, load.op, seconds)
 
 
 class Floor(clusters.Cluster):
-    offset = 60
-
-    def start(self) -> None:
-        self.ports = self.ports[:1]
-        self.launch(self.ports[0], [FLOOR, self.ports[0]])
+    def new_nodes(self) -> list[Server]:
+        node = Server("n0", free_port(), self.place)
+        node.flags, node.etcd = [FLOOR, node.port], node.address
+        return [node]
 
     def run(self, load: clusters.Load, seconds: float) -> Figures:
-        return rush(self.hosts(), load.op, seconds)
+        return rush(self.nodes, load.op, seconds)
 
 
 SYSTEMS = {"floor": Floor, "zraft": Zraft, "etcd": Etcd}
@@ -108,7 +106,8 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
-    clusters.build_go_load(PROGRAM)
+    clusters.build_go_load()
+    clusters.BUILT.mkdir(exist_ok=True)
     clusters.output_of(["g++", "-std=c++20", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")

@@ -22,6 +22,7 @@ import sys
 import clusters
 import results
 from clusters import Load
+from harness.nodes import Node
 
 COUNTER = clusters.BUILT / "copy_counter.so"
 COPIED = Load("put", 64, 64, value_bytes=4096)
@@ -40,15 +41,13 @@ class Nodes(clusters.ZraftByEtcd):
 
     def __init__(self, programs: pathlib.Path, data: pathlib.Path, members: int = 3) -> None:
         super().__init__("etcd_costs", data)
-        self.binaries = programs
-        self.ports: list[int] = self.ports[:members]
+        self.binaries, self.size = programs, members
 
-    def leader(self) -> int:
-        found = re.search(r'"leader": ?"n\d@127.0.0.1:(\d+)"', self.zraft("--output", "json", "status"))
-        return int(found[1]) if found else sys.exit("bench: the group has no leader")
-
-    def endpoints(self) -> str:
-        return str(super().endpoints()) if self.is_spread else f"127.0.0.1:{self.leader() + 5}"
+    def etcd_hosts(self) -> str:
+        if self.is_spread:
+            return str(super().etcd_hosts())
+        found = re.search(r'"leader": ?"n(\d)@', self.zraft("--output", "json", "status"))
+        return self.endpoints[int(found[1])] if found else sys.exit("bench: the group has no leader")
 
     def load_command(self, load: Load, seconds: float) -> list[object]:
         protocol = clusters.Zraft if self.is_native else clusters.ZraftByEtcd
@@ -56,16 +55,15 @@ class Nodes(clusters.ZraftByEtcd):
 
 
 class CountedCopies(Nodes):
-    def start(self) -> None:
-        self.settings: list[str] = [*self.settings, "--max_log_count", "0"]  # a snapshot copies values too
-        super().start()
-
-    def program(self, port: int) -> list[object]:
-        (self.data / "copies").write_bytes(bytes(8))
-        return ["env", f"LD_PRELOAD={COUNTER}", f"COPY_COUNTER={self.data / 'copies'}", *super().program(port)]
+    def new_node(self, name: str) -> Node:
+        (self.place / "copies").write_bytes(bytes(8))
+        node: Node = super().new_node(name)
+        node.wrapper = ["env", f"LD_PRELOAD={COUNTER}", f"COPY_COUNTER={self.place / 'copies'}"]
+        node.flags += ["--max_log_count", "0"]  # a snapshot copies values too
+        return node
 
     def copied(self) -> int:
-        return int.from_bytes((self.data / "copies").read_bytes(), sys.byteorder)
+        return int.from_bytes((self.place / "copies").read_bytes(), sys.byteorder)
 
     def copies(self) -> float:
         self.run(COPIED, 0.1)
@@ -74,20 +72,19 @@ class CountedCopies(Nodes):
         return float((self.copied() - before) / puts / COPIED.value_bytes)
 
     def watch(self, key_in_base64: str) -> http.client.HTTPConnection:
-        connection = http.client.HTTPConnection(self.endpoints())
+        connection = http.client.HTTPConnection(self.etcd_hosts())
         connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": key_in_base64}}))
         connection.getresponse().readline()
         return connection
 
 
 class CountedInstructions(Nodes):
-    def start(self) -> None:
-        self.settings: list[str] = [*self.settings, "--election_timeout", "3000"]  # callgrind is 50 times slower
-        super().start()
-
-    def program(self, port: int) -> list[object]:
-        return ["valgrind", "--tool=callgrind", "--fair-sched=yes", f"--callgrind-out-file={self.data}/counts.%p",
-                *super().program(port)]
+    def new_node(self, name: str) -> Node:
+        node: Node = super().new_node(name)
+        node.wrapper = ["valgrind", "--tool=callgrind", "--fair-sched=yes",
+                        f"--callgrind-out-file={self.place}/counts.%p"]
+        node.flags += ["--election_timeout", "3000"]  # callgrind is 50 times slower
+        return node
 
     def control(self, option: str) -> None:
         clusters.output_of(["callgrind_control", option, *self.pids()], stderr=subprocess.DEVNULL)
@@ -97,7 +94,7 @@ class CountedInstructions(Nodes):
         operations = self.run(load, 5)["operations"]
         self.control("--dump")
         total = 0
-        for dump in self.data.glob("counts.*.*"):
+        for dump in self.place.glob("counts.*.*"):
             total += sum(map(int, re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)))
             if keep:
                 shutil.copy(dump, keep / f"{load.op}-{operations}-{dump.name}")

@@ -11,16 +11,11 @@
 import argparse
 import concurrent.futures
 import pathlib
-import re
 import statistics
 import time
 
 import clusters as bench
 import results
-
-
-def resident_bytes(pid):
-    return int(re.search(r"VmRSS:\s+(\d+) kB", pathlib.Path(f"/proc/{pid}/status").read_text()).group(1)) * 1024
 
 
 class Nodes(bench.Zraft):
@@ -56,12 +51,12 @@ def main():
         alone = nodes.throughput(arguments.rounds, arguments.seconds)
     with Nodes("among", arguments.data) as nodes:
         nodes.settle()
-        before = [resident_bytes(pid) for pid in nodes.pids()]
+        before = [node.memory() for node in nodes.nodes]
         begin = time.monotonic()
         nodes.create_all(arguments.groups)
         created = time.monotonic() - begin
         nodes.settle()
-        grown = sum(resident_bytes(pid) for pid in nodes.pids()) - sum(before)
+        grown = sum(node.memory() for node in nodes.nodes) - sum(before)
         cpu, begin = nodes.cpu(), time.monotonic()
         time.sleep(arguments.idle)  # a measurement over time, not a test
         share = (nodes.cpu() - cpu) / (time.monotonic() - begin)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Puts the load of a large Kubernetes cluster (test/etcd/load/kubernetes.go) on three members of etcd, and on three of
-# zraft with the same flags. Both get the same requests at the same times. Reports processor time, memory, disk and
+# Puts the load of a large Kubernetes cluster (tools/harness/load/kubernetes.go) on three members of etcd, and on three
+# of zraft with the same flags. Both get the same requests at the same times. Reports processor time, memory, disk and
 # latency, and fails if a request fails or a watch has a gap.
 #
 #   make bench-build && bench/kubernetes.py [--seconds S] [--updates N] [--systems LIST] [--binaries DIR] [--data DIR]
@@ -10,19 +10,15 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import json
-import os
 import pathlib
-import re
-import subprocess
 import time
 from collections.abc import Callable
 from typing import Any
 
 import clusters
 import results
+from harness.clients import Clients
 
-PROGRAM = clusters.BUILT / "go_load"
 MIB = 1 << 20
 REQUESTS = {
     "update": "update of an object",
@@ -47,13 +43,11 @@ Figures = dict[str, float]
 
 
 class Etcd(clusters.Etcd):
-    def ready(self) -> None:
+    def await_leader(self) -> None:
         """The first request of the driver waits for a leader."""
 
 
 class Zraft(Etcd):
-    offset = 70
-
     def program(self) -> list[Any]:
         return [self.binaries / "zraftd", "etcd"]
 
@@ -61,38 +55,23 @@ class Zraft(Etcd):
 SYSTEMS = {"zraft": Zraft, "etcd": Etcd}
 
 
-def step(driver: subprocess.Popen[str], words: str) -> Any:
-    assert driver.stdin and driver.stdout
-    print(words, file=driver.stdin, flush=True)
-    answer = driver.stdout.readline()
-    if not answer:
-        clusters.fail(f"the step `{words}` has failed; the reason is above")
-    return json.loads(answer)
-
-
-def memory_of(pid: int) -> Figures:
-    status = pathlib.Path(f"/proc/{pid}/status").read_text()
-    return {name: int(size) / 1024 for name, size in re.findall(r"(?m)^(VmRSS|RssAnon|VmHWM):\s+(\d+) kB", status)}
-
-
 def measure(cluster: Etcd, seconds: int, updates: int) -> Figures:
-    command = [str(PROGRAM), "kubernetes", *cluster.hosts().split(",")]
     # With its small heap, the client would otherwise collect garbage many times a second.
-    environment = os.environ | {"GOGC": "800"}
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment) as driver:
+    with Clients("kubernetes", *cluster.nodes, GOGC="800") as driver:
         begun = time.monotonic()
-        step(driver, "create")
+        driver.step("create")
         figures = {"creation": time.monotonic() - begun}
-        step(driver, "watch")
-        step(driver, f"updates {updates}")
-        pids = [driver.pid, *cluster.pids()]
-        cpu, written = [clusters.cpu_seconds(pid) for pid in pids], clusters.written_bytes(cluster.data)
+        driver.step("watch")
+        driver.step(f"updates {updates}")
+        pids = [driver.process.pid, *cluster.pids()]
+        cpu, written = [clusters.cpu_seconds(pid) for pid in pids], clusters.written_bytes(cluster.place)
         begun = time.monotonic()
-        latencies = step(driver, f"run {seconds}")
+        latencies = driver.step(f"run {seconds}")
         took = time.monotonic() - begun
         client, *members = ((clusters.cpu_seconds(pid) - before) / took for pid, before in zip(pids, cpu, strict=True))
-        figures["written"] = (clusters.written_bytes(cluster.data) - written) / took / MIB
-        figures |= max(map(memory_of, cluster.pids()), key=lambda memory: memory["VmRSS"])
+        figures["written"] = (clusters.written_bytes(cluster.place) - written) / took / MIB
+        largest = max(cluster.nodes, key=lambda node: node.memory())
+        figures |= {kind: largest.memory(kind) / MIB for kind in ("VmRSS", "RssAnon", "VmHWM")}
     figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client, "took": took}
     return figures | {f"{kind} {name}": value for kind, found in latencies.items() for name, value in found.items()}
 
@@ -146,7 +125,7 @@ def main() -> None:
     if arguments.seconds < 5 or arguments.updates < 1:
         parser.error("--seconds must be at least 5, the interval of the lists, and --updates at least 1")
     Zraft.binaries = arguments.binaries
-    clusters.build_go_load(PROGRAM)
+    clusters.build_go_load()
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
     measured = {}

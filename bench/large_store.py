@@ -11,16 +11,16 @@
 import argparse
 import base64
 import concurrent.futures
-import json
 import os
 import pathlib
 import sys
 import time
-import urllib.request
 
 import clusters
 import results
 from clusters import Load
+from harness import wait
+from harness.etcd_json import call, encoded
 
 VALUE_BYTES = 4096
 KEY_BYTES = 11  # key00000000
@@ -30,31 +30,24 @@ PUTS_IN_TRANSACTION = 125
 
 
 class OneNode(clusters.Cluster):
+    size = 1
+
     def answers(self) -> bool:
         raise NotImplementedError
 
-    def start(self) -> None:
-        raise NotImplementedError
-
     def wait_for_answer(self) -> None:
-        deadline = time.monotonic() + START_MAX
-        while not self.answers():
-            if time.monotonic() > deadline:
-                clusters.fail(f"{self.name} does not answer {START_MAX} s after its start")
-            time.sleep(0.05)  # polls until the node answers
+        wait.until(f"{self.name} answers", self.answers, START_MAX)
 
     def restart(self) -> float:
         """Returns the seconds from the start to the first answer. No file is in the page cache, as after a reboot."""
-        process = self.processes.pop()[0]
-        process.terminate()
-        process.wait()
-        for path in self.data.rglob("*"):
+        self.nodes[0].stop(START_MAX)
+        for path in self.place.rglob("*"):
             if path.is_file():
                 with open(path, "rb") as file:
                     os.fdatasync(file)
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         begun = time.monotonic()
-        self.start()
+        self.nodes[0].launch()
         self.wait_for_answer()
         return told(f"{self.name}, start", time.monotonic() - begun)
 
@@ -62,10 +55,7 @@ class OneNode(clusters.Cluster):
 class Zraft(OneNode, clusters.Zraft):
     def __init__(self, data: pathlib.Path, keys: int) -> None:
         super().__init__("zraft", data)
-        self.ports, self.keys = self.ports[:1], keys
-
-    def start(self) -> None:
-        clusters.Zraft.start(self)
+        self.keys = keys
 
     def answers(self) -> bool:
         return bool(clusters.is_done([clusters.BIN / "zraft", "--hosts", self.hosts(), "get", "ready"]))
@@ -83,56 +73,45 @@ class Zraft(OneNode, clusters.Zraft):
 
     def peak_memory(self) -> float:
         """Since the start of the process, as a multiple of the keys and values."""
-        status = pathlib.Path(f"/proc/{self.pids()[0]}/status").read_text()
-        peak = int(status.partition("VmHWM:")[2].split()[0]) * 1024
-        return told("peak memory", peak / (self.keys * (KEY_BYTES + VALUE_BYTES)))
+        return told("peak memory", self.nodes[0].memory("VmHWM") / (self.keys * (KEY_BYTES + VALUE_BYTES)))
 
     def disk_bytes_of_a_byte(self, seconds: float) -> float:
         """The measurement begins and ends with a snapshot, so that it contains all that its puts cause."""
         self.zraft("snapshot", "take", "kv")
-        before = clusters.written_bytes(self.data)
+        before = clusters.written_bytes(self.place)
         puts = self.overwrite(WRITE_RATE * seconds / VALUE_BYTES, WRITE_RATE)
         self.zraft("snapshot", "take", "kv")
-        return told("disk bytes for each byte", (clusters.written_bytes(self.data) - before) / (puts * VALUE_BYTES))
+        return told("disk bytes for each byte", (clusters.written_bytes(self.place) - before) / (puts * VALUE_BYTES))
 
 
-class Etcd(OneNode):
-    offset = 20
-
+class Etcd(OneNode, clusters.Etcd):
     def __init__(self, data: pathlib.Path, program: str) -> None:
         super().__init__("etcd", data)
-        self.program, self.url = program, f"http://127.0.0.1:{self.ports[0]}"
+        self.etcd, self.settings = program, [*self.settings, f"--quota-backend-bytes={32 << 30}"]
 
-    def start(self) -> None:
-        peer = f"http://127.0.0.1:{self.ports[1]}"
-        self.launch(self.ports[0], [self.program, "--name", "n0", "--data-dir", self.data / "n0", "--log-level",
-                                    "error", "--listen-client-urls", self.url, "--advertise-client-urls", self.url,
-                                    "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                                    "--initial-cluster", f"n0={peer}", "--quota-backend-bytes", 32 << 30])
+    def program(self) -> list[str]:
+        return [self.etcd]
 
-    def ready(self) -> None:
+    def await_leader(self) -> None:
         self.wait_for_answer()
 
-    def call(self, path: str, body: str) -> None:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"{self.url}/v3/kv/{path}", body.encode(), timeout=START_MAX) as answer:
-            answer.read()
-
-    def answers(self) -> bool:
+    def succeeds(self, path: str) -> bool:
         try:
-            self.call("range", json.dumps({"key": base64.b64encode(b"ready").decode()}))
+            call(self.endpoints[0], path, START_MAX, key=encoded("ready"))
         except OSError:
             return False
         return True
+
+    def answers(self) -> bool:
+        return self.succeeds("kv/range")
 
     def fill(self, keys: int) -> None:
         value = base64.b64encode(os.urandom(VALUE_BYTES)).decode()
 
         def put_from(first: int) -> None:
-            names = (base64.b64encode(b"key%08d" % number).decode()
-                     for number in range(first, min(first + PUTS_IN_TRANSACTION, keys)))
-            puts = ",".join(f'{{"requestPut":{{"key":"{name}","value":"{value}"}}}}' for name in names)
-            self.call("txn", f'{{"success":[{puts}]}}')
+            numbers = range(first, min(first + PUTS_IN_TRANSACTION, keys))
+            puts = [{"requestPut": {"key": encoded(f"key{number:08}"), "value": value}} for number in numbers]
+            call(self.endpoints[0], "kv/txn", START_MAX, success=puts)
 
         with concurrent.futures.ThreadPoolExecutor(4) as threads:
             list(threads.map(put_from, range(0, keys, PUTS_IN_TRANSACTION)))

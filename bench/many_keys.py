@@ -13,17 +13,12 @@ import sys
 import time
 
 import clusters
-import idle_groups
 import results
 from clusters import Load
 
 FILL = 5  # random writes for each key: all but 0.7 % exist then
 QUIET = 30  # seconds until a node has returned its free memory
 PAUSE = 5  # seconds for the snapshots of members that became idle
-
-
-class Large(clusters.Zraft):
-    offset = 60
 
 
 def fill(cluster, keys):
@@ -48,10 +43,10 @@ def main():
     parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
 
-    with clusters.Zraft("small", arguments.data) as small, Large("large", arguments.data) as large:
+    with clusters.Zraft("small", arguments.data) as small, clusters.Zraft("large", arguments.data) as large:
         fill(large, arguments.keys)
         time.sleep(QUIET)  # a measurement over time, not a test
-        memory = statistics.median(idle_groups.resident_bytes(pid) for pid in large.pids()) / 2**20
+        memory = statistics.median(node.memory() for node in large.nodes) / 2**20
         rates = [(rate_of(small, arguments.seconds, clusters.KEYS), rate_of(large, arguments.seconds, arguments.keys))
                  for _ in range(arguments.rounds)]
     few, many = (statistics.median(rate) for rate in zip(*rates))

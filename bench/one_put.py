@@ -16,6 +16,7 @@ import urllib.request
 import clusters
 import results
 from clusters import Load
+from harness.ports import free_address
 
 LOADS = {"1 client": Load("put", 1, 1), "64 clients, a connection each": Load("put", 64, 64),
          "64 clients on 8 connections": Load("put", 64, 8)}
@@ -29,13 +30,16 @@ CALLS = {"send": r"sendmsg|sendto|write|writev", "receive": r"recvfrom|recvmsg|r
 
 
 class Nodes(clusters.Zraft):
-    settings = []  # with the admin port
+    def new_node(self, name):
+        node = super().new_node(name)
+        node.admin = free_address()
+        return node
 
     def metrics(self):
         """For each node: the sum and the number of each measurement."""
         found = []
-        for port in self.ports:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port + 1000}/metrics") as answer:
+        for node in self.nodes:
+            with urllib.request.urlopen(f"http://{node.admin}/metrics") as answer:
                 lines = re.findall(r"^(\w+_(?:sum|count))(?:\{.*\})? (\S+)$", answer.read().decode(), re.M)
             sums = {}
             for name, value in lines:
@@ -74,7 +78,7 @@ def measure(nodes, load, seconds):
 
 
 def count_calls(nodes, load, seconds):
-    files = [nodes.data / f"calls{pid}" for pid in nodes.pids()]
+    files = [nodes.place / f"calls{pid}" for pid in nodes.pids()]
     tracers = [subprocess.Popen(["strace", "-f", "-c", "-o", str(file), "-p", str(pid)], stderr=subprocess.PIPE)
                for file, pid in zip(files, nodes.pids())]
     for tracer in tracers:

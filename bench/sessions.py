@@ -42,14 +42,14 @@ def main():
 
     with idle_groups.Nodes("sessions", arguments.data) as nodes:
         nodes.settle()
-        before = sum(idle_groups.resident_bytes(pid) for pid in nodes.pids())
+        before = sum(node.memory() for node in nodes.nodes)
         load = begin(nodes, "sessions", arguments.sessions, arguments.seconds)
         time.sleep(arguments.seconds / 2)  # a measurement over time, not a test; they are open by then
         cpu, start = nodes.cpu(), time.monotonic()
         time.sleep(arguments.seconds / 3)
         share = (nodes.cpu() - cpu) / (time.monotonic() - start)
         # The difference is not the size of the sessions: they first use memory that the nodes have freed.
-        after = sum(idle_groups.resident_bytes(pid) for pid in nodes.pids())
+        after = sum(node.memory() for node in nodes.nodes)
         opened = end(load)
     with idle_groups.Nodes("watchers", arguments.data) as nodes:
         nodes.settle()

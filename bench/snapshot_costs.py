@@ -17,6 +17,7 @@ from collections import defaultdict
 import clusters
 import results
 from clusters import Load
+from harness.nodes import Node
 
 Figures = dict[str, float]
 
@@ -32,12 +33,13 @@ class Nodes(clusters.Zraft):
         super().__init__("snapshot-costs", data)
         self.server, self.binaries, self.backend = server, client, backend
 
-    def program(self, port: int) -> list[object]:
-        return [self.server / "zraftd"]
+    def new_node(self, name: str) -> Node:
+        node: Node = super().new_node(name)
+        node.bin = self.server
+        return node
 
-    def create(self, group: str) -> None:
-        members = [f"n{i}@127.0.0.1:{port}" for i, port in enumerate(self.ports)]
-        self.zraft("create", group, *members, "--backend", self.backend)
+    def create(self, group: str, *flags: str) -> None:
+        super().create(group, "--backend", self.backend, *flags)
 
     def take_snapshot(self) -> None:
         self.zraft("snapshot", "take", "kv")
@@ -48,10 +50,10 @@ def disk_bytes_of_a_put(arguments: argparse.Namespace, backend: str, load: Load)
     with Nodes(arguments.data, clusters.BIN, clusters.BIN, backend) as nodes:
         nodes.run(load, arguments.seconds * 2)  # until the log has its usual number of files
         nodes.take_snapshot()
-        before = clusters.written_bytes(nodes.data)
+        before = clusters.written_bytes(nodes.place)
         puts = nodes.run(load, arguments.seconds * 2)["operations"]
         nodes.take_snapshot()
-        return float((clusters.written_bytes(nodes.data) - before) / puts)
+        return float((clusters.written_bytes(nodes.place) - before) / puts)
 
 
 def history_table(arguments: argparse.Namespace) -> tuple[str, float]:

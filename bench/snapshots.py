@@ -12,11 +12,9 @@
 #
 #   bench/snapshots.py [--keys N] [--seconds S] [--backends LIST] [--data DIR] [--write]
 import argparse
-import json
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import subprocess
 import sys
@@ -25,6 +23,7 @@ import time
 
 import clusters as bench
 import results
+from harness import wait
 
 CLIENTS = 64
 PIECE = 1 << 20
@@ -33,22 +32,17 @@ PIECE = 1 << 20
 class Nodes(bench.Zraft):
     backend = "memory"
 
-    def ready(self):
-        peers = [f"n{i}@127.0.0.1:{port}" for i, port in enumerate(self.ports)]
-        self.zraft("create", "kv", *peers, "--backend", self.backend)
-        self.zraft("put", "ready", "1")
+    def create(self, group):
+        super().create(group, "--backend", self.backend)
 
-    def zraft(self, *words, check=True):
-        command = [self.binaries / "zraft", "--hosts", self.hosts(), *words]
-        return subprocess.run([str(word) for word in command], check=check, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, text=True)
+    def hosts(self):
+        return ",".join(node.address for node in self.nodes[:3])  # not the fourth, which joins later
+
+    def is_done(self, *words):
+        return bench.is_done([self.binaries / "zraft", "--hosts", self.hosts(), *words])
 
     def put(self, keys, seconds):
-        command = [self.binaries / "zraft", "--hosts", self.hosts(), "--output", "json", "bench", "--clients", CLIENTS,
-                   "--connections", bench.CONNECTIONS, "--value-bytes", bench.VALUE_BYTES, "--keys", keys,
-                   "--seconds", seconds, "--op", "put", *self.bench_flags]
-        done = subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True)
-        return json.loads(done.stdout)
+        return self.run(bench.Load(clients=CLIENTS, keys=keys), seconds)
 
     # Until the number of writes is the number of keys.
     def fill(self, keys):
@@ -59,23 +53,10 @@ class Nodes(bench.Zraft):
             print(f"{self.backend}: {written} of {keys} writes", file=sys.stderr, flush=True)
 
     def take_snapshot(self):
-        return self.zraft("snapshot", "take", "kv", check=False).returncode == 0
-
-    def stop(self, number):
-        process, _, _ = self.processes[number]
-        process.send_signal(signal.SIGTERM)
-        process.wait(60)
-
-    def start_again(self, number):
-        _, port, _ = self.processes[number]
-        kept, self.processes = self.processes, []
-        self.launch(port, [bench.BIN / "zraftd", "--name", f"n{number}", "--listen", f"127.0.0.1:{port}", "--data",
-                           self.data / f"n{number}"])
-        kept[number] = self.processes[0]
-        self.processes = kept
+        return self.is_done("snapshot", "take", "kv")
 
     def files(self, number):
-        newest = sorted((self.data / f"n{number}").glob("**/snap-*"), key=lambda path: path.stat().st_mtime)
+        newest = sorted(self.nodes[number].data.glob("**/snap-*"), key=lambda path: path.stat().st_mtime)
         return sorted(path for path in newest[-1].iterdir() if path.is_file()) if newest else []
 
 
@@ -130,18 +111,18 @@ def p99_during(nodes, arguments, work):
 
 # An empty fourth node joins. Measures the time from the start of its snapshot transfer to the end.
 def transfer(nodes, arguments):
-    port = nodes.ports[-1] + 1
+    fourth = nodes.new_node("n3")
     spent = []
 
     def join(_):
-        nodes.launch(port, [bench.BIN / "zraftd", "--name", "n3", "--listen", f"127.0.0.1:{port}", "--data",
-                            nodes.data / "n3"])
-        bench.wait_for_port(port, nodes.processes[-1][0], nodes.processes[-1][2])
-        adding = threading.Thread(target=lambda: nodes.zraft("--timeout", "600", "add", "kv", f"n3@127.0.0.1:{port}"))
+        fourth.start()
+        nodes.nodes.append(fourth)
+        add = [nodes.binaries / "zraft", "--hosts", nodes.hosts(), "--timeout", "600", "add", "kv", fourth.peer]
+        adding = threading.Thread(target=bench.output_of, args=(add,))
         adding.start()
         begun, limit = None, time.monotonic() + 600
         while not nodes.files(3) and time.monotonic() < limit:
-            if begun is None and any((nodes.data / "n3").glob("**/part-*")):
+            if begun is None and any(fourth.data.glob("**/part-*")):
                 begun = time.monotonic()
             time.sleep(0.002)  # a measurement over time, not a test
         if nodes.files(3) and begun is not None:
@@ -153,14 +134,12 @@ def transfer(nodes, arguments):
 
 
 def restart(nodes):
-    for number in range(3):
-        nodes.stop(number)
+    for node in nodes.nodes[:3]:
+        node.stop(60)
     begun = time.monotonic()
-    for number in range(3):
-        nodes.start_again(number)
-    while nodes.zraft("get", "ready", check=False).returncode != 0:
-        if time.monotonic() - begun > 120:
-            bench.fail("the nodes do not serve 120 s after their start")
+    for node in nodes.nodes[:3]:
+        node.launch()
+    wait.until("the nodes serve", lambda: nodes.is_done("get", "ready"), 120)
     return time.monotonic() - begun
 
 

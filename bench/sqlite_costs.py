@@ -17,12 +17,13 @@ import re
 import shutil
 import signal
 import subprocess
-import time
 from collections.abc import Iterator
 from typing import Any
 
 import clusters
 import results
+from harness import wait
+from harness.ports import free_address
 
 WRITERS = 64
 LARGE_ROW = 20_000  # bytes
@@ -34,7 +35,7 @@ SNAPSHOT_SYNC = re.compile(r"sync\(\d+<[^>]*/snapshots/[^>]*/meta>")  # each sna
 class Members:
     def __init__(self, programs: pathlib.Path, data: pathlib.Path) -> None:
         self.programs, self.data = programs, data
-        self.addresses = [f"127.0.0.1:{clusters.FIRST_PORT + number}" for number in range(3)]
+        self.addresses = [free_address() for _ in range(3)]
         self.processes: list[subprocess.Popen[str]] = []
 
     def start(self) -> None:
@@ -63,11 +64,8 @@ class Members:
                 self.expect(process, "ok")
             if number < count:
                 print(sql, file=process.stdin, flush=True)
-        commit, deadline = max(row["commit"] for row in self.status()), time.monotonic() + PATIENCE
-        while min(row["applied"] for row in self.status()) < commit:
-            if time.monotonic() > deadline:
-                clusters.fail("a member does not catch up")
-            time.sleep(0.1)  # polls the status
+        commit = max(row["commit"] for row in self.status())
+        wait.until("all members catch up", lambda: min(row["applied"] for row in self.status()) >= commit, PATIENCE)
 
     def zraft(self, *words: str) -> str:
         hosts = ",".join(self.addresses)

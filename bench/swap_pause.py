@@ -8,7 +8,6 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import json
 import pathlib
 import re
 import signal
@@ -16,6 +15,7 @@ import time
 
 import clusters
 import results
+from harness import wait
 from large_store import START_MAX, VALUE_BYTES, Etcd
 
 ZRAFT = [str(clusters.BIN / "zraftd"), "etcd"]
@@ -27,49 +27,19 @@ RECIPES = {
 
 
 class Members(Etcd):
-    def start(self) -> None:
-        for number in range(3):
-            self.run_member(number, [self.program])
+    size = 3
+    patience = START_MAX
 
-    def run_member(self, number: int, program: list[str]) -> None:
-        peers = [f"http://127.0.0.1:{port + 10}" for port in self.ports]
-        client = f"http://127.0.0.1:{self.ports[number]}"
-        flags = {
-            "name": f"n{number}",
-            "data-dir": self.data / f"n{number}",
-            "listen-client-urls": client,
-            "advertise-client-urls": client,
-            "listen-peer-urls": peers[number],
-            "initial-advertise-peer-urls": peers[number],
-            "initial-cluster": ",".join(f"n{other}={url}" for other, url in enumerate(peers)),
-            "quota-backend-bytes": 4 << 30,
-        }
-        self.launch(self.ports[number], [*program, *(f"--{name}={value}" for name, value in flags.items())])
-
-    def swap(self, numbers: range, ending: signal.Signals) -> None:
-        """Each member starts as soon as its etcd has ended."""
-        waiting = {number: self.processes[number][0] for number in numbers}
-        for process in waiting.values():
-            process.send_signal(ending)
-        while waiting:
-            for number in [number for number, process in waiting.items() if process.poll() is not None]:
-                del waiting[number]
-                self.run_member(number, ZRAFT)
-            time.sleep(0.02)  # polls until the processes have ended
+    def __init__(self, data: pathlib.Path, program: str) -> None:
+        super().__init__(data, program)
+        self.settings = [f"--quota-backend-bytes={4 << 30}"]
 
     def wait_until_rehearsed(self, number: int) -> None:
-        log, deadline = self.data / f"{self.ports[number]}.log", time.monotonic() + START_MAX
-        while "verdict" not in log.read_text():
-            if time.monotonic() > deadline:
-                clusters.fail(f"{log} has no verdict")
-            time.sleep(0.1)  # polls the log
+        node = self.nodes[number]
+        wait.until(f"{node.log_path} has a verdict", lambda: "verdict" in node.log(), START_MAX)
 
     def answers(self) -> bool:
-        try:
-            self.call("put", json.dumps({"key": "cmVhZHk="}))
-        except OSError:
-            return False
-        return True
+        return self.succeeds("kv/put")
 
 
 def measure(arguments: argparse.Namespace, keys: int, ending: signal.Signals, first: int) -> tuple[str, float]:
@@ -77,12 +47,12 @@ def measure(arguments: argparse.Namespace, keys: int, ending: signal.Signals, fi
     with Members(arguments.data, arguments.etcd) as members:
         members.fill(keys)
         said = clusters.output_of([ZRAFT[0], "rehearse", members.pids()[0]])
-        members.swap(range(3 - first, 3), signal.SIGTERM)
+        members.swap(range(3 - first, 3), ZRAFT)
         for number in range(3 - first, 3):
             members.wait_until_rehearsed(number)
         members.wait_for_answer()
         begun = time.monotonic()
-        members.swap(range(3 - first), ending)
+        members.swap(range(3 - first), ZRAFT, ending)
         members.wait_for_answer()
         return re.findall(r"expect about (\d+) seconds", said)[0], time.monotonic() - begun
 
