@@ -40,6 +40,7 @@ from upstream.restarts import LeaderKiller, start_restarter
 HERE = pathlib.Path(__file__).resolve().parent
 LONGEST = 1800  # seconds for a suite
 COMPARED = 60  # seconds
+WHOLE = slice(None)
 
 
 @dataclass
@@ -428,7 +429,8 @@ def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outc
         def waits_in_vain(test: str) -> bool:
             return arguments.system == "zraft" and (reason_of(f"etcd-{package}", test, 0) or "").startswith("waits")
 
-        return outcome_of(end_to_end.run(package, arguments.system, logs, arguments.run, arguments.jobs, waits_in_vain))
+        only, part = arguments.run, arguments.part
+        return outcome_of(end_to_end.run(package, arguments.system, logs, only, part, arguments.jobs, waits_in_vain))
 
     return run_them
 
@@ -436,7 +438,7 @@ def own_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outc
 def storage_tests(package: str) -> Callable[[argparse.Namespace, pathlib.Path], Outcome]:
     """The tests in one package of Kubernetes' storage layer."""
     return lambda arguments, logs: outcome_of(
-        kubernetes_storage.run(package, arguments.system, logs, arguments.run, arguments.jobs)
+        kubernetes_storage.run(package, arguments.system, logs, arguments.run, arguments.part, arguments.jobs)
     )
 
 
@@ -477,7 +479,7 @@ def robustness_rounds(arguments: argparse.Namespace, logs: pathlib.Path) -> Outc
     return Outcome(passed, [], failed)
 
 
-# --run and --jobs apply to these.
+# --run, --part and --jobs apply to these.
 SELECTABLE_SUITES = {
     "etcd-common": own_tests("common"),
     "etcd-e2e": own_tests("e2e"),
@@ -515,6 +517,13 @@ def report(suite: str, outcome: Outcome, seconds: float, killed: int) -> bool:
     return is_unknown
 
 
+def part_of(text: str) -> slice:
+    found = re.fullmatch(r"([0-9]+)/([0-9]+)", text)
+    if not found or not 1 <= int(found[1]) <= int(found[2]):
+        raise argparse.ArgumentTypeError(f"{text} is no part: write K/N with K from 1 to N, such as 1/4")
+    return slice(int(found[1]) - 1, None, int(found[2]))
+
+
 def main() -> None:
     names, selectable = [*SUITES, *STARTING_SUITES], ", ".join(SELECTABLE_SUITES)
     parser = argparse.ArgumentParser(description="Run the tests of etcd and of its client libraries on zraft.")
@@ -522,15 +531,17 @@ def main() -> None:
     parser.add_argument("--system", choices=("zraft", "etcd"), default="zraft")
     parser.add_argument("--kill", type=float, default=0, metavar="SECONDS", help="kill the leader every SECONDS")
     parser.add_argument("--run", metavar="PATTERN", help=f"run only these tests of {selectable}, as `go test -run`")
+    parser.add_argument("--part", type=part_of, default=WHOLE, metavar="K/N", help="run part K of N of these suites")
     parser.add_argument("--jobs", type=int, default=4, help="run so many tests of these suites at once (default: 4)")
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(names):
         parser.error(f"there is no suite {', '.join(unknown)}")
-    if arguments.run and set(arguments.suites) - set(SELECTABLE_SUITES):
-        parser.error(f"--run applies only to {selectable}")
+    is_selected = arguments.run or arguments.part != WHOLE
+    if is_selected and set(arguments.suites) - set(SELECTABLE_SUITES):
+        parser.error(f"{'--run' if arguments.run else '--part'} applies only to {selectable}")
     BUILT.mkdir(parents=True, exist_ok=True)
     is_unknown, count = False, 0
-    for suite in arguments.suites or (["etcd-common", "etcd-e2e"] if arguments.run else names):
+    for suite in arguments.suites or (["etcd-common", "etcd-e2e"] if is_selected else names):
         logs, log = (BUILT / f"{suite}.{arguments.system}.{ending}" for ending in ("nodes", "log"))
         log.unlink(missing_ok=True)
         started, killed = time.monotonic(), 0

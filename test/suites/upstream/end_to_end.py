@@ -20,6 +20,8 @@ MODULE = "go.etcd.io/etcd/tests/v3"
 PLACE = BUILT / f"end-to-end-{ETCD}"
 LONGEST = 600  # seconds for a test
 IN_VAIN = 20  # for one that is known to wait for what never comes
+# These take more than a minute each. They begin first, and in different parts.
+SLOW = ("TestAuthority", "TestMemberAdd", "TestMemberRemove", "TestVerifyHashKVAfterCompact")
 
 # The 45 of 316 tests that etcd itself does not pass in this way.
 NOT_RUN = {
@@ -84,7 +86,8 @@ class Package:
             (PLACE / "go.mod").write_text("module suites\n\ngo 1.26\n")
             need(["go", "get", f"{MODULE}@{ETCD}"], cwd=PLACE)
         if not self.program.exists():
-            need(["go", "test", "-mod=mod", "-c", "-tags", "e2e", "-o", self.program, f"{MODULE}/{name}"], cwd=PLACE)
+            flags = ["-mod=mod", "-vet=off", "-tags", "e2e"]
+            need(["go", "test", *flags, "-c", "-o", self.program, f"{MODULE}/{name}"], cwd=PLACE)
         self.sources = pathlib.Path(need(["go", "list", "-m", "-f", "{{.Dir}}", MODULE], cwd=PLACE).strip())
         link_etcd(self.bin, system)
         for tool in ("etcdctl", "etcdutl"):
@@ -119,10 +122,11 @@ class Package:
 
 
 def run(
-    name: str, system: str, logs: pathlib.Path, only: str | None, jobs: int, waits_in_vain: Callable[[str], bool]
+    name: str, system: str, logs: pathlib.Path, only: str | None, part: slice, jobs: int,
+    waits_in_vain: Callable[[str], bool],
 ) -> dict[str, tuple[str, str]]:
-    """Runs the tests of a package, or those that match `only`, a pattern of `go test -run`. Each result is added to
-    the file `results` among the logs at once."""
+    """Runs a part of the tests of a package, or of those that match `only`, a pattern of `go test -run`. Each result
+    is added to the file `results` among the logs at once."""
     if not only:
         shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir(exist_ok=True)
@@ -130,6 +134,7 @@ def run(
     with tempfile.TemporaryDirectory() as programs, concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         package = Package(name, system, logs, pathlib.Path(programs))
         tests = [test for test in package.tests(pattern) if only or is_run(test)]
+        tests = sorted(tests, key=lambda test: test not in SLOW)[part]
 
         def run_one(test: str) -> tuple[str, str]:
             result = package.run(test, slash + subtests, IN_VAIN if waits_in_vain(test) else LONGEST)

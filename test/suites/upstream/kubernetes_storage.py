@@ -73,14 +73,16 @@ def run_test(command: list[str], package: str, system: str, test: str, log: path
     return verdict_of(test, status, log)
 
 
-def run(package: str, system: str, logs: pathlib.Path, only: str | None, jobs: int) -> dict[str, tuple[str, str]]:
-    """Runs the tests of a package in pkg/storage, or those that match `only`, a pattern of `go test -run`."""
+def run(
+    package: str, system: str, logs: pathlib.Path, only: str | None, part: slice, jobs: int
+) -> dict[str, tuple[str, str]]:
+    """Runs a part of the tests in a package of pkg/storage. `only` is a pattern of `go test -run`."""
     program = build(package)
     if not only:
         shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir(exist_ok=True)
     pattern, slash, subtests = (only or ".").partition("/")
-    tests = [word for word in need([program, "-test.list", pattern]).split() if word.startswith("Test")]
+    tests = [word for word in need([program, "-test.list", pattern]).split() if word.startswith("Test")][part]
 
     def run_one(test: str) -> tuple[str, str]:
         command = [str(program), "-test.run", f"^({AFTER.get(test, test)}|{test})${slash}{subtests}"]
