@@ -31,6 +31,7 @@ PIECE = 1 << 20
 
 class Nodes(bench.Zraft):
     backend = "memory"
+    patience = 600
 
     def create(self, group):
         super().create(group, "--backend", self.backend)
@@ -117,8 +118,7 @@ def transfer(nodes, arguments):
     def join(_):
         fourth.start()
         nodes.nodes.append(fourth)
-        add = [nodes.binaries / "zraft", "--hosts", nodes.hosts(), "--timeout", "600", "add", "kv", fourth.peer]
-        adding = threading.Thread(target=bench.output_of, args=(add,))
+        adding = threading.Thread(target=nodes.zraft, args=("add", "kv", fourth.peer))
         adding.start()
         begun, limit = None, time.monotonic() + 600
         while not nodes.files(3) and time.monotonic() < limit:

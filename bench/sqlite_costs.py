@@ -9,21 +9,19 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import contextlib
 import json
 import os
 import pathlib
 import re
-import shutil
 import signal
 import subprocess
-from collections.abc import Iterator
 from typing import Any
 
 import clusters
 import results
 from harness import wait
-from harness.ports import free_address
+from harness.nodes import Server
+from harness.ports import free_port
 
 WRITERS = 64
 LARGE_ROW = 20_000  # bytes
@@ -32,22 +30,34 @@ DATABASE_SYNC = re.compile(r"sync\(\d+<[^>]*/machines/[^>]*>")
 SNAPSHOT_SYNC = re.compile(r"sync\(\d+<[^>]*/snapshots/[^>]*/meta>")  # each snapshot has one such file
 
 
-class Members:
+class Members(clusters.Cluster):
+    """The nodes only name the members: their processes need pipes, and end together with strace."""
+
+    patience = PATIENCE
+
     def __init__(self, programs: pathlib.Path, data: pathlib.Path) -> None:
-        self.programs, self.data = programs, data
-        self.addresses = [free_address() for _ in range(3)]
+        super().__init__("sqlite", data)
+        self.binaries = programs
         self.processes: list[subprocess.Popen[str]] = []
 
+    def new_node(self, name: str) -> Server:
+        return Server(name, free_port(), self.place)
+
     def start(self) -> None:
-        peers = [f"n{number}@{address}" for number, address in enumerate(self.addresses)]
-        for number, peer in enumerate(peers):
+        for node in self.nodes:
             strace = ["strace", "-f", "-y", "-qq", "--seccomp-bpf", "-e", "trace=fsync,fdatasync"]
-            program = [f"{self.programs}/example_sqlite", f"{self.data}/n{number}", peer, *peers]
-            self.processes.append(subprocess.Popen([*strace, "-o", f"{self.data}/n{number}.calls", *program], text=True,
+            program = [f"{self.binaries}/example_sqlite", str(node.data), node.peer, *(one.peer for one in self.nodes)]
+            self.processes.append(subprocess.Popen([*strace, "-o", f"{node.data}.calls", *program], text=True,
                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                                    start_new_session=True))
         for process in self.processes:
             self.expect(process, "serves")
+
+    def __exit__(self, *problem: object) -> None:
+        for process in self.processes:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+        super().__exit__(*problem)
 
     @staticmethod
     def expect(process: subprocess.Popen[str], answer: str) -> None:
@@ -67,34 +77,14 @@ class Members:
         commit = max(row["commit"] for row in self.status())
         wait.until("all members catch up", lambda: min(row["applied"] for row in self.status()) >= commit, PATIENCE)
 
-    def zraft(self, *words: str) -> str:
-        hosts = ",".join(self.addresses)
-        return str(clusters.output_of([self.programs / "zraft", "--hosts", hosts, "--timeout", PATIENCE, *words]))
-
     def status(self) -> Any:
         return json.loads(self.zraft("--group", "sql", "--output", "json", "status"))["members"]
 
     def counts(self, call: re.Pattern[str]) -> list[int]:
-        return [len(call.findall((self.data / f"n{number}.calls").read_text())) for number in range(3)]
+        return [len(call.findall(node.data.with_suffix(".calls").read_text())) for node in self.nodes]
 
     def megabytes(self, pattern: str) -> list[int]:
-        return [sum(file.stat().st_size for file in (self.data / f"n{number}").glob(pattern)) // 10**6
-                for number in range(3)]
-
-
-@contextlib.contextmanager
-def running(programs: pathlib.Path, data: pathlib.Path) -> Iterator[Members]:
-    shutil.rmtree(data, ignore_errors=True)
-    data.mkdir(parents=True)
-    members = Members(programs, data)
-    try:
-        members.start()
-        yield members
-    finally:
-        for process in members.processes:
-            os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
-        shutil.rmtree(data, ignore_errors=True)
+        return [sum(file.stat().st_size for file in node.data.glob(pattern)) // 10**6 for node in self.nodes]
 
 
 def main() -> None:
@@ -106,7 +96,7 @@ def main() -> None:
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     large = arguments.megabytes * 10**6 // LARGE_ROW
-    with running(arguments.bin, arguments.data.resolve() / "sqlite") as members:
+    with Members(arguments.bin, arguments.data.resolve()) as members:
         members.write("CREATE TABLE items(id INTEGER PRIMARY KEY, value)", 1)
         members.write(f"INSERT INTO items(value) VALUES ('{'x' * 100}')", arguments.commands)
         syncs = members.counts(DATABASE_SYNC)

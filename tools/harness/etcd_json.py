@@ -13,7 +13,7 @@ from . import wait
 
 Json = dict[str, Any]
 
-ALL = {"key": "AA==", "range_end": "AA=="}
+ALL: Json = {"key": "AA==", "range_end": "AA=="}
 WITHOUT_PROXY = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -21,22 +21,23 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def post(endpoint: str, path: str, request: Json, patience: float | None = None) -> http.client.HTTPResponse:
+def post(endpoint: str, path: str, request: Json, patience: float = 0, token: str = "") -> http.client.HTTPResponse:
     """Raises HTTPError if the answer is an error, and another OSError if there is none."""
-    url, body = f"http://{endpoint}/v3/{path}", json.dumps(request).encode()
-    answer: http.client.HTTPResponse = WITHOUT_PROXY.open(url, body, patience or wait.PATIENCE)
+    headers = {"Authorization": token} if token else {}
+    sent = urllib.request.Request(f"http://{endpoint}/v3/{path}", json.dumps(request).encode(), headers)
+    answer: http.client.HTTPResponse = WITHOUT_PROXY.open(sent, timeout=patience or wait.PATIENCE)
     return answer
 
 
-def call(endpoint: str, path: str, patience: float | None = None, **request: Any) -> Json:
-    with post(endpoint, path, request, patience) as answer:
+def call(endpoint: str, path: str, patience: float = 0, token: str = "", **request: Any) -> Json:
+    with post(endpoint, path, request, patience, token) as answer:
         return dict(json.load(answer))
 
 
 def count(endpoint: str) -> int | None:
     """The number of keys, or nothing if there is no answer."""
     with contextlib.suppress(OSError):
-        return int(call(endpoint, "kv/range", None, count_only=True, **ALL).get("count", 0))
+        return int(call(endpoint, "kv/range", count_only=True, **ALL).get("count", 0))
     return None
 
 

@@ -19,16 +19,6 @@ from harness.etcd_cluster import EtcdCluster
 from harness.programs import BUILT, build_go
 
 
-def build() -> bool:
-    """Whether there is a program. Without Go, or without its registry, there is none."""
-    try:
-        build_go(pathlib.Path(__file__).resolve().with_name("compare"))
-    except (FileNotFoundError, SystemExit) as problem:
-        print(problem, file=sys.stderr)
-        return False
-    return True
-
-
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--seconds", type=float, default=30)
@@ -36,11 +26,14 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--revisions", choices=("counted", "index"), default="counted")
     arguments = parser.parse_args()
-    if not build():
+    try:
+        program = build_go(pathlib.Path(__file__).resolve().with_name("compare"))
+    except (FileNotFoundError, SystemExit) as problem:
+        print(problem, file=sys.stderr)
         print("skipped: this machine cannot build etcd; it needs a current Go and its registry")
         return 0
     with EtcdCluster("zraft", BUILT / "compare.nodes", revisions=arguments.revisions) as cluster:
-        words = [BUILT / "compare", "--seed", arguments.seed, "--seconds", arguments.seconds, "--rounds",
+        words = [program, "--seed", arguments.seed, "--seconds", arguments.seconds, "--rounds",
                  arguments.rounds, f"--gaps={arguments.revisions == 'index'}", *cluster.endpoints]
         return subprocess.run([str(word) for word in words], check=False).returncode
 

@@ -11,7 +11,6 @@
 import contextlib
 import hashlib
 import http.client
-import json
 import pathlib
 import random
 import shutil
@@ -20,7 +19,6 @@ import sys
 import tempfile
 import threading
 import urllib.error
-import urllib.request
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tools"))
@@ -219,11 +217,8 @@ class Users:
     def call(self, user: str, path: str, **request: Any) -> dict[str, Any]:
         if user not in self.tokens:
             self.tokens[user] = call(self.endpoint, "auth/authenticate", name=user, password=user)["token"]
-        url, headers = f"http://{self.endpoint}/v3/{path}", {"Authorization": self.tokens[user]}
         with contextlib.suppress(urllib.error.HTTPError):
-            sent = urllib.request.Request(url, json.dumps(request).encode(), headers)
-            with urllib.request.urlopen(sent, timeout=wait.PATIENCE) as answer:
-                return dict(json.load(answer))
+            return call(self.endpoint, path, token=self.tokens[user], **request)
         return {}
 
     def keys(self) -> dict[str, Any]:

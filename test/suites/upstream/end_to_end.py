@@ -20,6 +20,9 @@ MODULE = "go.etcd.io/etcd/tests/v3"
 PLACE = BUILT / f"end-to-end-{ETCD}"
 LONGEST = 600  # seconds for a test
 IN_VAIN = 20  # for one that is known to wait for what never comes
+
+Verdict = tuple[str, str]  # passed, skipped or failed, and a message
+
 # These take more than a minute each. They begin first, and in different parts.
 SLOW = ("TestAuthority", "TestMemberAdd", "TestMemberRemove", "TestVerifyHashKVAfterCompact")
 
@@ -64,8 +67,17 @@ def is_run(test: str) -> bool:
     return not any(fnmatch.fnmatchcase(test, pattern) for patterns in NOT_RUN.values() for pattern in patterns)
 
 
-def verdict_of(test: str, status: int, log: pathlib.Path) -> tuple[str, str]:
-    """Returns passed, skipped or failed, and a message. The log stays unless the test has passed."""
+def run_alone(
+    test: str, command: list[object], current: pathlib.Path, environment: dict[str, str], log: pathlib.Path,
+    seconds: int | None = None,
+) -> Verdict:
+    """Runs a test of Go in a network of its own. The log stays unless the test has passed."""
+    try:
+        with open(log, "w") as out:
+            status = subprocess.call([*ALONE, *map(str, command), "-test.v"], cwd=current, env=os.environ | environment,
+                                     stdin=subprocess.DEVNULL, stdout=out, stderr=out, timeout=seconds)
+    except subprocess.TimeoutExpired:
+        return "failed", f"did not end within {seconds} s; see {log}"
     ended = re.search(rf"^--- (PASS|SKIP): {test} ", log.read_text(errors="replace"), re.MULTILINE)
     if status != 0 or not ended:
         return "failed", f"see {log}"
@@ -97,34 +109,20 @@ class Package:
         listed = need([self.program, "-bin-dir", self.bin, "-test.list", pattern], cwd=self.sources / self.name)
         return [word for word in listed.split() if word.startswith("Test")]
 
-    def run(self, test: str, subtests: str, seconds: int) -> tuple[str, str]:
-        log = self.logs / f"{test}.log"
-        with tempfile.TemporaryDirectory() as scratch, open(log, "w") as out:
+    def run(self, test: str, subtests: str, seconds: int) -> Verdict:
+        with tempfile.TemporaryDirectory() as scratch:
             # Some servers write into the current directory, and the certificates are in ../fixtures.
             current = pathlib.Path(scratch, self.name)
             current.mkdir()
             current.with_name("fixtures").symlink_to(self.sources / "fixtures")
-            command = [self.program, "-bin-dir", self.bin, "-test.v", "-test.run", f"^{test}${subtests}"]
-            try:
-                status = subprocess.run(
-                    [*ALONE, *map(str, command)],
-                    cwd=current,
-                    env=os.environ | {"TMPDIR": scratch},
-                    stdin=subprocess.DEVNULL,
-                    stdout=out,
-                    stderr=out,
-                    timeout=seconds,
-                    check=False,
-                ).returncode
-            except subprocess.TimeoutExpired:
-                return "failed", f"did not end within {seconds} s; see {log}"
-        return verdict_of(test, status, log)
+            command = [self.program, "-bin-dir", self.bin, "-test.run", f"^{test}${subtests}"]
+            return run_alone(test, command, current, {"TMPDIR": scratch}, self.logs / f"{test}.log", seconds)
 
 
 def run(
     name: str, system: str, logs: pathlib.Path, only: str | None, part: slice, jobs: int,
     waits_in_vain: Callable[[str], bool],
-) -> dict[str, tuple[str, str]]:
+) -> dict[str, Verdict]:
     """Runs a part of the tests of a package, or of those that match `only`, a pattern of `go test -run`. Each result
     is added to the file `results` among the logs at once."""
     if not only:
@@ -136,7 +134,7 @@ def run(
         tests = [test for test in package.tests(pattern) if only or is_run(test)]
         tests = sorted(tests, key=lambda test: test not in SLOW)[part]
 
-        def run_one(test: str) -> tuple[str, str]:
+        def run_one(test: str) -> Verdict:
             result = package.run(test, slash + subtests, IN_VAIN if waits_in_vain(test) else LONGEST)
             with open(logs / "results", "a") as results:
                 print(test, result[0], file=results)

@@ -10,13 +10,12 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 
-from harness.programs import ALONE, BUILT, go_source, link_etcd, need
+from harness.programs import BUILT, go_source, link_etcd, need
 
-from .end_to_end import verdict_of
+from .end_to_end import Verdict, run_alone
 
 MODULE, VERSION = "k8s.io/apiserver", "v0.37.3"
 PLACE = BUILT / f"storage-{VERSION}"
@@ -59,23 +58,9 @@ def build(package: str) -> pathlib.Path:
     return program
 
 
-def run_test(command: list[str], package: str, system: str, test: str, log: pathlib.Path) -> tuple[str, str]:
-    with tempfile.TemporaryDirectory() as scratch, open(log, "w") as out:
-        status = subprocess.run(
-            [*ALONE, *command, "-test.v", f"-test.timeout={LONGEST}s"],
-            cwd=STORAGE / package,
-            env=os.environ | {"TMPDIR": scratch, "ETCD_PROGRAM": str(link_etcd(pathlib.Path(scratch), system))},
-            stdin=subprocess.DEVNULL,
-            stdout=out,
-            stderr=out,
-            check=False,
-        ).returncode
-    return verdict_of(test, status, log)
-
-
 def run(
     package: str, system: str, logs: pathlib.Path, only: str | None, part: slice, jobs: int
-) -> dict[str, tuple[str, str]]:
+) -> dict[str, Verdict]:
     """Runs a part of the tests in a package of pkg/storage. `only` is a pattern of `go test -run`."""
     program = build(package)
     if not only:
@@ -84,9 +69,12 @@ def run(
     pattern, slash, subtests = (only or ".").partition("/")
     tests = [word for word in need([program, "-test.list", pattern]).split() if word.startswith("Test")][part]
 
-    def run_one(test: str) -> tuple[str, str]:
-        command = [str(program), "-test.run", f"^({AFTER.get(test, test)}|{test})${slash}{subtests}"]
-        return run_test(command, package, system, test, logs / f"{test}.log")
+    def run_one(test: str) -> Verdict:
+        command = [program, "-test.run", f"^({AFTER.get(test, test)}|{test})${slash}{subtests}"]
+        command += [f"-test.timeout={LONGEST}s"]
+        with tempfile.TemporaryDirectory() as scratch:
+            environment = {"TMPDIR": scratch, "ETCD_PROGRAM": str(link_etcd(pathlib.Path(scratch), system))}
+            return run_alone(test, command, STORAGE / package, environment, logs / f"{test}.log")
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         return dict(zip(tests, pool.map(run_one, tests)))
