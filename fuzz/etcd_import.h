@@ -7,7 +7,8 @@
 
 #include "fuzz/fuzzer.h"
 #include "test/machines/memory_snapshot.h"
-#include "zraft/machines/store_import.h"
+#include "zraft/machines/files/store_snapshot.h"
+#include "zraft/machines/rules/store_import.h"
 
 namespace zraft::fuzz {
 
@@ -15,13 +16,13 @@ namespace zraft::fuzz {
 inline constexpr std::size_t memory_of_an_import = std::size_t{1} << 20;
 
 inline void expect_restorable(machines::StoreImport store) {
-  const std::uint64_t digest = store.store().values().digest();
+  const std::uint64_t digest = store.store().contents().digest();
   test::MemorySnapshotWriter writer;
   CHECK(std::move(store).finish(0).write(writer).has_value(), "memory takes everything");
   test::MemorySnapshotReader reader(writer.files);
-  const Result<machines::MemoryStore> restored = machines::MemoryStore::restored(reader);
+  const Result<machines::MemoryStore> restored = machines::restore_store(reader);
   CHECK(restored.has_value(), restored.error().text);
-  CHECK(restored->values().digest() == digest, "a member has the state that was imported");
+  CHECK(restored->contents().digest() == digest, "a member has the state that was imported");
 }
 
 }  // namespace zraft::fuzz

@@ -5,7 +5,7 @@
 #include "fuzz/fuzzer.h"
 #include "fuzz/mend.h"
 #include "test/machines/memory_snapshot.h"
-#include "zraft/machines/history_file.h"
+#include "zraft/machines/files/history_file.h"
 
 namespace zraft::fuzz {
 namespace {
@@ -14,15 +14,16 @@ namespace {
 constexpr std::size_t memory_per_file_byte = 16;
 constexpr std::size_t memory_of_a_store = 64 << 10;
 
-Result<machines::VersionedMap> decode(BytesView input) {
+Result<machines::Contents> decode(BytesView input) {
   const test::SnapshotFiles files{{machines::history_file_name, Bytes(input)}};
   test::MemorySnapshotReader reader(files);
   return machines::read_history_file(reader);
 }
 
-Bytes encode(const machines::VersionedMap& values) {
+Bytes encode(const machines::Contents& contents) {
   test::MemorySnapshotWriter writer;
-  CHECK(machines::write_history_file(values, writer).has_value(), "memory takes everything");
+  CHECK(machines::write_history_file(contents.values, contents.leases.all(), writer).has_value(),
+        "memory takes everything");
   return writer.files[machines::history_file_name];
 }
 
@@ -35,8 +36,8 @@ void run(BytesView input) {
   CHECK(again->digest() == values->digest(), "what was written reads to an equal store");
   CHECK(encode(*again) == written, "an equal store has the same file");
   // The restored store can be used.
-  const auto next = kv::version_of(values->revision()) + 1;
-  for (machines::VersionedMap* each : {&*values, &*again}) {
+  const auto next = kv::number_of(values->values.revision()) + 1;
+  for (machines::VersionedMap* each : {&values->values, &again->values}) {
     each->begin_change(next);
     each->put("k", "v", 0);
     each->compact(each->revision());

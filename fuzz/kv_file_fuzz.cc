@@ -4,7 +4,7 @@
 #include "fuzz/fuzzer.h"
 #include "fuzz/mend.h"
 #include "test/machines/memory_snapshot.h"
-#include "zraft/machines/kv_file.h"
+#include "zraft/machines/files/kv_file.h"
 
 namespace zraft::fuzz {
 namespace {

@@ -59,7 +59,7 @@ inline void mend_frames(std::span<char> bytes) {
   }
 }
 
-// Corrects a file of machines/checked_file.h. After the header, which ends at `at`, come blocks and the end. Each has a
+// Corrects a file of checked_file.h. After the header, which ends at `at`, come blocks and the end. Each has a
 // length, that many bytes (8 at the end), and a checksum of everything before it.
 inline void mend_blocks(std::span<char> bytes, std::size_t at) {
   while (bytes.size() >= at + 4) {

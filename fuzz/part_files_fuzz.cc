@@ -5,9 +5,9 @@
 #include "fuzz/fuzzer.h"
 #include "fuzz/mend.h"
 #include "test/machines/memory_snapshot.h"
-#include "zraft/machines/history_file.h"
-#include "zraft/machines/memory_store.h"
-#include "zraft/machines/part_files.h"
+#include "zraft/machines/files/history_file.h"
+#include "zraft/machines/files/part_files.h"
+#include "zraft/machines/files/store_snapshot.h"
 
 namespace zraft::fuzz {
 namespace {
@@ -26,13 +26,13 @@ test::SnapshotFiles files_of(BytesView input) {
 
 Result<machines::MemoryStore> restore(const test::SnapshotFiles& files) {
   test::MemorySnapshotReader reader(files);
-  return machines::MemoryStore::restored(reader);
+  return machines::restore_store(reader);
 }
 
 test::SnapshotFiles write(machines::MemoryStore& store, const test::SnapshotFiles& earlier) {
   test::MemorySnapshotWriter writer;
   writer.earlier = earlier;
-  CHECK(store.snapshot(small_part)(writer).has_value(), "memory takes everything");
+  CHECK(machines::snapshot_of_store(store, small_part)(writer).has_value(), "memory takes everything");
   return writer.files;
 }
 
@@ -43,7 +43,7 @@ void run(BytesView input) {
   for (const test::SnapshotFiles& files : {written, write(*store, written)}) {
     auto again = restore(files);
     CHECK(again.has_value(), again.error().text);
-    CHECK(again->values().digest() == store->values().digest(), "what was written reads to an equal store");
+    CHECK(again->contents().digest() == store->contents().digest(), "what was written reads to an equal store");
     CHECK(write(*again, {}) == written, "an equal store has the same files");
   }
   // Only parts that a store has written obey its laws. Others may be shared wrongly, but end no process.

@@ -2,10 +2,11 @@
 //
 // The messages about revisions and leases. All four decoders get the same bytes. Two stores also get them as a command
 // and as a query, and must return the same valid answers. The snapshot of one must make the same store again.
-// The stores are of both kinds, before version 7, and with a quota that is nearly used up. Another one has
+// The stores are of both kinds, before version 10, and with a quota that is nearly used up. Another one has
 // users.
 #include "fuzz/fuzzer.h"
 #include "test/machines/memory_snapshot.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -69,7 +70,7 @@ void expect_same_after_a_snapshot(machines::MemoryKv& store) {
 void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t version) {
   machines::MemoryKv store({}, revisions);
   machines::MemoryKv other({}, revisions);
-  const bool is_of_etcd = version >= kv::version_of_etcd_rules;
+  const bool is_of_etcd = version >= versions::v11;
   const kv::Configure wanted{.chosen_quota = is_of_etcd ? 400 : 800, .is_of_etcd = is_of_etcd};
   for (machines::MemoryKv* each : {&store, &other}) {
     each->begin_entry({.index = {1}, .time = {}, .version = version});
@@ -96,8 +97,8 @@ void run_stores(BytesView input, machines::Revisions revisions, std::uint16_t ve
 // Alice may read and write the key `j` only, so nothing that she sends may change or tell the key `k`.
 void run_with_users(BytesView input) {
   machines::MemoryKv store({}, machines::Revisions::counted);
-  store.begin_entry({.index = {1}, .time = {}, .version = kv::version_of_accounts});
-  feed_history(store, kv::version_of_accounts);
+  store.begin_entry({.index = {1}, .time = {}, .version = versions::v10});
+  feed_history(store, versions::v10);
   const Bytes secret = "a secret that no input guesses, \x8f\x31\xc7";
   const kv::Operation put{kv::PutOperation{.key = "k", .value = secret, .lease = 7}};
   std::uint64_t index = 5;
@@ -133,10 +134,10 @@ void run(BytesView input) {
         "the values do not decide whether a command is valid");
   CHECK(kv::is_revision_command(input) || !kv::decode_revision_command(input), "a command can be told from others");
   CHECK(kv::is_revision_query(input) || !kv::decode_revision_query(input), "a query can be told from others");
-  run_stores(input, machines::Revisions::index, kv::version_of_restores);
-  run_stores(input, machines::Revisions::index, kv::version_of_settings);
-  run_stores(input, machines::Revisions::counted, kv::version_of_accounts);
-  run_stores(input, machines::Revisions::counted, kv::version_of_etcd_rules);
+  run_stores(input, machines::Revisions::index, versions::v10);
+  run_stores(input, machines::Revisions::index, versions::v10);
+  run_stores(input, machines::Revisions::counted, versions::v10);
+  run_stores(input, machines::Revisions::counted, versions::v11);
   run_with_users(input);
 }
 

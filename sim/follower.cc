@@ -77,7 +77,7 @@ bool Follower::on_changes(const etcd::WatchHub::Part& part) {
     if (!broken_.empty()) break;
   }
   counts_["revisions: changes reported"] += changes.size();
-  world_.trace(kv::version_of(next));
+  world_.trace(kv::number_of(next));
   next_ = std::max(next_, next);
   if (!random_.chance(slow_ppm)) return true;
   const auto resume = [this, hub = hub_, watch = watch_] {

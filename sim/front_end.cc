@@ -30,7 +30,7 @@ FrontEnd::Life::Life(World& world, Fabric& fabric, HostId host, const FrontEndOp
       network(fabric, process, world.name_of(host)),
       group(loop, network, {.own_address = options.addresses[node], .name = options.group}, random.fork()),
       hub(group),
-      clock(group),
+      renewals(group),
       healthy(world.now()) {}
 
 FrontEnd::FrontEnd(World& world, Fabric& fabric, const RevisionChecker& checker, HostId id, FrontEndOptions options)
@@ -74,7 +74,7 @@ void FrontEnd::come_up() {
   for (std::size_t i = 0; i < options_.holders; ++i) {
     const std::string name = world_.name_of(host_) + "." + std::to_string(i + 1);
     life_->holders.push_back(
-        std::make_unique<LeaseHolder>(world_, host_, name, options_.lease, life_->group, life_->clock));
+        std::make_unique<LeaseHolder>(world_, host_, name, options_.lease, life_->group, life_->renewals));
     if (is_calm_) life_->holders.back()->calm();
     life_->holders.back()->start();
   }
@@ -103,7 +103,7 @@ void FrontEnd::crash() {
 }
 
 void FrontEnd::check_health() {
-  if (life_->group.problem().empty()) life_->healthy = world_.now();
+  if (life_->group.status().problem().empty()) life_->healthy = world_.now();
   if (world_.now() - life_->healthy <= sickness_max) return;
   life_->healthy = world_.now();
   world_.after({}, the_world, EventKind::world, host_.value, [this] { go_to_next_node(); });
@@ -194,7 +194,7 @@ void FrontEnd::read_here() {
                         std::to_string(overview->revision.value) + " after " + std::to_string(least.value));
     }
     life_->shown = std::max(life_->shown, overview->revision);
-    shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.applied_here());
+    shown_by_member_[node_] = std::max(shown_by_member_[node_], life_->group.reads().applied_here());
   });
 }
 

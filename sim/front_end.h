@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A node's front end of the etcd API in a simulated cluster: a process with the production etcd::GroupClient, WatchHub
-// and LeaseClock, but no protocols. Its users follow changes, hold leases and locks, read, abandon writes, and compact.
-// The process is paused and killed. If its health check fails for a while, the users move to the next node, because a
-// front end that starts without a member of the group does not know where the members are. The front end checks these
-// laws:
+// and LeaseRenewals, but no protocols. Its users follow changes, hold leases and locks, read, abandon writes, and
+// compact. The process is paused and killed. If its health check fails for a while, the users move to the next node,
+// because a front end that starts without a member of the group does not know where the members are. The front end
+// checks these laws:
 //   I56 a read of a revision always has the same result, at every member, until the revision is compacted
 //   I60 a local read shows no older state than the front end or the node's member has shown before
 //   I63 a write ends when its caller leaves; a write that is reported as not sent is never applied
@@ -24,7 +24,7 @@
 #include "sim/network.h"
 #include "sim/revision_checker.h"
 #include "sim/world.h"
-#include "zraft/etcd/group/lease_clock.h"
+#include "zraft/etcd/group/lease_renewals.h"
 #include "zraft/etcd/group/watch_hub.h"
 
 namespace zraft::sim {
@@ -84,7 +84,7 @@ class FrontEnd {
     SimNetwork network;
     etcd::GroupClient group;
     etcd::WatchHub hub;
-    etcd::LeaseClock clock;
+    etcd::LeaseRenewals renewals;
     std::vector<std::unique_ptr<LeaseHolder>> holders;
     std::unique_ptr<Lockers> lockers;
     Instant healthy;         // when the health check last passed

@@ -17,13 +17,13 @@ constexpr Duration retry_pause = Duration::milliseconds(200);
 }  // namespace
 
 LeaseHolder::LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options,
-                         etcd::GroupClient& group, etcd::LeaseClock& clock)
+                         etcd::GroupClient& group, etcd::LeaseRenewals& renewals)
     : world_(world),
       host_(host),
       name_(std::move(name)),
       options_(options),
       group_(group),
-      clock_(clock),
+      renewals_(renewals),
       random_(world.fork()) {}
 
 void LeaseHolder::say(const std::string& what) {
@@ -67,7 +67,7 @@ void LeaseHolder::renew() {
     return grant();
   }
   write();
-  clock_.renew(lease_, [this, lease = lease_, called = world_.now()](const auto& renewed) {
+  renewals_.renew(lease_, [this, lease = lease_, called = world_.now()](const auto& renewed) {
     if (renewed) on_renewed(lease, called, renewed->seconds);
   });
   later(time_to_live_ / 3, &LeaseHolder::renew);

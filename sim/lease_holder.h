@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A user of one lease at a front end. The holder grants a lease, writes keys with it, and renews it three times per
-// time to live, with the production etcd::LeaseClock. Sometimes the holder stops renewing and takes a new lease. A
+// time to live, with the production etcd::LeaseRenewals. Sometimes the holder stops renewing and takes a new lease. A
 // lease may end only if no renewal was answered in its time to live (I54). After calm(), no renewed lease may be lost.
 #pragma once
 
@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "sim/world.h"
-#include "zraft/etcd/group/lease_clock.h"
+#include "zraft/etcd/group/lease_renewals.h"
 
 namespace zraft::sim {
 
@@ -26,7 +26,7 @@ class LeaseHolder {
  public:
   // Requires: the referenced objects outlive this one.
   LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options, etcd::GroupClient& group,
-              etcd::LeaseClock& clock);
+              etcd::LeaseRenewals& renewals);
 
   void start() { grant(); }
   // To be called after the faults are healed.
@@ -50,7 +50,7 @@ class LeaseHolder {
   const std::string name_;
   const LeaseHolderOptions options_;
   etcd::GroupClient& group_;
-  etcd::LeaseClock& clock_;
+  etcd::LeaseRenewals& renewals_;
   Random random_;
   std::int64_t lease_ = 0;
   Duration time_to_live_;

@@ -95,7 +95,7 @@ void Lockers::act_with_session() {
   } else if (queue_ == nullptr && !is_closing_ && session_->state() == client::SessionState::connected) {
     const auto held = [this](std::uint64_t token) {
       ++findings_.counts["locks: held with a session"];
-      on_held(client::Candidates::key_of(lock_name, session_->id()), kv::revision_of_version(token));
+      on_held(client::Candidates::key_of(lock_name, session_->id()), kv::revision_of_number(token));
     };
     queue_ = std::make_unique<client::LockQueue>(
         loop, *session_, lock_name, "", lock_session_time,

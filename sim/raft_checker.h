@@ -10,7 +10,7 @@
 //   I9  a member never cuts off committed entries, and a leader never cuts its log
 //   I10 log start <= snapshot <= applied <= commit <= last index
 //   I13 every state machine gets the same entries
-//   I14 snapshots at the same index have identical bytes
+//   I14 snapshots at the same index have the same state
 //   I15 one membership change at a time       I16 it goes through both majorities
 //   I17 the newest membership in the log is in force
 //   I18 a snapshot contains the membership that was committed at its index

@@ -11,7 +11,7 @@
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
 #include "zraft/kv/messages.h"
-#include "zraft/machines/revision_rules.h"
+#include "zraft/machines/rules/revision_rules.h"
 #include "zraft/session/entry.h"
 
 namespace zraft::sim {
@@ -220,7 +220,7 @@ void RevisionChecker::begin_history(raft::Index index) {
   retained_ = -1;
   revision_ = 1;
   if (keys_.empty() && index.value < raft::indexes_skipped_min) return;
-  revision_ = compacted_ = kv::revision_of_version(index.value);
+  revision_ = compacted_ = kv::revision_of_number(index.value);
   for (const auto& [key, stored] : keys_) past_[key][0] = stored;
 }
 
@@ -236,7 +236,7 @@ void RevisionChecker::change_all(raft::Index index, const std::vector<node::Chan
   for (const node::Change& one : changes) {
     const std::uint64_t lease = ended_.empty() || !keys_.contains(one.key) ? 0 : keys_.at(one.key).owner;
     const bool is_next = std::exchange(last_lease, lease) != lease;
-    change(is_counted_ ? revision_ + (is_next ? 1 : 0) : kv::revision_of_version(index.value), one);
+    change(is_counted_ ? revision_ + (is_next ? 1 : 0) : kv::revision_of_number(index.value), one);
   }
 }
 
@@ -244,7 +244,7 @@ void RevisionChecker::change(kv::Revision revision, const node::Change& change) 
   const auto event = kv::decode_event(change.event);
   if (!event) return broken("I40: the event of revision " + std::to_string(revision.value) + " is invalid");
   const std::uint64_t version = std::visit([](const auto& any) { return any.version; }, *event);
-  if (version != kv::version_of(revision)) {
+  if (version != kv::number_of(revision)) {
     broken("I64: " + change.key + " gets version " + std::to_string(version) + ", not " +
            std::to_string(revision.value));
   }

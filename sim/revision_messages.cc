@@ -33,13 +33,13 @@ std::optional<Told> told_by(const kv::RangeResult& range, Outcome outcome) {
   if (range.items.size() > 1 || range.count != std::ssize(range.items)) return std::nullopt;
   if (range.items.empty()) return Told{.outcome = outcome};
   const kv::MvccKeyValue& item = range.items.front();
-  return Told{.outcome = outcome, .found = item.value, .version = kv::version_of(item.mod_revision)};
+  return Told{.outcome = outcome, .found = item.value, .version = kv::number_of(item.mod_revision)};
 }
 
 std::optional<Told> told_by(const kv::PutResult& put) {
   Told told{.outcome = Outcome::done, .existed = put.previous.has_value()};
   if (put.previous) told.found = put.previous->value;
-  told.version = kv::version_of(put.revision);
+  told.version = kv::number_of(put.revision);
   return told;
 }
 
@@ -49,7 +49,7 @@ std::optional<Told> told_by(const kv::DeleteResult& erase) {
   Told told{.outcome = Outcome::done, .existed = erase.deleted == 1};
   if (erase.deleted == 0) return told;
   told.found = erase.previous.front().value;
-  told.version = kv::version_of(erase.revision);
+  told.version = kv::number_of(erase.revision);
   return told;
 }
 

@@ -10,8 +10,8 @@
 
 #include "zraft/base/checksum.h"
 #include "zraft/base/digest.h"
-#include "zraft/machines/memory_store.h"
-#include "zraft/machines/part_files.h"
+#include "zraft/machines/files/part_files.h"
+#include "zraft/machines/files/store_snapshot.h"
 #include "zraft/session/session_machine.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/snapshot_files.h"
@@ -83,9 +83,9 @@ Result<std::optional<std::uint32_t>> checksum_of_state(const Disk& disk, raft::G
                       reader.contents[session::sessions_file]);
   reader.contents.erase(session::sessions_file);
   reader.contents.erase(storage::manifest_name);
-  Result<machines::MemoryStore> store = machines::MemoryStore::restored(reader);
+  Result<machines::MemoryStore> store = machines::restore_store(reader);
   if (!store) return fail(store);
-  if (const Result<> written = store->snapshot()(writer); !written) return fail(written);
+  if (const Result<> written = machines::snapshot_of_store(*store)(writer); !written) return fail(written);
   return static_cast<std::uint32_t>(writer.digest);
 }
 

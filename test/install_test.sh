@@ -123,7 +123,7 @@ configure_parent() { cmake -S "$parent" -B "$parent/tree" -G Ninja -DCMAKE_CXX_C
 expect_compiled() {
   local found
   found=$(ninja -C "$parent/tree" -t commands "$1" | sed -n "s|.* -c $parent/zraft/\(.*\)/[^/]*\$|\1|p" |
-    sed 's|^zraft/||' | sort -u | xargs)
+    sed 's|^zraft/||; s|/.*||' | sort -u | xargs)
   # shellcheck disable=SC2053
   [[ $found == $2 ]] || { echo "install_test: $1 of another project compiles: $found" >&2 && exit 1; }
 }

@@ -24,7 +24,7 @@ LONGEST_GAP_MS = 1000  # an election takes at most two election timeouts of 300 
 # Snapshots are written often, so that each build reads those of the other.
 FLAGS = ("--max_log_count", "2000", "--log_bytes_retained", "64K")
 LEASE = 7
-VERSION_OF_QUOTA = 7
+VERSION_OF_QUOTA = 10
 
 
 class Upgrade(WriterTest):

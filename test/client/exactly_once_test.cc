@@ -5,6 +5,7 @@
 #include "zraft/client/exactly_once.h"
 
 #include "test/client/long_bench.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::client::test {
 namespace {
@@ -72,7 +73,7 @@ class OrderedWrites : public ExactlyOnceTest {
     return all;
   }
 
-  raft::Version version_ = version_of_ordered_writes;
+  raft::Version version_ = versions::v11;
 };
 
 TEST_F(OrderedWrites, AreAllInFlight) {

@@ -79,6 +79,8 @@ class LongBench : public SessionBench {
           if (!is_dead_[ask.host()]) reply(ask, net::Nothing{});
         } else if (ask.is<net::GetStatus>()) {
           if (!is_dead_[ask.host()]) answer_look(ask);
+        } else if (ask.is<net::AwaitStatus>()) {
+          if (!is_dead_[ask.host()]) answer_wait(ask);
         } else {
           out.push_back(std::move(ask));
         }
@@ -88,6 +90,8 @@ class LongBench : public SessionBench {
   }
   // A host that is up reports which leader it knows. By default it knows none.
   virtual void answer_look(const Ask& ask) { reply(ask, net::Status{}); }
+  // By default a host reports no change of its status, so a client looks each second.
+  virtual void answer_wait(const Ask& ask) { reply(ask, Error{Code::unsupported, "no reports"}); }
   // The only new request.
   Ask only() {
     auto asks = fresh();

@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "test/host/caller.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/net/wire_bulk.h"
@@ -45,7 +46,7 @@ class AccessToHost : public ::testing::Test {
   // Creates a group whose sessions have owners.
   void create_locks() {
     net::StartPeer start = lone_peer("locks", 79);
-    start.version = session::version_of_clients;
+    start.version = versions::v4;
     ASSERT_EQ(world_.told(start).error.code, Code::ok);
   }
   void set_roles(const std::string& text) {

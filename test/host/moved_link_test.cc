@@ -11,6 +11,7 @@
 
 #include "test/host/caller.h"
 #include "test/net/join.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/roles/roles.h"
@@ -32,7 +33,7 @@ class MovedLinks : public ::testing::Test {
   void create(const std::string& group, std::uint64_t id) {
     net::StartPeer wanted = lone_peer(group, id);
     wanted.backend = "memory";
-    wanted.version = session::version_of_clients;
+    wanted.version = versions::v4;
     EXPECT_EQ(world_.told(wanted).error.code, Code::ok);
     world_.run(Duration::seconds(1));  // it is elected
   }

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "test/host/host_world.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -46,7 +47,7 @@ class StoresOfHosts : public ::testing::Test {
       start.backend = "counted";
       start.self = member(n).id;
       start.peer = member(n).peer;
-      start.version = raft::version_newest;
+      start.version = versions::newest;
       start.membership = raft::membership_of({member(1), member(2), member(3)});
       EXPECT_EQ(host(n).told(start).error.code, Code::ok);
     }

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "test/host/host_world.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -75,49 +76,49 @@ class GroupVersion : public ::testing::Test {
 };
 
 TEST_F(GroupVersion, RisesWhenAllMembersSupportIt) {
-  restart(1, raft::version_newest);
-  restart(2, raft::version_newest);
+  restart(1, versions::newest);
+  restart(2, versions::newest);
   const Error early = upgrade();
   EXPECT_EQ(early.code, Code::unsupported);
   EXPECT_TRUE(has(early.text, "n3@n3:1 supports only version 4")) << early.text;
   host(3).end();
   EXPECT_TRUE(has(upgrade().text, "the leader is not connected to n3@n3:1"));
-  host(3).options.version = raft::version_newest;
+  host(3).options.version = versions::newest;
   host(3).must_start();
   EXPECT_EQ(status(1).version, older);
   EXPECT_EQ(upgrade().code, Code::ok);
-  for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(status(n).version, raft::version_newest);
+  for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(status(n).version, versions::newest);
   EXPECT_EQ(upgrade().code, Code::ok) << "again";
-  restart(leader(), raft::version_newest);
-  for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(status(n).version, raft::version_newest);
+  restart(leader(), versions::newest);
+  for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(status(n).version, versions::newest);
 }
 
 TEST_F(GroupVersion, KeepsOlderHostsOut) {
-  for (std::size_t n = 1; n <= 3; ++n) restart(n, raft::version_newest);
+  for (std::size_t n = 1; n <= 3; ++n) restart(n, versions::newest);
   ASSERT_EQ(upgrade().code, Code::ok);
   // A downgrade.
   restart(3, older);
   EXPECT_EQ(status(3).role, "damaged");
   EXPECT_TRUE(has(status(3).problem, "Run a newer build on this node")) << status(3).problem;
   EXPECT_EQ(host(leader()).propose("kv", "x").error.code, Code::ok) << "the others continue";
-  restart(3, raft::version_newest);
+  restart(3, versions::newest);
   EXPECT_EQ(status(3).role, "follower");
 
   net::StartPeer late = start_of(4);
-  late.version = raft::version_newest;
+  late.version = versions::newest;
   const Error refused = host(4).told(late).error;
   EXPECT_EQ(refused.code, Code::unsupported);
   EXPECT_TRUE(has(refused.text, "supports only version 4")) << refused.text;
 }
 
 TEST_F(GroupVersion, OfANewGroupIsGivenAtItsCreation) {
-  restart(1, raft::version_newest);
+  restart(1, versions::newest);
   net::StartPeer start = lone_peer("new", 78);
-  start.version = raft::version_newest;
+  start.version = versions::newest;
   ASSERT_EQ(first_.told(start).error.code, Code::ok);
   ASSERT_EQ(first_.propose("new", "x").error.code, Code::ok);
   const net::Reply reply = first_.told(net::GetStatus{"new"});
-  EXPECT_EQ(std::get<net::Status>(reply.body).peers.front().version, raft::version_newest);
+  EXPECT_EQ(std::get<net::Status>(reply.body).peers.front().version, versions::newest);
 }
 
 // A new leader may not have applied the entry with the version yet.

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "test/machines/member.h"
-#include "zraft/machines/token_table.h"
+#include "zraft/machines/store/token_table.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines::test {

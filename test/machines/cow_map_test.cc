@@ -2,7 +2,7 @@
 //
 // The copy-on-write map, compared with std::map: random operations from seeds, with copies at random moments that must
 // stay unchanged until the end; and a thread that reads a copy concurrently.
-#include "zraft/machines/cow_map.h"
+#include "zraft/machines/store/cow_map.h"
 
 #include <gtest/gtest.h>
 
@@ -31,7 +31,7 @@ Model contents(const CowMap& map) {
   Model found;
   for (auto cursor = map.begin(); cursor.item() != nullptr; cursor.advance()) {
     const CowMap::Item& item = *cursor.item();
-    found.emplace_hint(found.end(), Bytes(item.key()), Held{item.version(), Bytes(item.value()), item.owner()});
+    found.emplace_hint(found.end(), Bytes(item.key()), Held{item.revision(), Bytes(item.value()), item.owner()});
   }
   return found;
 }
@@ -45,7 +45,7 @@ void expect_holds(const CowMap& map, const Model& model) {
     digest += cursor.item()->digest();
     ASSERT_TRUE(expected != model.end());
     ASSERT_EQ(cursor.item()->key(), expected->first);
-    ASSERT_EQ(cursor.item()->version(), expected->second.version);
+    ASSERT_EQ(cursor.item()->revision(), expected->second.version);
     ASSERT_EQ(cursor.item()->value(), expected->second.value);
     ASSERT_EQ(cursor.item()->owner(), expected->second.owner);
   }

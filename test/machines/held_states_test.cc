@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The states that a member holds for long reads, and their limits.
-#include "zraft/machines/held_states.h"
+#include "zraft/machines/rules/held_states.h"
 
 #include <gtest/gtest.h>
 

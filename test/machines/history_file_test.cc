@@ -2,7 +2,7 @@
 //
 // The file of a store with a history: it reads to an equal store, which writes the same bytes, and damaged files are
 // refused.
-#include "zraft/machines/history_file.h"
+#include "zraft/machines/files/history_file.h"
 
 #include <gtest/gtest.h>
 
@@ -11,8 +11,8 @@
 
 #include "test/machines/memory_snapshot.h"
 #include "test/seeds.h"
-#include "zraft/machines/checked_file.h"
-#include "zraft/machines/quota.h"
+#include "zraft/machines/files/checked_file.h"
+#include "zraft/machines/store/quota.h"
 
 namespace zraft::machines {
 namespace {
@@ -20,30 +20,31 @@ namespace {
 using zraft::test::MemorySnapshotReader;
 using zraft::test::MemorySnapshotWriter;
 
-Bytes file_of(const VersionedMap& values) {
+Bytes file_of(const Contents& contents) {
   MemorySnapshotWriter writer;
-  EXPECT_TRUE(write_history_file(values, writer).has_value());
+  EXPECT_TRUE(write_history_file(contents.values, contents.leases.all(), writer).has_value());
   EXPECT_EQ(writer.files.size(), 1U);
   return writer.files[history_file_name];
 }
 
-Result<VersionedMap> read_file(const Bytes& file) {
+Result<Contents> read_file(const Bytes& file) {
   const zraft::test::SnapshotFiles files{{history_file_name, file}};
   MemorySnapshotReader reader(files);
   return read_history_file(reader);
 }
 
 // Keys from before the history, with several versions, and deleted ones; a lease; and a compaction.
-VersionedMap some_history() {
-  VersionedMap values;
+Contents some_history() {
+  Contents contents;
+  VersionedMap& values = contents.values;
   values.begin_change(1);
   values.put("old", "v", 0);
   values.begin_history();
   values.skip_to(2);
-  values.leases().grant({.lease = 7, .seconds = 10, .renewed = 2});
-  const auto write = [&values](std::uint64_t index, BytesView key, BytesView value) {
+  contents.leases.grant({.lease = 7, .seconds = 10, .renewed = 2});
+  const auto write = [&](std::uint64_t index, BytesView key, BytesView value) {
     values.begin_change(index);
-    Quota().forget(values, {static_cast<std::int64_t>(index) * 1'000'000'000});
+    Quota().forget(contents, {static_cast<std::int64_t>(index) * 1'000'000'000});
     values.put(key, value, index == 5 ? kv::owner_of_lease(7) : 0);
   };
   write(3, "a", "v1");
@@ -55,18 +56,18 @@ VersionedMap some_history() {
   write(7, "b", "again");
   values.begin_change(8);
   values.erase("old");
-  return values;
+  return contents;
 }
 
-VersionedMap no_keys() {
-  VersionedMap values;
-  values.begin_history();
-  return values;
+Contents no_keys() {
+  Contents contents;
+  contents.values.begin_history();
+  return contents;
 }
 
 TEST(HistoryFile, ReadsToAnEqualStore) {
-  for (VersionedMap (*make)() : {some_history, no_keys}) {
-    const VersionedMap values = make();
+  for (Contents (*make)() : {some_history, no_keys}) {
+    const Contents values = make();
     const Bytes file = file_of(values);
     const auto read = read_file(file);
     ASSERT_TRUE(read.has_value()) << read.error().text;

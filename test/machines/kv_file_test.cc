@@ -3,15 +3,15 @@
 // The file of the backend `memory`: its bytes are those of the document, a store has exactly one encoding, and
 // everything else is rejected: every truncation, every changed byte, and every violation of the rules, even with
 // correct checksums.
-#include "zraft/machines/kv_file.h"
+#include "zraft/machines/files/kv_file.h"
 
 #include <gtest/gtest.h>
 
 #include "test/machines/memory_snapshot.h"
 #include "test/seeds.h"
-#include "zraft/machines/memory_kv.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
+#include "zraft/machines/memory_kv.h"
 
 namespace zraft::machines {
 namespace {
@@ -86,7 +86,7 @@ TEST(KvFile, DecodesWhatItEncoded) {
   const Result<CowMap> values = read_file(file);
   ASSERT_TRUE(values.has_value()) << values.error().text;
   EXPECT_EQ(values->size(), 2U);
-  EXPECT_EQ(values->find("a")->version(), 513U);
+  EXPECT_EQ(values->find("a")->revision(), 513U);
   EXPECT_EQ(values->find("a")->owner(), 258U);
   EXPECT_EQ(values->find("b")->owner(), 0U);
   EXPECT_EQ(values->find("b")->value(), "vw");

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "test/machines/backends.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/raft/record.h"
 
@@ -48,7 +49,7 @@ class Member {
   }
 
   MemoryKv machine;
-  std::uint16_t version = raft::version_newest;
+  std::uint16_t version = versions::newest;
   std::uint64_t index = 100;
   Instant time;
 };

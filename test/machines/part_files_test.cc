@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Snapshots in parts: what they share, what they write again, and that each reads to the store that wrote it.
-#include "zraft/machines/part_files.h"
+#include "zraft/machines/files/part_files.h"
 
 #include <gtest/gtest.h>
 
@@ -12,8 +12,9 @@
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
 #include "zraft/base/random.h"
-#include "zraft/machines/memory_store.h"
-#include "zraft/machines/part_plan.h"
+#include "zraft/base/versions.h"
+#include "zraft/machines/files/part_plan.h"
+#include "zraft/machines/files/store_snapshot.h"
 
 namespace zraft::machines {
 namespace {
@@ -24,12 +25,12 @@ using zraft::test::SnapshotFiles;
 
 Result<MemoryStore> restored(const SnapshotFiles& files) {
   MemorySnapshotReader reader(files);
-  return MemoryStore::restored(reader);
+  return restore_store(reader);
 }
 
 SnapshotFiles written_alone(MemoryStore& store) {
   MemorySnapshotWriter writer;
-  EXPECT_TRUE(store.snapshot()(writer).has_value());
+  EXPECT_TRUE(snapshot_of_store(store)(writer).has_value());
   return writer.files;
 }
 
@@ -73,19 +74,19 @@ class PartFiles : public testing::Test {
     MemorySnapshotWriter writer;
     writer.earlier = files_;
     writer.may_share = may_share_;
-    EXPECT_TRUE(store_.snapshot(part_bytes_)(writer).has_value());
+    EXPECT_TRUE(snapshot_of_store(store_, part_bytes_)(writer).has_value());
     files_ = writer.files;
     Result<MemoryStore> read = restored(files_);
     EXPECT_TRUE(read.has_value()) << read.error().text;
     if (read) {
-      EXPECT_EQ(read->values().digest(), store_.values().digest());
+      EXPECT_EQ(read->contents().digest(), store_.contents().digest());
       EXPECT_TRUE(written_alone(*read) == written_alone(store_));
     }
     return bytes_of(files_) - writer.shared_bytes;
   }
 
   MemoryStore store_;
-  std::uint16_t version_ = version_of_parts;
+  std::uint16_t version_ = versions::v10;
   std::uint64_t index_ = 0;
   std::size_t part_bytes_ = 1200;  // ten keys
   bool may_share_ = true;
@@ -93,11 +94,11 @@ class PartFiles : public testing::Test {
 };
 
 TEST_F(PartFiles, AreWrittenOnlyWhenTheGroupHasTheirVersion) {
-  version_ = version_of_parts - 1;
+  version_ = versions::v5;
   put("a");
   save();
-  EXPECT_TRUE(files_.contains("kv") && files_.size() == 2);
-  version_ = version_of_parts;
+  EXPECT_TRUE(files_.contains("kv") && files_.size() == 1);
+  version_ = versions::v10;
   put("b");
   save();
   EXPECT_TRUE(files_.contains(name_of(1, 2, 2)) && !files_.contains("kv"));

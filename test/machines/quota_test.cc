@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The quota of a store, and each kind of retention.
-#include "zraft/machines/quota.h"
+#include "zraft/machines/store/quota.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,8 @@
 
 #include "test/machines/member.h"
 #include "zraft/base/random.h"
-#include "zraft/machines/memory_store.h"
+#include "zraft/base/versions.h"
+#include "zraft/machines/files/store_snapshot.h"
 
 namespace zraft::machines::test {
 namespace {
@@ -88,7 +89,7 @@ TEST_F(StoreWithQuota, KeepsItsHistoryUntilItOutgrowsItsShare) {
 }
 
 TEST_F(StoreWithQuota, ACompactionSparesTheNewestChangesForWatches) {
-  member_.version = version_of_sparing;
+  member_.version = versions::v10;
   configure({.retention = Retention{.by = By::off}});
   for (int i = 0; i < 700; ++i) ASSERT_TRUE(puts("a", 1));
   const Revision last = member_.status().revision;
@@ -107,7 +108,7 @@ TEST_F(StoreWithQuota, ACompactionSparesTheNewestChangesForWatches) {
 }
 
 TEST_F(StoreWithQuota, AWatchGetsNothingOfARevisionThatIsPartlyFreed) {
-  member_.version = version_of_sparing;
+  member_.version = versions::v10;
   fill();
   const Revision deleted = member_.run(erase(all)).revision;
   puts("a");
@@ -289,10 +290,10 @@ TEST_F(StoreWithEtcdRules, KeepsARevisionAsLongAsEtcdDoesAtMost) {
 
 TEST(StoreSettings, EtcdRulesWaitForVersionEleven) {
   Member member(Revisions::counted);
-  member.version = version_of_etcd_rules - 1;
+  member.version = versions::v10;
   const RevisionCommand wanted = Configure{.chosen_quota = 1'000, .is_of_etcd = true};
-  EXPECT_EQ(member.machine.version_needed(encode(wanted)), version_of_etcd_rules);
-  EXPECT_EQ(member.machine.version_needed(signed_by({Caller::Kind::node}, encode(wanted))), version_of_etcd_rules);
+  EXPECT_EQ(member.machine.version_needed(encode(wanted)), versions::v11);
+  EXPECT_EQ(member.machine.version_needed(signed_by({Caller::Kind::node}, encode(wanted))), versions::v11);
   EXPECT_EQ(why(member.apply(wanted)), Refusal::Why::no_revisions);
   EXPECT_EQ(files_of(member.machine)[settings_file_name][0], 1);
 }
@@ -308,11 +309,11 @@ TEST(StoreSettings, BeginNoHistoryAndSurviveASnapshot) {
 
 TEST(StoreSettings, WaitForVersionSeven) {
   Member member;
-  member.version = version_of_settings - 1;
+  member.version = versions::v5;
   member.run(put("a", "1"));
-  EXPECT_EQ(member.machine.version_needed(encode(RevisionCommand(Configure{}))), version_of_settings);
+  EXPECT_EQ(member.machine.version_needed(encode(RevisionCommand(Configure{}))), versions::v10);
   EXPECT_FALSE(files_of(member.machine).contains(settings_file_name));
-  member.version = version_of_settings;
+  member.version = versions::v10;
   member.run(put("a", "2"));
   EXPECT_TRUE(files_of(member.machine).contains(settings_file_name));
 }
@@ -320,7 +321,7 @@ TEST(StoreSettings, WaitForVersionSeven) {
 TEST(StoreSettings, AnAlarmRefusesPutsAndLeasesUntilItEnds) {
   Member first(Revisions::counted);
   first.run(put("a", "1"));
-  EXPECT_EQ(first.machine.version_needed(encode(RevisionCommand(SetAlarm{}))), version_of_alarms);
+  EXPECT_EQ(first.machine.version_needed(encode(RevisionCommand(SetAlarm{}))), versions::v10);
   first.apply(SetAlarm{.member = 7, .is_raised = true});
   Member member;
   member.restore_from(first);
@@ -375,9 +376,9 @@ TEST(StoreSettings, MembersDecideAlikeWhicheverSnapshotsTheyRestored) {
     Member member(revisions);
     Member other(revisions);
     for (int step = 0; step < 400; ++step) {
-      member.version = other.version = step < 50 ? version_of_settings - 1 : version_of_settings;
-      if (step >= 200 && seed > 10) member.version = other.version = version_of_sparing;
-      if (step >= 250 && seed > 10) member.version = other.version = version_of_etcd_rules;
+      member.version = other.version = step < 50 ? versions::v5 : versions::v10;
+      if (step >= 200 && seed > 10) member.version = other.version = versions::v10;
+      if (step >= 250 && seed > 10) member.version = other.version = versions::v11;
       if (random.below(30) == 0) member.time = other.time = member.time + Duration::seconds(random.between(1, 200));
       if (random.below(10) == 0) other.restore_from(member);
       const RevisionCommand command = draw_command(random, member.status());

@@ -11,8 +11,9 @@
 
 #include "test/machines/member.h"
 #include "zraft/base/random.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/revisions.h"
-#include "zraft/machines/quota.h"
+#include "zraft/machines/store/quota.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines {
@@ -52,7 +53,7 @@ void run_against_a_model(std::uint64_t seed) {
   const std::size_t keys = draw(2) == 0 ? 3 : 100;
   for (int step = 0; step < 400; ++step) {
     const Bytes key = "key" + std::to_string(draw(keys));
-    const auto now = kv::revision_of_version(member.index + 1);
+    const auto now = kv::revision_of_number(member.index + 1);
     if (draw(4) == 0) {
       const DeleteOperation erase{.keys = {.key = key}};
       const auto result = std::get<DeleteResult>(member.run({.then = {{erase}}}).results.at(0).what);
@@ -119,7 +120,7 @@ TEST(Revisions, ASnapshotIsWrittenOnAnotherThreadWhileTheStoreChanges) {
   std::thread thread([task = std::move(task), &writer]() mutable { EXPECT_TRUE(task(writer).has_value()); });
   for (int i = 0; i < 2'000; ++i) {
     member.run(put("key" + std::to_string(i % 50), "later"));
-    if (i % 100 == 0) member.apply(RevisionCommand(Compact{kv::revision_of_version(member.index)}));
+    if (i % 100 == 0) member.apply(RevisionCommand(Compact{kv::revision_of_number(member.index)}));
   }
   thread.join();
   EXPECT_EQ(writer.files, expected);
@@ -127,9 +128,9 @@ TEST(Revisions, ASnapshotIsWrittenOnAnotherThreadWhileTheStoreChanges) {
 
 TEST(Revisions, OldOnesAreForgottenByAgeBeforeVersionSeven) {
   Member member;
-  member.version = version_of_settings - 1;
+  member.version = versions::v5;
   member.run(put("a", "1"));
-  const auto first = kv::revision_of_version(member.index);
+  const auto first = kv::revision_of_number(member.index);
   member.run(put("a", "2"));
   member.run(put("b", "3"));
   for (int i = 0; i < 3; ++i) {
@@ -208,7 +209,7 @@ TEST(Revisions, ThePreviousValueIsTheOneBeforeTheWholeTransaction) {
   const DeleteOperation erase{.keys = all};
   member.run({.then = {{erase}, put("a", "new").then[0], {erase}}});
   const auto found = std::get<Changes>(
-      member.ask(ReadChanges{.from = kv::revision_of_version(member.index), .keys = all, .wants_previous = true}));
+      member.ask(ReadChanges{.from = kv::revision_of_number(member.index), .keys = all, .wants_previous = true}));
   ASSERT_EQ(found.changes.size(), 3U);
   EXPECT_EQ(found.changes[0].previous->value, "old");
   EXPECT_FALSE(found.changes[1].previous.has_value()) << "the key is new";
@@ -239,7 +240,7 @@ class LargeResults : public testing::Test {
  protected:
   LargeResults() {
     for (int i = 10; i < 50; ++i) member_.run(put("a" + std::to_string(i), "small"));
-    first_large_ = kv::revision_of_version(member_.index) + 1;
+    first_large_ = kv::revision_of_number(member_.index) + 1;
     for (int i = 10; i < 50; ++i) member_.run(put("b" + std::to_string(i), Bytes(std::size_t{1} << 20, 'x')));
   }
   bool is_refused(std::vector<Operation> operations) {
@@ -258,7 +259,7 @@ TEST_F(LargeResults, AreRefusedWhateverChoosesTheirKeys) {
   EXPECT_TRUE(is_refused({{small_ones}, {RangeOperation{.keys = all, .limit = 40}}}));
   std::vector<Operation> touches;
   for (int i = 10; i < 50; ++i) touches.push_back({PutOperation{.key = "b" + std::to_string(i), .keeps_value = true}});
-  touches.push_back({RangeOperation{.keys = all, .min_mod_revision = kv::revision_of_version(member_.index) + 1}});
+  touches.push_back({RangeOperation{.keys = all, .min_mod_revision = kv::revision_of_number(member_.index) + 1}});
   EXPECT_TRUE(is_refused(touches));
 }
 
@@ -348,7 +349,7 @@ TEST(Revisions, ANegativeLeaseOfVersion5KeepsItsKeysAfterTheUpgrade) {
   member.apply(GrantLease{.lease = -5, .seconds = 9});
   member.run(put("before", "", -5));
   EXPECT_EQ(member.read({.keys = all}).items.at(0).owner, static_cast<std::uint64_t>(-5)) << "as at older members";
-  member.version = 6;
+  member.version = 10;
   member.run(put("after", "", -5));
   EXPECT_EQ(std::get<Leases>(member.ask(ReadLease{.lease = -5, .wants_keys = true})).keys.size(), 2U);
   member.apply(RevokeLease{-5});
@@ -362,8 +363,8 @@ TEST(Revisions, ARestoreCompactsAllThatTheFormerGroupCanHaveShown) {
   member.index += raft::indexes_skipped_min;
   member.machine.begin_entry({.index = {member.index}, .version = 5, .begins_term = true});
   EXPECT_EQ(member.read({.keys = all}).revision, before) << "older members of the group do not know the rule";
-  member.machine.begin_entry({.index = {++member.index}, .version = 6});
-  const auto restored = kv::revision_of_version(member.index);
+  member.machine.begin_entry({.index = {++member.index}, .version = 10});
+  const auto restored = kv::revision_of_number(member.index);
   EXPECT_EQ(std::get<Refusal>(member.ask(ReadChanges{.from = before + 9, .keys = all})),
             (Refusal{.why = Refusal::Why::compacted, .revision = restored}));
   const ReadChanges of_a_watch{.from = before, .keys = all, .passed = 0, .among = {all}, .wants_compacted = true};

@@ -13,7 +13,7 @@
 #include "test/machines/backends.h"
 #include "test/machines/memory_snapshot.h"
 #include "zraft/base/random.h"
-#include "zraft/machines/rocksdb_files.h"
+#include "zraft/machines/rocksdb/rocksdb_files.h"
 
 namespace zraft::machines {
 namespace {

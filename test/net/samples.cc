@@ -125,6 +125,7 @@ std::vector<Sample> requests() {
                                        .membership = joint_with_learner()})},
       {"upgrade_group", request(UpgradeGroup{"kv"})},
       {"query_changes", request(QueryChanges{.group = "kv", .after = Index{9}, .data = "changes"})},
+      {"await_status", request(AwaitStatus{.group = "kv", .seen = Index{9}})},
       {"undo_peer", request(UndoPeer{.group = "kv", .group_id = group, .self = NodeId{2}})},
       {"open_session", request(OpenSession{.group = "kv", .nonce = {5, 6}, .session_timeout_ms = 3000})},
       {"session_write",

@@ -307,17 +307,17 @@ TEST(Wire, StartPeerContainsOnlyLaterVersions) {
   EXPECT_FALSE(decode_request(early).has_value());
 }
 
-TEST(Wire, BuildsBeforeVersionEightGetNoNotes) {
+TEST(Wire, BuildsBeforeVersionTenGetNoNotes) {
   PeerStatus member{.membership = raft::membership_of({{{1}, "a@a:1"}})};
   member.membership.notes[{1}] = "a note";
   const Reply reply{.body = Status{.peers = {member}}};
   const auto membership_in = [&reply](std::uint16_t version) {
     return std::get<Status>(decode_reply(encode(reply, version), version)->body).peers.at(0).membership;
   };
-  EXPECT_EQ(membership_in(8), member.membership);
-  EXPECT_TRUE(membership_in(7).notes.empty());
-  const Request start{.body = StartPeer{.membership = member.membership, .version = 8}};
-  EXPECT_TRUE(std::get<StartPeer>(decode_request(encode(start, 7))->body).membership.notes.empty());
+  EXPECT_EQ(membership_in(10), member.membership);
+  EXPECT_TRUE(membership_in(5).notes.empty());
+  const Request start{.body = StartPeer{.membership = member.membership, .version = 10}};
+  EXPECT_TRUE(std::get<StartPeer>(decode_request(encode(start, 5))->body).membership.notes.empty());
 }
 
 }  // namespace

@@ -42,6 +42,8 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   [[nodiscard]] bool is_long_command(BytesView command) const override { return command.front() <= 'Z'; }
   [[nodiscard]] bool is_long_expiry(SessionId /*session*/) const override { return false; }
   [[nodiscard]] bool is_long_query(BytesView query) const override { return is_long_command(query); }
+  void on_answered(raft::Index, ClusterTime) override {}
+  [[nodiscard]] std::vector<Bytes> ends_of_leases(ClusterTime, ClusterTime) override { return {}; }
   [[nodiscard]] StateUsage usage() const override {
     StateUsage usage;
     usage.data_bytes = state_.size();

@@ -2,6 +2,7 @@
 //
 // A session belongs to the client that opened it, and the version of the group decides whether sessions have owners.
 #include "test/session/shelf.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::session::test {
 namespace {
@@ -21,7 +22,7 @@ class SessionOwners : public Bench {
 };
 
 TEST_F(SessionOwners, AloneUseTheirSessions) {
-  set_version(version_of_clients);
+  set_version(versions::v4);
   const SessionId session = open("alice");
   EXPECT_EQ(give(Close{session}, "bob").refusal.code, Code::denied);
   EXPECT_EQ(give(Write{session, 1, 0, false, "x"}, "bob").refusal.code, Code::denied);
@@ -35,21 +36,21 @@ TEST_F(SessionOwners, AloneUseTheirSessions) {
 }
 
 TEST_F(SessionOwners, AreKeptInSnapshotsAndOnDisk) {
-  set_version(version_of_clients);
+  set_version(versions::v4);
   const SessionId session = open("alice");
   const auto files = snapshot();
   Disk disk;
   make(&disk);
   ASSERT_TRUE(restore(files).has_value());
-  EXPECT_EQ(machine_->version(), version_of_clients);
+  EXPECT_EQ(machine_->version(), versions::v4);
   EXPECT_EQ(give(Close{session}, "bob").refusal.code, Code::denied);
 
   Disk other;
   make(&other);
-  set_version(version_of_clients);
+  set_version(versions::v4);
   const SessionId second = open("alice");
   make(&other);
-  EXPECT_EQ(machine_->version(), version_of_clients);
+  EXPECT_EQ(machine_->version(), versions::v4);
   EXPECT_EQ(give(Close{second}, "bob").refusal.code, Code::denied);
 }
 
@@ -60,20 +61,20 @@ TEST_F(SessionOwners, NeedAGroupWhoseMembersAllKnowThem) {
   EXPECT_EQ(early.error().code, Code::unsupported);
   const Bytes before = machine_->table().encode();
   EXPECT_EQ(before.substr(0, 2), Bytes("\x01\x00", 2)) << "older builds can read the table";
-  set_version(version_of_clients);
+  set_version(versions::v4);
   EXPECT_TRUE(machine_->admit(raft::EntryType::session, entry, {}).has_value());
 }
 
 TEST_F(SessionOwners, EachTableHasOnlyOneEncoding) {
-  set_version(version_of_clients);
+  set_version(versions::v4);
   Bytes bytes = machine_->table().encode();
   EXPECT_TRUE(SessionTable::decode(bytes, false).has_value());
-  bytes[2] = static_cast<char>(version_of_clients - 1);  // this version has the format without owners
+  bytes[2] = static_cast<char>(versions::v4 - 1);  // this version has the format without owners
   EXPECT_EQ(SessionTable::decode(bytes, false).error().code, Code::corrupt);
 }
 
 TEST_F(SessionOwners, AnInvalidClientIsRefused) {
-  set_version(version_of_clients);
+  set_version(versions::v4);
   const Bytes nobody = Bytes("\x07\x00\x00\x00\x00", 5) + encode(Close{{1}});
   const Bytes nested = encode(Close{{1}}, "alice");
   const Bytes twice = Bytes("\x07\x01\x00\x00\x00x", 6) + nested;
@@ -83,8 +84,18 @@ TEST_F(SessionOwners, AnInvalidClientIsRefused) {
 }
 
 // A group must not run with a build that is older than the version of the group.
+TEST_F(SessionOwners, AVersionThatWasNeverReleasedStopsThisMember) {
+  for (raft::Version version = versions::v3; version <= versions::newest; ++version) {
+    const Bytes payload = raft::encode_version(version);
+    const raft::Record record = raft::Record::make({7}, {{1}, {version}}, raft::EntryType::version, {}, payload);
+    const auto applied = machine_->apply(record);
+    ASSERT_EQ(applied.has_value(), version < 6 || version > 9) << version;
+    EXPECT_TRUE(applied || applied.error().text.contains("run zraft upgrade")) << applied.error().text;
+  }
+}
+
 TEST_F(SessionOwners, ALaterVersionStopsThisMember) {
-  const raft::Version later = raft::version_newest + 1;
+  const raft::Version later = versions::newest + 1;
   const auto stops = [&](const Error& why) {
     EXPECT_EQ(why.code, Code::unsupported);
     EXPECT_NE(why.text.find("Run a newer build on this node"), std::string::npos) << why.text;

@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "test/session/shelf.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::session::test {
 namespace {
@@ -337,7 +338,7 @@ TEST_F(SessionsKept, AStateMachineOnDiskRestoresTheTable) {
 TEST_F(SessionsKept, OrderedWritesWaitForEarlierOnesAndKeepTheirIndex) {
   Disk disk;
   make(&disk);
-  give(raft::EntryType::version, raft::encode_version(version_of_order));
+  give(raft::EntryType::version, raft::encode_version(versions::v11));
   const SessionId session = open(1);
   const auto ordered = [&](std::uint64_t sequence, std::uint64_t acknowledged = 0) {
     return give(Write{session, sequence, acknowledged, false, "x", true});

@@ -12,6 +12,7 @@
 
 #include "zraft/backup/import.h"
 #include "zraft/base/checksum.h"
+#include "zraft/base/versions.h"
 #include "zraft/session/session_machine.h"
 
 namespace zraft::backup {
@@ -24,7 +25,7 @@ class ChunkCutter final : public node::SnapshotWriter {
 
   Result<std::vector<storage::SnapshotFile>> run(node::SnapshotTask task) {
     session::SessionTable sessions(false);
-    sessions.set_version(raft::version_newest);
+    sessions.set_version(versions::newest);
     Result<> written = task(*this);
     task = nullptr;
     if (written) written = begin(session::sessions_file);

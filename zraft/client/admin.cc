@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/member_problem.h"
 
@@ -177,7 +178,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   std::move_only_function<void(Result<>)> done_;
   raft::GroupId group_id_;
   raft::Membership membership_;
-  raft::Version version_ = raft::version_newest;  // that all hosts support
+  raft::Version version_ = versions::newest;  // that all hosts support
   std::vector<raft::Member> unchecked_;
   std::vector<raft::Member> failed_;
   std::optional<Error> first_error_;

@@ -396,11 +396,25 @@ bool AsyncClient::waits_long(const Request& request) {
 }
 
 void AsyncClient::arm_sweep() {
-  if (sweep_timer_ != node::TimerId{}) return;
-  sweep_timer_ = loop_.wake_at(loop_.now() + sweep_interval, [this] {
+  if (sweep_timer_ == node::TimerId{} || is_sweep_late_) sweep_at(loop_.now() + sweep_interval, false);
+}
+
+// Requests that wait for a change at a host need no sweep before their deadline.
+void AsyncClient::sweep_at(Instant due, bool is_late) {
+  loop_.cancel(sweep_timer_);
+  is_sweep_late_ = is_late;
+  sweep_timer_ = loop_.wake_at(due, [this] {
     sweep_timer_ = {};
     sweep();
-    if (!requests_.empty()) arm_sweep();
+    if (requests_.empty() || sweep_timer_ != node::TimerId{}) return;
+    Instant first = Instant::never();
+    for (const auto& [id, request] : requests_) {
+      const bool awaits_change = std::holds_alternative<net::AwaitStatus>(request.body) ||
+                                 std::holds_alternative<net::QueryChanges>(request.body);
+      if (!awaits_change || !request.is_out || connection(request.host).is_doubted()) return arm_sweep();
+      first = std::min(first, request.deadline);
+    }
+    sweep_at(first, true);
   });
 }
 
@@ -419,6 +433,8 @@ void AsyncClient::sweep() {
   std::vector<std::uint64_t> late;
   bool is_leader_wanted = false;
   for (const auto& [id, request] : requests_) {
+    // This request may wait for minutes, so it must not keep a bad connection open.
+    if (std::holds_alternative<net::AwaitStatus>(request.body) && now < request.deadline) continue;
     is_leader_wanted |= !request.is_pinned && !request.is_local;
     if (request.is_out && doubted.contains(request.host)) doubted[request.host] = true;
     if (request.deadline <= now) {

@@ -35,8 +35,6 @@
 
 namespace zraft::client {
 
-constexpr raft::Version version_of_ordered_writes = 11;  // of a group that accepts net::SessionWrite::is_ordered
-
 // Identifies a request in progress. 0: none.
 struct RequestNumber {
   std::uint64_t value = 0;
@@ -189,6 +187,7 @@ class AsyncClient {
   [[nodiscard]] static bool may_be_done(const Request& request);
   [[nodiscard]] static bool waits_long(const Request& request);
   void arm_sweep();
+  void sweep_at(Instant due, bool is_late);
   void sweep();
   void on_deadline(std::uint64_t id, Request& request);
   [[nodiscard]] bool is_late(const Request& request, Instant now) const;
@@ -218,6 +217,7 @@ class AsyncClient {
   std::vector<EventSink*> sinks_;
   std::set<std::pair<std::string, std::uint64_t>> cancelled_;  // cancelled watches, not confirmed by the host yet
   node::TimerId sweep_timer_;
+  bool is_sweep_late_ = false;  // the timer waits for a deadline
   node::Lifetime lifetime_;
 };
 

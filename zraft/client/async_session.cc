@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/versions.h"
+
 namespace zraft::client {
 namespace {
 
@@ -204,7 +206,7 @@ void Session::on_late(std::uint64_t sequence) {
 // refuses that one, if it arrives late.
 void Session::send_waiting() {
   if (state_ == SessionState::opening || awaits_version_ || is_over() || was_closed_) return;
-  is_ordered_ |= options_.keeps_order && light_.group_version() >= version_of_ordered_writes;
+  is_ordered_ |= options_.keeps_order && light_.group_version() >= versions::v11;
   const std::uint64_t last = acknowledged() + (options_.keeps_order && !is_ordered_ ? 1 : session_window);
   for (auto next = writes_.lower_bound(next_to_send_); next != writes_.end() && next->first <= last; ++next) {
     if (options_.keeps_order && !next->second.done) return;  // later writes wait for a reserved one

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/net/frame.h"
 
 namespace zraft::client {
@@ -46,12 +47,11 @@ AsyncClient::Connection::Expects AsyncClient::Connection::expects_of(const Reque
 
 // The version that a host needs for this request.
 std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body) {
-  constexpr std::uint16_t with_upgrades = 4;
-  constexpr std::uint16_t with_changes = 5;
   const auto* start = std::get_if<net::StartPeer>(&body);
   if (start != nullptr) return start->version;
-  if (std::holds_alternative<net::QueryChanges>(body)) return with_changes;
-  return std::holds_alternative<net::UpgradeGroup>(body) ? with_upgrades : 0;
+  if (std::holds_alternative<net::QueryChanges>(body)) return versions::v5;
+  if (std::holds_alternative<net::AwaitStatus>(body)) return versions::v11;
+  return std::holds_alternative<net::UpgradeGroup>(body) ? versions::v4 : 0;
 }
 
 // Ends a request that cannot be sent, as if the host had refused it.
@@ -72,7 +72,7 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
   }
   // Every member of the group knows ordered writes, so this host has none.
   const auto* write = std::get_if<net::SessionWrite>(&request.body);
-  if (write != nullptr && write->is_ordered && newest_ < version_of_ordered_writes) {
+  if (write != nullptr && write->is_ordered && newest_ < versions::v11) {
     return refuse(request.id, {Code::not_found, host_ + " has no member of the group " + write->group});
   }
   const bool may_be_object = link_->carries_objects() && version_ == net::wire_version;

@@ -82,7 +82,7 @@ void ExactlyOnce::cancel(std::uint64_t write) {
 
 // The request to close may be lost, and a write of the old session could then take effect after those of the next.
 void ExactlyOnce::rest() {
-  if (session_ == nullptr || !writes_.empty() || unknown_ != 0) return;
+  if (session_ == nullptr || !writes_.empty() || (keeps_order_ && unknown_ != 0)) return;
   session_->close(loop_.now() + rest_timeout, [](const Result<>&) {});
   forget_session();
 }

@@ -30,8 +30,8 @@ class ExactlyOnce {
 
   // Later writes use a new session. For a group that was created again, where the id may be that of another session.
   void forget_session();
-  // Closes the session, so that it needs no keep-alives, unless a write is in progress or could still take effect. The
-  // next write opens another one.
+  // Closes the session, so that it needs no keep-alives, unless a write is in progress, or could still take effect
+  // out of its order. The next write opens another one.
   void rest();
   // Ends the session if it has no writes in progress. Otherwise the group ends it after its timeout.
   void close(Instant deadline, std::move_only_function<void()> done);

@@ -86,8 +86,8 @@ Result<bool> Candidates::add_with_creations(BytesView answer) {
   if (page == nullptr) return std::unexpected(kv::not_a_store());
   for (kv::MvccKeyValue& stored : page->items) {
     last_read_ = stored.key;
-    kv::KeyValue item{kv::version_of(stored.mod_revision), stored.key, std::move(stored.value), stored.owner};
-    if (is_candidate(item)) candidates_.push_back({std::move(item), kv::version_of(stored.create_revision)});
+    kv::KeyValue item{kv::number_of(stored.mod_revision), stored.key, std::move(stored.value), stored.owner};
+    if (is_candidate(item)) candidates_.push_back({std::move(item), kv::number_of(stored.create_revision)});
   }
   return page->is_cut;
 }

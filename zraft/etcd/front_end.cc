@@ -22,12 +22,10 @@
 #include "zraft/etcd/calls/lease_calls.h"
 #include "zraft/etcd/calls/lock_calls.h"
 #include "zraft/etcd/calls/member_calls.h"
-#include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/node_metrics.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
-#include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/service.h"
 #include "zraft/host/embedded_access.h"
 #include "zraft/host/embedded_network.h"
@@ -42,20 +40,18 @@ namespace zraft::etcd {
 namespace {
 
 // The file is not synced: if it is lost, the members that run tell their addresses again.
-std::unique_ptr<ClientUrls> load_client_urls(GroupClient& group, const std::string& directory) {
-  if (directory.empty()) return std::make_unique<ClientUrls>(group, "", [](const std::string&) { return true; });
-  const std::string path = directory + "/etcd_addresses";
-  std::string saved(std::size_t{64} << 10, '\0');
+void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
+  group.saved_urls.resize(std::size_t{64} << 10);
   std::ifstream old(path);
-  old.read(saved.data(), std::ssize(saved));
-  saved.resize(static_cast<std::size_t>(old.gcount()));
-  return std::make_unique<ClientUrls>(group, saved, [path](const std::string& text) {
+  old.read(group.saved_urls.data(), std::ssize(group.saved_urls));
+  group.saved_urls.resize(static_cast<std::size_t>(old.gcount()));
+  group.save_urls = [path](const std::string& text) {
     const std::string temporary = path + ".new";
     std::ofstream file(temporary);
     file << text;
     file.close();
     return !file.fail() && std::rename(temporary.c_str(), path.c_str()) == 0;
-  });
+  };
 }
 
 Limits limits_of_transport(const PortLimits& port) {
@@ -91,21 +87,15 @@ std::vector<std::string> own_names_of(const std::vector<net::Url>& urls) {
 struct FrontEnd::World {
   [[nodiscard]] Result<> open_ports(const Options& options, host::EmbeddedHost& host, ServiceOptions service,
                                     Methods methods);
-  void connect_group(const Options& options, host::EmbeddedHost& host);
-  [[nodiscard]] Result<> prepare_logins(const AuthSettings& settings);
+  [[nodiscard]] Result<> connect_group(const Options& options, host::EmbeddedHost& host);
+  [[nodiscard]] Result<> start_hashers();
 
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<host::EmbeddedNetwork> network;
   std::unique_ptr<host::EmbeddedAccess> access;
-  std::unique_ptr<GroupClient> group;
-  std::unique_ptr<Credentials> credentials;
+  std::unique_ptr<ServedGroup> group;
   std::unique_ptr<net::WorkerPool> hashers;
   std::unique_ptr<HashQueue> hashes;
-  std::unique_ptr<PagedReads> reads;
-  std::unique_ptr<WatchHub> watches;
-  std::unique_ptr<LeaseClock> leases;
-  std::unique_ptr<ClientUrls> urls;
-  std::unique_ptr<NodeHealth> health;
   std::unique_ptr<NodeMetrics> metrics;
   std::unique_ptr<http::Port> port;
   Service* api = nullptr;                    // the service of `port`
@@ -129,6 +119,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   auto opened = http::Port::open(wanted, *loop, std::move(made));
   if (!opened) return fail(opened);
   port = std::move(*opened);
+  group->client.status().listen(group->client.life(), [this] { api->look_for_leader(); });
   if (options.metrics_listen.empty()) return {};
   wanted.name = "metrics port";
   wanted.listen = options.metrics_listen;
@@ -141,39 +132,39 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
   return {};
 }
 
-void FrontEnd::World::connect_group(const Options& options, host::EmbeddedHost& host) {
+Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHost& host) {
+  auto jwt = Credentials::load_jwt(options.auth);
+  if (!jwt) return fail(jwt);
   network = std::make_unique<host::EmbeddedNetwork>(host, *loop);
   access = std::make_unique<host::EmbeddedAccess>(host, *loop);
   const auto authorise = [this](const node::Principal& client, std::string from, net::RequestBody request,
-                                std::move_only_function<void(Result<GroupClient::Audited>)> then) {
+                                std::move_only_function<void(Result<Audited>)> then) {
     access->check(client, std::move(from), std::move(request),
                   [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
-                    then(may ? Result<GroupClient::Audited>(std::move(may->audited)) : fail(may));
+                    then(may ? Result<Audited>(std::move(may->audited)) : fail(may));
                   });
   };
   const auto allows_all_keys = [this, name = options.group] { return access->allows_all_keys(name); };
-  const auto identify = [this](const Answers& call) { return credentials->caller_of(call); };
-  group =
-      std::make_unique<GroupClient>(*loop, *network,
-                                    GroupClient::Options{.own_address = host.address(),
-                                                         .name = options.group,
-                                                         .tls = host.tls(),
-                                                         .raises_alarm = options.cluster.quota_bytes != 0,
-                                                         .needs_own_member = !options.cluster.initial_cluster.empty(),
-                                                         .authorise = authorise,
-                                                         .allows_all_keys = allows_all_keys,
-                                                         .identify = identify},
-                                    Random(net::seed_of_the_system()));
-  network->set_own([this](const std::string& address) {
-    return group->has_member() && group->member().peer.ends_with("@" + address);
+  ServedGroupOptions wanted{.group = {.own_address = host.address(),
+                                      .name = options.group,
+                                      .tls = host.tls(),
+                                      .raises_alarm = options.cluster.quota_bytes != 0,
+                                      .needs_own_member = !options.cluster.initial_cluster.empty(),
+                                      .authorise = authorise,
+                                      .allows_all_keys = allows_all_keys},
+                            .watches = {.log = options.log},
+                            .auth = options.auth,
+                            .jwt = std::move(*jwt)};
+  if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
+  group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
+  network->set_own([&status = group->client.status()](const std::string& address) {
+    return status.has_member() && status.member().peer.ends_with("@" + address);
   });
+  return {};
 }
 
 // Logins get a quarter of the processors, from one to eight threads.
-Result<> FrontEnd::World::prepare_logins(const AuthSettings& settings) {
-  auto jwt = Credentials::load_jwt(settings);
-  if (!jwt) return fail(jwt);
-  credentials = std::make_unique<Credentials>(*group, settings, std::move(*jwt));
+Result<> FrontEnd::World::start_hashers() {
   const std::size_t threads = std::clamp(std::thread::hardware_concurrency() / 4, 1U, 8U);
   auto pool = net::WorkerPool::start(*loop, threads);
   if (!pool) return fail(pool);
@@ -188,7 +179,7 @@ FrontEnd::~FrontEnd() { world_->thread.reset(); }
 
 void FrontEnd::await_ready(std::move_only_function<void()> then) {
   world_->loop->post([this, then = std::move(then)]() mutable {
-    world_->group->await_ready([this, then = std::move(then)]() mutable {
+    world_->group->client.await_ready([this, then = std::move(then)]() mutable {
       world_->api->release();
       then();
     });
@@ -198,7 +189,7 @@ void FrontEnd::await_ready(std::move_only_function<void()> then) {
 void FrontEnd::send_away() {
   std::promise<void> done;
   world_->loop->post([this, &done] {
-    world_->watches->say_farewell();
+    world_->group->watches.say_farewell();
     world_->port->send_away([&done] { done.set_value(); });
   });
   done.get_future().wait();
@@ -219,37 +210,30 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   world->loop = std::move(*loop);
-  world->connect_group(options, host);
-  if (const Result<> prepared = world->prepare_logins(options.auth); !prepared) return fail(prepared);
-  world->reads = std::make_unique<PagedReads>(*world->group);
-  world->watches = std::make_unique<WatchHub>(*world->group, WatchHubOptions{.log = options.log});
-  world->leases = std::make_unique<LeaseClock>(*world->group);
-  world->urls = load_client_urls(*world->group, options.directory);
-  world->health = std::make_unique<NodeHealth>(*world->group);
+  if (const Result<> connected = world->connect_group(options, host); !connected) return fail(connected);
+  if (const Result<> started = world->start_hashers(); !started) return fail(started);
 
+  ServedGroup& group = *world->group;
   Methods methods;
-  add_key_value_calls(methods, *world->group, *world->reads,
-                      {.operations = static_cast<int>(options.limits.operations)});
-  add_range_stream(methods, *world->group, *world->reads);
-  add_watch_calls(methods, *world->group, *world->watches, {.progress_interval = options.limits.progress_interval});
-  add_lease_calls(methods, *world->group, *world->leases);
-  add_lock_calls(methods, *world->group, *world->watches);
-  add_cluster_calls(methods, *world->group, *world->reads);
-  add_member_calls(methods, *world->group, *world->urls, options.cluster);
-  add_snapshot_calls(methods, *world->group);
-  add_auth_calls(methods, *world->group, *world->credentials, *world->hashes, options.log);
-  add_gates(methods, *world->group);
-  const auto problem = [&group = *world->group] { return group.leader_problem(); };
-  const auto health = [&node = *world->health] { return node.now(); };
-  add_health_calls(methods, *world->loop, [health] { return std::string(health().problem()); });
+  add_key_value_calls(methods, group, static_cast<int>(options.limits.operations));
+  add_range_stream(methods, group);
+  add_watch_calls(methods, group, {.progress_interval = options.limits.progress_interval});
+  add_lease_calls(methods, group);
+  add_lock_calls(methods, group);
+  add_cluster_calls(methods, group);
+  add_member_calls(methods, group, options.cluster);
+  add_snapshot_calls(methods, group);
+  add_auth_calls(methods, group, *world->hashes, options.log);
+  add_gates(methods, group);
+  add_health_calls(methods, group);
   ServiceOptions service{.limits = limits_of_transport(options.limits),
                          .version = etcd_version,
                          .own_names = own_names_of(*listen),
-                         .problem = problem,
-                         .health = health,
+                         .problem = [&group] { return group.client.status().leader_problem(); },
+                         .health = [&group] { return group.health.now(); },
                          .has_json = options.has_json,
                          .header_log = options.header_log};
-  world->metrics = std::make_unique<NodeMetrics>(*world->access, *world->group, *world->health, methods);
+  world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);

@@ -46,11 +46,12 @@ std::optional<kv::Needs> needs_without_message(const net::RequestBody& request) 
 }  // namespace
 
 bool is_open_to_all(const net::RequestBody& request) {
-  return std::holds_alternative<net::GetStatus>(request) || std::holds_alternative<net::UpgradeGroup>(request);
+  return std::holds_alternative<net::GetStatus>(request) || std::holds_alternative<net::AwaitStatus>(request) ||
+         std::holds_alternative<net::UpgradeGroup>(request);
 }
 
 bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name) {
-  if (!member.runner().usage().has_accounts) return true;
+  if (!member.runner().usage().has_revisions) return true;
   const auto is_its = [&client](const raft::Member& one) { return client.has(one.peer.substr(0, one.peer.find('@'))); };
   return client.may_be_host &&
          (client.has(own_name) || std::ranges::any_of(member.core().membership().members, is_its));

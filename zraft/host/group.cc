@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/net/address.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
@@ -130,11 +131,13 @@ Group::~Group() {
 void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
   told_term_ = applied;
+  lease_keeper_.begin_leadership();
   tell_({.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
 }
 
 void Group::end_leadership() {
   const std::optional<raft::Term> term = std::exchange(told_term_, std::nullopt);
+  lease_keeper_.end_leadership();
   if (term) tell_({.what = MemberEvent::What::leadership_end, .group = entry_.group, .term = *term});
 }
 
@@ -165,7 +168,7 @@ const std::string& Group::current_peer() const {
 }
 
 Result<std::string> Group::limit_of(std::string client) const {
-  if (client.empty() || parts_.machine->version() >= session::version_of_clients) return client;
+  if (client.empty() || parts_.machine->version() >= versions::v4) return client;
   const raft::Core& core = node_.core();
   if (core.is_leader() && core.log().term_at(core.applied()) != core.term()) {
     return fail(Code::loading, entry_.peer + " is the new leader and is still applying earlier entries; try again");
@@ -206,7 +209,8 @@ net::PeerStatus Group::status(Instant now) const {
           .data_bytes = node_.runner().usage().counted_bytes,
           .history_bytes = node_.runner().usage().history_bytes,
           .quota_bytes = store_keeper_.quota(),
-          .program_version = parts_.machine->program_version()};
+          .program_version = parts_.machine->program_version(),
+          .has_revisions = node_.runner().usage().has_revisions};
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {
@@ -270,6 +274,15 @@ std::string Group::difference() const {
 void Group::on_members_may_differ() {
   entry_.peer = current_peer();
   senders_ = {};
+  status_changes_.on_changed();
+}
+
+void Group::on_state_changed() {
+  store_keeper_.on_applied();
+  lease_keeper_.on_applied();
+  const node::StateUsage& usage = node_.runner().usage();
+  const std::tuple now(parts_.machine->version(), usage.has_alarm, usage.account_changes != 0);
+  if (std::exchange(store_status_, now) != now) status_changes_.on_changed();
 }
 
 // Reading the membership for each message would miss the cache three times if there are many groups.
@@ -366,7 +379,7 @@ void Group::end_watches_of_former_rights() {
 
 void Group::on_batch_applied(Duration took) {
   measurements_.of(monitoring::Measurements::Span::apply).observe(took);
-  store_keeper_.on_applied();
+  on_state_changed();
 }
 
 void Group::on_ended(const node::RequestTimes& times) {
@@ -385,7 +398,7 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
   answer_waiting();
   comparison_.on_installed();
   tell_program_version();
-  store_keeper_.on_applied();
+  on_state_changed();
   if (role_reader_ != nullptr) role_reader_->on_changed();
   if (watcher_ != nullptr) watcher_->on_installed(entry_, snapshot);
 }
@@ -413,6 +426,7 @@ void Group::on_removed() {
 
 void Group::on_stopped(const Error& why) {
   end_leadership();
+  status_changes_.on_changed();
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
   told_stopped_(why);

@@ -9,11 +9,14 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "zraft/base/log_sink.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/lease_keeper.h"
 #include "zraft/host/options.h"
+#include "zraft/host/status_changes.h"
 #include "zraft/host/store_keeper.h"
 #include "zraft/monitoring/leader_history.h"
 #include "zraft/monitoring/measurements.h"
@@ -98,6 +101,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] const node::StateMachine& machine() const { return parts_.machine->machine(); }
   [[nodiscard]] const session::SessionTable& sessions() const { return parts_.machine->table(); }
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
+  [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
   // Returns the client to which an entry of the session layer is limited (session::Sent). It is empty before version 4
   // of the group: sessions then have no owners. Errors: loading (a new leader does not know the version yet).
   [[nodiscard]] Result<std::string> limit_of(std::string client) const;
@@ -139,6 +143,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void on_ended(const node::RequestTimes& times) override;
   void on_installed(const raft::SnapshotMeta& snapshot) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
+  void on_leader_changed() override { status_changes_.on_changed(); }
   void on_removed() override;
   void on_stopped(const Error& why) override;
   void on_changed(session::WatchId watch, const session::Changed& changed, bool is_last) override;
@@ -155,6 +160,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void answer_waiting();
   void end_watches_of_former_rights();
   void on_members_may_differ();
+  void on_state_changed();
 
   [[nodiscard]] const std::string& current_peer() const;
 
@@ -173,12 +179,15 @@ class Group final : private node::Observer, private session::Watches::Sink {
   monitoring::LeaderHistory history_;
   std::array<Sender, 4> senders_{};  // newest first
   std::vector<std::pair<raft::NodeId, std::uint64_t>> received_;  // bytes, by member
+  StatusChanges status_changes_{loop_};
+  std::tuple<raft::Version, bool, bool> store_status_;  // the version, the alarm, and authentication
   Parts parts_;
   session::Watches watches_;
   node::Node node_;
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
   StoreKeeper store_keeper_;
+  LeaseKeeper lease_keeper_{loop_, node_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it

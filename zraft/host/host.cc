@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/host/inbound.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
@@ -33,7 +34,8 @@ Options with_defaults(Options options) {
   // A slow watcher should lose its watches, but not its connection.
   options.watch_queue_bytes_max = std::min(options.watch_queue_bytes_max, options.link_queue_bytes_max / 2);
   if (options.entries_compared == 0) options.entries_compared = session::entries_compared;
-  if (options.version == 0) options.version = raft::version_newest;
+  if (options.version == 0) options.version = versions::newest;
+  if (versions::is_unreleased(options.version)) options.version = versions::v5;
   if (options.quiesce_after.ns == 0) options.quiesce_after = options.election_timeout * 2;
   return options;
 }

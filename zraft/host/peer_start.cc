@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/digest.h"
+#include "zraft/base/versions.h"
 #include "zraft/node/guarded.h"
 #include "zraft/session/records_check.h"
 #include "zraft/snapshots/machine_mark.h"
@@ -262,8 +263,9 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
                     const Options& options, const storage::Cancelled& is_cancelled, PreparedPeer& peer) {
   for (const raft::Record& record : peer.recovered.entries) {
     if (record.type() != raft::EntryType::version) continue;
-    const auto supported = session::check_version(raft::decode_version(record.payload()), options.version);
-    if (!supported) return supported;
+    const raft::Version version = raft::decode_version(record.payload());
+    if (versions::is_unreleased(version)) continue;  // refused by the session layer, unless a snapshot covers the entry
+    if (Result<> supported = session::check_version(version, options.version); !supported) return supported;
     const std::uint32_t of_program = raft::decode_program_version(record.payload());
     if (Result<> known = session::check_program_version(of_program, options.program_version); !known) return known;
   }

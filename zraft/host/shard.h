@@ -191,6 +191,7 @@ class Shard {
   // --- shard_requests.cc ---
   void on(net::Propose&& body, Instant deadline, Answer answer);
   void on(net::Query&& body, Instant deadline, Answer answer);
+  void on(net::AwaitStatus&& body, Instant deadline, Answer answer);
   void on(net::GetStatus&& body, Instant deadline, Answer answer);
   void on(net::ChangeMembers&& body, Instant deadline, Answer answer);
   void on(net::TransferLeadership&& body, Instant deadline, Answer answer);
@@ -282,6 +283,7 @@ class Shard {
   // When the sender was last told that its messages are not accepted, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, Instant> turned_away_;
   std::shared_ptr<std::atomic<bool>> is_over_ = std::make_shared<std::atomic<bool>>(false);  // for the workers
+  StatusChanges member_starts_{seams_.loop};
   node::Lifetime lifetime_;
 };
 

@@ -131,6 +131,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   CHECK(is_new, "a peer runs once");
   by_key_.emplace(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first), key, peer->second.get());
   by_name_[entry.group].push_back(peer->second.get());
+  member_starts_.on_changed();
 }
 
 // Stops a member and returns its remains. For a retired member, returns the remains that were kept when it stopped.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/versions.h"
 #include "zraft/host/account_door.h"
 #include "zraft/host/creations.h"
 #include "zraft/host/shard.h"
@@ -227,11 +228,11 @@ void Shard::on(net::ChangeMembers&& body, Instant deadline, Answer answer) {
   if (group == nullptr) return answer(refusal(body.group));
   if (Result<> good = body.wanted.valid(); !good) return answer(reply_of(good.error()));
   // The version of a new leader's state machine may still be behind its log.
-  const bool takes_notes = group->shared_machine()->version() >= raft::version_of_notes ||
+  const bool takes_notes = group->shared_machine()->version() >= versions::v10 ||
                            !group->node().core().membership().notes.empty() || !group->node().core().is_leader();
   if (!body.wanted.notes.empty() && !takes_notes) {
     return answer(reply_of({Code::unsupported,
-                            "this change of members needs version 8 of the group: upgrade zraft on "
+                            "this change of members needs version 10 of the group: upgrade zraft on "
                             "all its nodes, then run zraft upgrade " +
                                 body.group}));
   }
@@ -335,7 +336,7 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
   const raft::Version version = group.shared_machine()->version();
   const std::uint32_t before = group.shared_machine()->program_version();
   std::uint32_t lowest = options_.program_version;
-  if (lowest <= before || version < raft::version_of_programs) return answer(reply_of(Error{}));
+  if (lowest <= before || version < versions::v11) return answer(reply_of(Error{}));
   for (const raft::Member& member : group.node().core().membership().members) {
     const auto theirs = program_version_of(group, member);
     if (!theirs) {
@@ -351,6 +352,16 @@ void Shard::upgrade_program(Group& group, Instant deadline, Answer answer) {
   }
   group.node().propose(raft::EntryType::version, raft::encode_version(version, lowest), deadline,
                        reply_later(group, std::move(answer)));
+}
+
+// Without a member, the next one that starts here ends the wait. The wait is short, as it may start on another shard.
+void Shard::on(net::AwaitStatus&& body, Instant deadline, Answer answer) {
+  Group* group = find(body.group);
+  if (group == nullptr) deadline = std::min(deadline, seams_.loop.now() + Duration::seconds(2));
+  StatusChanges& changes = group == nullptr ? member_starts_ : group->status_changes();
+  changes.await(body.seen, deadline, [life = lifetime_.watch(), answer = std::move(answer)](node::Reply reply) mutable {
+    if (!life.is_over()) answer(reply_of(std::move(reply), nullptr));
+  });
 }
 
 void Shard::on(net::GetStatus&& body, Instant, Answer answer) {

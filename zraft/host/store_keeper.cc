@@ -21,6 +21,11 @@ constexpr Duration pause_after_failure = Duration::seconds(1);
 
 }  // namespace
 
+Bytes from_node(const node::Node& node, Bytes command) {
+  if (node.runner().usage().account_changes == 0) return command;
+  return kv::signed_by({kv::Caller::Kind::node}, command);
+}
+
 SharedRoom::SharedRoom(std::uint64_t quota_bytes)
     : total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)),
       left(total) {}
@@ -119,9 +124,7 @@ void StoreKeeper::tend() {
 // The proposal is posted, because this function may run inside a callback of the node.
 void StoreKeeper::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
-  Bytes message = encode(command);
-  if (node_.runner().usage().account_changes != 0) message = kv::signed_by({kv::Caller::Kind::node}, message);
-  loop_.post([this, life = lifetime_.watch(), data = std::move(message)]() mutable {
+  loop_.post([this, life = lifetime_.watch(), data = from_node(node_, encode(command))]() mutable {
     if (life.is_over()) return;
     node_.propose(std::move(data), loop_.now() + proposal_timeout, [this, life](const node::Reply& reply) {
       if (life.is_over()) return;

@@ -34,6 +34,9 @@ struct SharedRoom {
 };
 using StoreRoom = std::shared_ptr<SharedRoom>;
 
+// Returns a command that the node itself proposes to its store: signed, if the store checks users.
+[[nodiscard]] Bytes from_node(const node::Node& node, Bytes command);
+
 class StoreKeeper {
  public:
   using Say = std::function<void(LogLevel, const std::string&)>;

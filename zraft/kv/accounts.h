@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // etcd's users and roles, which together are the accounts of a store, and the messages about them. The messages are
-// alternatives of those in revisions.h. Groups understand them since version 9.
+// alternatives of those in revisions.h. Groups understand them since version 10.
 //
 // While authentication is on, the store checks each command and query when it runs it. A node names the sender by
 // signing the message:
@@ -23,8 +23,7 @@
 
 namespace zraft::kv {
 
-constexpr std::uint16_t version_of_accounts = 9;  // the first group version with accounts
-constexpr BytesView root_name = "root";           // names the root user, and the role that allows everything
+constexpr BytesView root_name = "root";  // names the root user, and the role that allows everything
 
 struct Permission {
   enum class Type : std::uint8_t { read, write, read_write, last = read_write };

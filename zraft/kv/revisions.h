@@ -28,6 +28,7 @@
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/accounts.h"
 #include "zraft/kv/key_range.h"
 #include "zraft/kv/store_settings.h"
@@ -46,20 +47,12 @@ struct Revision {
   friend constexpr Revision operator-(Revision revision, std::int64_t steps) { return revision.value - steps; }
   friend auto& operator<<(auto& stream, Revision revision) { return stream << revision.value; }
 };
-// A revision is the version of the native messages (messages.h).
-constexpr Revision revision_of_version(std::uint64_t version) { return static_cast<std::int64_t>(version); }
-constexpr std::uint64_t version_of(Revision revision) { return static_cast<std::uint64_t>(revision.value); }
+// The store and the native messages (messages.h), which call it a version, hold a revision as an unsigned number.
+constexpr Revision revision_of_number(std::uint64_t number) { return static_cast<std::int64_t>(number); }
+constexpr std::uint64_t number_of(Revision revision) { return static_cast<std::uint64_t>(revision.value); }
 
 // The index of the log entry that granted or renewed a lease. A renewal makes no revision.
 using Renewal = std::int64_t;
-
-// The group versions that introduced each feature.
-constexpr std::uint16_t version_of_revisions = 5;
-constexpr std::uint16_t version_of_own_leases = 6;   // leases whose ids differ only in the sign bit own separate keys
-constexpr std::uint16_t version_of_restores = 6;     // a restore compacts the history
-constexpr std::uint16_t version_of_settings = 7;     // the store has a quota and a retention
-constexpr std::uint16_t version_of_alarms = 8;       // the store accepts SetAlarm
-constexpr std::uint16_t version_of_etcd_rules = 11;  // the store accepts Configure::is_of_etcd
 
 // A key as it was at some revision.
 struct MvccKeyValue {
@@ -78,7 +71,7 @@ struct MvccKeyValue {
 // Leases and sessions own keys in the same way, so they share the numbers of owners:
 //
 //   1 to 2^53 - 1      sessions, whose ids are indexes
-//   2^53 to 2^63 - 1   leases with a negative id, since version 6 of the group
+//   2^53 to 2^63 - 1   leases with a negative id, since version 10 of the group
 //   above 2^63         leases with a positive id
 //
 // A negative id without its own owner number shares that of the id that differs only in the sign bit.
@@ -90,9 +83,9 @@ constexpr std::uint64_t negative_lease_mask = 0xda40'0000'0000'0000;
 constexpr bool has_own_number(std::int64_t lease) {
   return (static_cast<std::uint64_t>(lease) ^ negative_lease_mask) >= sessions_end;
 }
-constexpr std::uint64_t owner_of_lease(std::int64_t lease, std::uint16_t version = version_of_own_leases) {
+constexpr std::uint64_t owner_of_lease(std::int64_t lease, std::uint16_t version = versions::v10) {
   const auto id = static_cast<std::uint64_t>(lease);
-  if (lease < 0 && version >= version_of_own_leases && has_own_number(lease)) return id ^ negative_lease_mask;
+  if (lease < 0 && version >= versions::v10 && has_own_number(lease)) return id ^ negative_lease_mask;
   return lease == 0 ? 0 : id | lease_bit;
 }
 constexpr bool is_lease(std::uint64_t owner) { return owner >= sessions_end; }
@@ -357,7 +350,7 @@ struct ReadChanges {
   bool wants_previous = false;
   std::uint32_t page_bytes = 0;
   // If `passed` is unset, an answer never splits a revision, so a large revision may not fit. If it is set, the answer
-  // skips that number of changes of the revision `from`, and may end inside a revision. Builds before group version 7
+  // skips that number of changes of the revision `from`, and may end inside a revision. Builds before group version 10
   // refuse a query that sets `passed`.
   std::optional<std::uint64_t> passed = {};
   // If `among` is not empty, only keys in its ranges are reported. The ranges ascend and do not overlap. Requires:
@@ -406,8 +399,8 @@ struct ReadAlarms {
   static void list(auto&, auto&) {}
   friend bool operator==(const ReadAlarms&, const ReadAlarms&) = default;
 };
-// A step of a long read, for which the asked member holds one state (machines/held_states.h). A hold is no part of the
-// replicated state, so it needs no version of the group. Builds before group version 11 refuse this query.
+// A step of a long read, for which the asked member holds one state (machines/rules/held_states.h). A hold is no part
+// of the replicated state, so it needs no version of the group. Builds before group version 11 refuse this query.
 struct Hold {
   enum class Step : std::uint8_t {
     keep,     // for some seconds, the member frees no revision that is readable now. Answer: Overview
@@ -484,7 +477,7 @@ struct StoreStatus {
   Revision revision = 0;
   Revision compacted = 0;
   bool is_counted = false;    // the store counts revisions as etcd does
-  bool has_settings = false;  // the group has version 7
+  bool has_settings = false;  // the group has version 10
   bool has_history = false;   // false: the store keeps no history, and `revision` is 1
   std::uint64_t keys = 0;
   std::uint64_t data_bytes = 0;  // size of the data, as the quota counts it

@@ -2,7 +2,7 @@
 //
 // The settings of a store of the backend `memory`: its quota, and how much history it keeps. They are part of the
 // replicated state, so all members refuse the same writes and forget the same revisions. Groups have them since
-// version 7. The command kv::Configure (revisions.h) changes them.
+// version 10. The command kv::Configure (revisions.h) changes them.
 #pragma once
 
 #include <cstdint>

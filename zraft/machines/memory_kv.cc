@@ -7,13 +7,15 @@
 #include <utility>
 
 #include "zraft/base/digest.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/key_finder.h"
-#include "zraft/machines/account_rules.h"
-#include "zraft/machines/held_states.h"
-#include "zraft/machines/kv_rules.h"
-#include "zraft/machines/long_work.h"
-#include "zraft/machines/memory_store.h"
-#include "zraft/machines/revision_rules.h"
+#include "zraft/machines/files/store_snapshot.h"
+#include "zraft/machines/rules/account_rules.h"
+#include "zraft/machines/rules/held_states.h"
+#include "zraft/machines/rules/kv_rules.h"
+#include "zraft/machines/rules/long_work.h"
+#include "zraft/machines/rules/revision_rules.h"
+#include "zraft/machines/store/memory_store.h"
 
 namespace zraft::machines {
 namespace {
@@ -63,7 +65,7 @@ Result<node::Queried> MemoryKv::query(BytesView query) const {
   const Admission user = check_query(*store_, parts);
   if (!user) return denied_query(*store_, parts.message, user.error());
   if (kv::is_hold(parts.message)) {
-    const auto hold = kv::decode_revision_query(parts.message);
+    const auto& hold = store_->query_in(parts.message);
     if (!hold) return fail(hold);
     return node::Queried{encode(holds_->answer(std::get<kv::Hold>(*hold)))};
   }
@@ -71,10 +73,10 @@ Result<node::Queried> MemoryKv::query(BytesView query) const {
                                               : answer_query(*store_, parts.message, limits_);
 }
 
-Result<node::SnapshotTask> MemoryKv::snapshot() { return store_->snapshot(limits_.snapshot_part_bytes); }
+Result<node::SnapshotTask> MemoryKv::snapshot() { return snapshot_of_store(*store_, limits_.snapshot_part_bytes); }
 
 Result<> MemoryKv::restore(node::SnapshotReader& reader) {
-  Result<MemoryStore> store = MemoryStore::restored(reader);
+  Result<MemoryStore> store = restore_store(reader);
   if (!store) return fail(store);
   *store_ = std::move(*store);
   holds_->on_restored();
@@ -84,17 +86,18 @@ Result<> MemoryKv::restore(node::SnapshotReader& reader) {
 std::uint16_t MemoryKv::version_needed(BytesView command) const {
   if (const BytesView message = kv::split_signed(command).message; kv::is_configure(message)) {
     const auto wanted = kv::decode_revision_command(message);
-    if (wanted && std::get<kv::Configure>(*wanted).is_of_etcd) return kv::version_of_etcd_rules;
+    if (wanted && std::get<kv::Configure>(*wanted).is_of_etcd) return versions::v11;
   }
-  if (kv::is_signed(command) || kv::is_account_command(command)) return kv::version_of_accounts;
-  if (kv::is_set_alarm(command)) return kv::version_of_alarms;
-  if (kv::is_configure(command)) return kv::version_of_settings;
-  return kv::is_revision_command(command) ? kv::version_of_revisions : std::uint16_t{0};
+  if (kv::is_signed(command) || kv::is_account_command(command) || kv::is_set_alarm(command) ||
+      kv::is_configure(command)) {
+    return versions::v10;
+  }
+  return kv::is_revision_command(command) ? versions::v5 : std::uint16_t{0};
 }
 
 std::uint64_t MemoryKv::state_digest() const {
   const std::uint64_t account_changes = store_->accounts().accounts().changes;
-  return account_changes == 0 ? store_->values().digest() : mix(store_->values().digest(), account_changes);
+  return account_changes == 0 ? store_->contents().digest() : mix(store_->contents().digest(), account_changes);
 }
 
 std::size_t MemoryKv::size() const { return store_->values().now().size(); }

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "zraft/base/check.h"
+#include "zraft/base/versions.h"
 #include "zraft/net/address.h"
 
 namespace zraft::net {
@@ -248,8 +249,8 @@ void PeerMesh::HostLink::send(const PeerFrame& frame) {
 }
 
 void PeerMesh::HostLink::beat(Beat beat) {
-  if (std::min(version_, mesh_.settings_.version) < version_of_room) beat.room.reset();
-  if (std::min(version_, mesh_.settings_.version) < raft::version_of_programs) beat.program_version = 0;
+  if (std::min(version_, mesh_.settings_.version) < versions::v10) beat.room.reset();
+  if (std::min(version_, mesh_.settings_.version) < versions::v11) beat.program_version = 0;
   if (beat.program_version != 0 && !beat.room) beat.room.emplace();
   const Bytes body = encode(beat);
   if (status_.is_up && has_room(body.size())) link_->send(node::FrameKind::beat, {piece_of(body)});

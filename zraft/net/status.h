@@ -82,17 +82,18 @@ struct PeerStatus {
   std::uint16_t version = 0;
   std::uint16_t version_newest = 0;
   std::string etcd_address;  // where this host serves the API of etcd, "host:port"; empty: nowhere
-  // The store of the backend `memory`, in bytes (docs/store.md). 0: another backend, or a host before version 7.
+  // The store of the backend `memory`, in bytes (docs/store.md). 0: another backend, or a host before version 10.
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
   std::uint64_t quota_bytes = 0;  // 0: none
   // Only reported if the request names the group.
   std::vector<LeaderChange> leader_changes;   // oldest first
   std::vector<SessionStatus> first_sessions;  // of a leader: up to 100 open sessions
-  std::vector<Contact> contacts = {};         // with the nodes that answer; empty before version 8
+  std::vector<Contact> contacts = {};         // with the nodes that answer; empty before version 10
   // The version of the program that the group has reached, and the latest that this host supports.
   std::uint32_t program_version = 0;
   std::uint32_t program_version_newest = 0;
+  bool has_revisions = false;  // the state machine can serve clients of etcd
 };
 
 }  // namespace zraft::net

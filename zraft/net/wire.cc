@@ -11,6 +11,7 @@
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::net {
 namespace {
@@ -160,6 +161,10 @@ Result<std::uint16_t> agree(const Hello& ours, const Hello& theirs) {
                                        ours.cluster + "; correct the address, or the setting cluster of one node");
   }
   const std::uint16_t version = std::min(ours.version, theirs.version);
+  if (versions::is_unreleased(version)) {
+    return fail(Code::unsupported, "the other side is a build between two releases, with the wire version " +
+                                       std::to_string(version) + "; run a released build there");
+  }
   if (version >= ours.version_oldest && version >= theirs.version_oldest) return version;
   const auto range = [](const Hello& hello) {
     return std::to_string(hello.version_oldest) + " to " + std::to_string(hello.version);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "zraft/base/piece.h"
+#include "zraft/base/versions.h"
 #include "zraft/net/read_choice.h"
 #include "zraft/net/status.h"
 #include "zraft/node/network.h"
@@ -25,8 +26,8 @@
 
 namespace zraft::net {
 
-constexpr std::uint16_t wire_version = raft::version_newest;
-constexpr std::uint16_t wire_version_oldest = 4;  // the oldest version that this build supports
+constexpr std::uint16_t wire_version = versions::newest;
+constexpr std::uint16_t wire_version_oldest = versions::v4;  // the oldest version that this build supports
 
 constexpr std::size_t cluster_name_max = 8;
 // The names of clients that run in a node, and send what their own clients want.
@@ -51,10 +52,9 @@ struct Hello {
 struct Beat {
   std::uint64_t run = 0;
   std::uint64_t number = 0;
-  std::optional<node::Room> room = {};  // since version 7
+  std::optional<node::Room> room = {};  // since version 10
   std::uint32_t program_version = 0;    // the latest that the program of the host supports; since version 11
 };
-constexpr std::uint16_t version_of_room = 7;
 
 // The answer to a Raft message for a member that does not run on this host.
 struct TurnedAway {
@@ -96,6 +96,13 @@ struct QueryChanges {
 struct GetStatus {
   std::string group;  // empty: all groups of the host
 };
+// Answers with a stamp, as the index of Data, as soon as the stamp of the contacted member is not `seen`, and at the
+// latest when half of the timeout or a minute has passed. The stamp changes with the member's role, leader, membership,
+// version, alarm and authentication, and when it starts or stops.
+struct AwaitStatus {
+  std::string group;
+  raft::Index seen;
+};
 // Asks whether a peer of the group can be started on this host. Errors: already_present, bad_request, ...
 // A host whose memory is limited answers with Data: a u64, the default quota that a new store would have there.
 struct CheckPeer {
@@ -115,7 +122,7 @@ struct StartPeer {
   // Version of the group, which this host must support. A new group gets this version. Versions before 4 are not
   // encoded, so that older hosts understand the request.
   raft::Version version = 0;
-  // This member may have run before and lost its data, so it does not vote until it has caught up. Since version 8.
+  // This member may have run before and lost its data, so it does not vote until it has caught up. Since version 10.
   // Requires: `version` is given, and the membership lacks this member.
   bool is_incomplete = false;
 };
@@ -226,7 +233,7 @@ struct CancelWatch {
 
 using AnyRequest = std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers,
                                 TransferLeadership, DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive,
-                                CloseSession, Watch, CancelWatch, RestorePeer, UpgradeGroup, QueryChanges>;
+                                CloseSession, Watch, CancelWatch, RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus>;
 // A type of its own, so that public headers can name it without this one.
 struct RequestBody : AnyRequest {
   using AnyRequest::AnyRequest;

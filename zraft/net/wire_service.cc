@@ -7,13 +7,12 @@
 #include <utility>
 
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::net {
 namespace {
-
-constexpr raft::Version start_with_version = 4;  // the first version that StartPeer can contain
 
 static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyRequest, Query> &&
               is_alternative<3, AnyRequest, GetStatus> && is_alternative<4, AnyRequest, CheckPeer> &&
@@ -24,7 +23,8 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
               is_alternative<13, AnyRequest, KeepAlive> && is_alternative<14, AnyRequest, CloseSession> &&
               is_alternative<15, AnyRequest, Watch> && is_alternative<16, AnyRequest, CancelWatch> &&
               is_alternative<17, AnyRequest, RestorePeer> && is_alternative<18, AnyRequest, UpgradeGroup> &&
-              is_alternative<19, AnyRequest, QueryChanges> && std::variant_size_v<AnyRequest> == 19);
+              is_alternative<19, AnyRequest, QueryChanges> && is_alternative<20, AnyRequest, AwaitStatus> &&
+              std::variant_size_v<AnyRequest> == 20);
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && std::variant_size_v<ReplyBody> == 5);
@@ -64,7 +64,7 @@ struct ServiceFields {
   static void list(Is<StartPeer, RestorePeer> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.backend, self.self, self.peer, self.membership);
     if constexpr (requires { self.version; }) {
-      fields.ending(self.version, [](raft::Version version) { return version >= start_with_version; });
+      fields.ending(self.version, [](raft::Version version) { return version >= versions::v4; });
       fields.ending(self.is_incomplete, [](bool is_incomplete) { return is_incomplete; });
     }
   }
@@ -72,6 +72,7 @@ struct ServiceFields {
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }
   static void list(Is<DestroyPeer, UndoPeer> auto& self, auto& fields) { fields(self.group, self.group_id, self.self); }
   static void list(Is<QueryChanges> auto& self, auto& fields) { fields(self.group, self.after, self.data); }
+  static void list(Is<AwaitStatus> auto& self, auto& fields) { fields(self.group, self.seen); }
   static void list(Is<CancelWatch> auto& self, auto& fields) { fields(self.watch); }
 
   // --- requests that belong to a client ---
@@ -133,17 +134,16 @@ struct ServiceFields {
   }
   // Fields that were added later.
   static void list_added(Is<Data> auto& self, auto& fields, std::uint16_t version) {
-    if (version >= 5) fields(self.index);
-    if (version >= 6) fields(self.term, self.time);
+    if (version >= versions::v5) fields(self.index);
+    if (version >= versions::v10) fields(self.term, self.time);
   }
   static void list_added(Is<Status> auto& status, auto& fields, std::uint16_t version) {
     for (auto& peer : status.peers) {
       fields(peer.log_syncs, peer.log_sync_us, peer.leader_changes, peer.first_sessions);
       fields(peer.version, peer.version_newest);
-      if (version >= 5) fields(peer.etcd_address);
-      if (version >= 7) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes);
-      if (version >= 8) fields(peer.contacts);
-      if (version >= raft::version_of_programs) fields(peer.program_version, peer.program_version_newest);
+      if (version >= versions::v5) fields(peer.etcd_address);
+      if (version >= versions::v10) fields(peer.data_bytes, peer.history_bytes, peer.quota_bytes, peer.contacts);
+      if (version >= versions::v11) fields(peer.program_version, peer.program_version_newest, peer.has_revisions);
     }
   }
 };
@@ -164,13 +164,13 @@ std::optional<std::size_t> object_size(BytesView data) {
 
 Bytes encode(const Request& request, std::uint16_t version) {
   const auto* query = std::get_if<Query>(&request.body);
-  if (version < 5 && query != nullptr && query->consistency == Consistency::after) {
+  if (version < versions::v5 && query != nullptr && query->consistency == Consistency::after) {
     // An earlier host does not know it. A read that sees every acknowledged write sees this entry too.
     const Query instead{.group = query->group, .consistency = Consistency::follower, .data = query->data};
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
   }
   const auto* start = std::get_if<StartPeer>(&request.body);
-  if (version < raft::version_of_notes && start != nullptr && !start->membership.notes.empty()) {
+  if (version < versions::v10 && start != nullptr && !start->membership.notes.empty()) {
     StartPeer instead = *start;  // which an earlier host can read, and refuses because of its version
     instead.membership.notes.clear();
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
@@ -208,7 +208,7 @@ std::optional<std::size_t> size_as_object(const Reply& reply) {
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {
-  const auto* status = version < raft::version_of_notes ? std::get_if<Status>(&reply.body) : nullptr;
+  const auto* status = version < versions::v10 ? std::get_if<Status>(&reply.body) : nullptr;
   const auto has_notes = [](const PeerStatus& peer) { return !peer.membership.notes.empty(); };
   if (status != nullptr && std::ranges::any_of(status->peers, has_notes)) {
     Reply instead = reply;
@@ -236,6 +236,12 @@ Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {
   }
   std::visit([&](auto& body) { add_to(body, fields, version); }, reply.body);
   if (!from.ok()) return fail(Code::corrupt, "reply: invalid format");
+  // Earlier hosts do not tell what their stores support. Those of their backends that have revisions are known.
+  if (auto* status = version < versions::v11 ? std::get_if<Status>(&reply.body) : nullptr) {
+    for (PeerStatus& peer : status->peers) {
+      peer.has_revisions = peer.backend == "memory" || peer.backend == "memory-counted";
+    }
+  }
   return reply;
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <vector>
 
 #include "zraft/node/state_machine.h"
 
@@ -25,10 +26,12 @@ struct StateUsage {
   std::optional<std::uint64_t> snapshot_work;  // a snapshot costs as much as writing this many bytes; empty: its size
   std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
   std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
+  std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
-  bool has_accounts = false;          // the state understands signed messages (kv/accounts.h)
+  bool has_revisions = false;  // the state understands kv/revisions.h, and signed messages (kv/accounts.h)
+  bool has_alarm = false;
   std::uint64_t account_changes = 0;  // 0: authentication is off
 };
 
@@ -47,6 +50,11 @@ class LargeState {
   [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
 
   [[nodiscard]] virtual StateUsage usage() const = 0;
+  // The leader answers the entries from `first` on at `now`. Clients count a time to live from its answer.
+  virtual void on_answered(raft::Index first, ClusterTime now) = 0;
+  // Returns commands for some of the leases that are overdue at `now`, if no time to live began before `since`. Each
+  // ends its lease, unless that is renewed first. May postpone StateUsage::lease_due. Requires: `since` never falls.
+  [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
 };
 
 }  // namespace zraft::node

@@ -112,7 +112,25 @@ Result<> MachineRunner::admit(raft::EntryType type, BytesView data, BytesView co
 
 void MachineRunner::look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then) {
   if (state_ == State::stopped) return;
-  looks_.emplace_back(now, std::move(then));
+  looks_.emplace_back([this, now, then = std::move(then)]() mutable {
+    on_machine<Sessions>("sessions()", false, [now](Machine& machine) { return machine.sessions(now); },
+                         std::move(then));
+  });
+  pump();
+}
+
+void MachineRunner::look_at_leases(ClusterTime now, ClusterTime since,
+                                   std::move_only_function<void(std::vector<Bytes>)> then) {
+  if (state_ == State::stopped) return;
+  looks_.emplace_back([this, now, since, then = std::move(then)]() mutable {
+    on_machine<std::vector<Bytes>>(
+        "ends_of_leases()", false,
+        [now, since](Machine& machine) { return machine.large_state()->ends_of_leases(now, since); },
+        [this, then = std::move(then)](std::vector<Bytes> ends) mutable {
+          read_usage();
+          then(std::move(ends));
+        });
+  });
   pump();
 }
 
@@ -287,6 +305,9 @@ void MachineRunner::end_batch(Batch batch) {
   last_batch_.ended = seams_.loop.now();
   is_next_long_ = batch.is_next_long;
   if (!batch.failure) read_usage();
+  if (usage_.lease_due && !batch.failure) {
+    if (const auto now = owner_.time_of_leader()) large_state_->on_answered(next(applied_), *now);
+  }
   for (std::size_t at = 0; at < batch.outcomes.size(); ++at) queue_.pop_front();
   const auto life = lifetime_.watch();
   for (std::size_t at = 0; at < batch.outcomes.size(); ++at) {
@@ -301,9 +322,9 @@ void MachineRunner::end_batch(Batch batch) {
 }
 
 void MachineRunner::look() {
-  auto [now, then] = std::move(looks_.front());
+  Task first = std::move(looks_.front());
   looks_.pop_front();
-  on_machine<Sessions>("sessions()", false, [now](Machine& machine) { return machine.sessions(now); }, std::move(then));
+  first();
 }
 
 void MachineRunner::read_usage() {

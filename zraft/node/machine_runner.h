@@ -62,6 +62,7 @@ class MachineRunner {
     // The description of a snapshot that ends at `index`, and the size of the log between two indexes.
     [[nodiscard]] virtual raft::SnapshotMeta meta_at(raft::Index index) const = 0;
     [[nodiscard]] virtual std::size_t log_bytes_between(raft::Index first, raft::Index last) const = 0;
+    [[nodiscard]] virtual std::optional<ClusterTime> time_of_leader() const { return std::nullopt; }  // if it leads
   };
   // `seen`: the last entry that the query has seen.
   using Answer = std::move_only_function<void(Result<Queried>, raft::Index seen)>;
@@ -86,6 +87,8 @@ class MachineRunner {
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
   // called if the runner stops first.
   void look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then);
+  // The same for LargeState::ends_of_leases(). Requires: the machine has a LargeState.
+  void look_at_leases(ClusterTime now, ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then);
 
   // Writes a snapshot, now or after more entries. ok: it is durable. Errors: those of the machine or the disk.
   void save_now(Saved done);
@@ -192,7 +195,7 @@ class MachineRunner {
   Queue<Question> questions_;  // with those that the worker is answering; the same for the next one
   Queue<Question> long_questions_;
   Answer frozen_answer_;  // for the query that the worker answers from a copy; null: none
-  Queue<std::pair<ClusterTime, std::move_only_function<void(Sessions)>>> looks_;
+  Queue<Task> looks_;  // at sessions and leases
   bool answered_last_ = false;  // the next turn processes `queue_`
   std::optional<raft::SnapshotMeta> to_install_;
   bool is_saving_ = false;

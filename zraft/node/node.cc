@@ -254,6 +254,7 @@ void Node::perform(raft::Output output) {
   for (raft::Message& message : output.send) seams_.transport.send(std::move(message));
   if (output.write) start(std::move(*output.write));
   for (const raft::Event& event : output.events) seams_.observer.on_event(event);
+  if (std::exchange(leader_, core_.leader()) != core_.leader()) seams_.observer.on_leader_changed();
   for (const raft::Answer& answer : output.answers) take(answer);
   if (output.fetch && !stopped_) fetch(*output.fetch);
   is_performing_ = true;
@@ -375,6 +376,11 @@ void Node::look_at_sessions(std::move_only_function<void(ClusterTime now, Sessio
   if (!now || stopped_) return;
   runner_.look_at_sessions(
       *now, [now = *now, then = std::move(then)](Sessions sessions) mutable { then(now, std::move(sessions)); });
+}
+
+void Node::look_at_leases(ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then) {
+  const auto now = core_.cluster_time(seams_.loop.now());
+  if (now && !stopped_) runner_.look_at_leases(*now, since, std::move(then));
 }
 
 void Node::replace_snapshot() {

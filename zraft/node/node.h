@@ -61,6 +61,7 @@ class Observer {
   virtual void on_installed(const raft::SnapshotMeta& snapshot) { (void)snapshot; }
   // A snapshot could not be written or fetched, which has no other effect. It is retried after `again`.
   virtual void on_snapshot_failed(const Error& why, Duration again) { (void)why, (void)again; }
+  virtual void on_leader_changed() {}  // also if the member only forgets its leader, which is no event
   // This member was removed from its group. The node continues, but has nothing more to do.
   virtual void on_removed() {}
   // The node has stopped for good, because its disk or its state machine failed.
@@ -137,6 +138,8 @@ class Node final : private MachineRunner::Owner {
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
   // this member does not lead, or stops.
   void look_at_sessions(std::move_only_function<void(ClusterTime now, Sessions)> then);
+  // The same for LargeState::ends_of_leases(). Requires: the state machine has leases.
+  void look_at_leases(ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then);
 
   [[nodiscard]] const raft::Core& core() const { return core_; }
   [[nodiscard]] const MachineRunner& runner() const { return runner_; }
@@ -199,6 +202,9 @@ class Node final : private MachineRunner::Owner {
   void on_restored(const raft::SnapshotMeta& meta) override;
   void on_broken(const Error& why) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
+  [[nodiscard]] std::optional<ClusterTime> time_of_leader() const override {
+    return core_.cluster_time(seams_.loop.now());
+  }
   [[nodiscard]] raft::SnapshotMeta meta_at(raft::Index index) const override { return core_.log().meta_at(index); }
   [[nodiscard]] std::size_t log_bytes_between(raft::Index first, raft::Index last) const override;
   // The first request in this stage, if its index is at most `index`.
@@ -254,6 +260,7 @@ class Node final : private MachineRunner::Owner {
   std::optional<Instant> timer_at_;
   Instant campaign_after_;  // the transport had too many elections
   TimerId timer_;
+  std::optional<raft::NodeId> leader_;  // as the observer knows it
   std::optional<Error> stopped_;
   Lifetime lifetime_;
 };

@@ -40,7 +40,7 @@ struct Membership {
   std::vector<NodeId> leaving;    // outgoing voters that are removed after joint consensus; others become learners
   // The last removed_max members that were removed, oldest first. An id in this list is never used again.
   std::vector<NodeId> removed;
-  // What a front end keeps about each member, and under the id 0 about the group. Since version 8 of the group. Raft
+  // What a front end keeps about each member, and under the id 0 about the group. Since version 10 of the group. Raft
   // does not read notes. A change of the members keeps those that it does not replace, until their member is removed.
   std::map<NodeId, std::string> notes = {};
 

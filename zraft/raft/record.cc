@@ -7,6 +7,7 @@
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::raft {
 namespace {
@@ -124,7 +125,7 @@ std::uint32_t decode_program_version(BytesView payload) {
   Decoder from(payload);
   const Version version = from.u16();
   const std::uint32_t program_version = from.u32();
-  return from.ok() && version >= version_of_programs ? program_version : 0;
+  return from.ok() && version >= versions::v11 ? program_version : 0;
 }
 
 bool Record::is_intact() const { return crc32c(payload()) == payload_checksum_; }

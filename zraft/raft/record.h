@@ -33,15 +33,9 @@ enum class EntryType : std::uint8_t {
 // The log of a restored group begins at least so far after the index of its backup.
 constexpr std::uint64_t indexes_skipped_min = std::uint64_t{1} << 32;
 
-// Versions of the formats of entries and messages (net/wire.h). All members of a group use the version of the group. It
-// only rises, by an entry of its own, when all members support the later version (docs/versions.md).
-using Version = std::uint16_t;
-constexpr Version version_newest = 11;  // that this build supports
-constexpr Version version_first = 3;   // of a group without such an entry; older builds cannot read one
-constexpr Version version_of_notes = 8;  // Membership::notes
-// From this version on, the u16 of such an entry may be followed by a u32 other than 0: the version of the program that
+using Version = std::uint16_t;  // see base/versions.h
+// Since version 11, the u16 of such an entry may be followed by a u32 other than 0: the version of the program that
 // embeds zraft (host::Options::program_version).
-constexpr Version version_of_programs = 11;
 [[nodiscard]] Bytes encode_version(Version version, std::uint32_t program_version = 0);
 // Both return 0 if the bytes are invalid.
 [[nodiscard]] Version decode_version(BytesView payload);

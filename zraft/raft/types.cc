@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Memberships: their laws, the steps of a change, and the encoding (docs/log_format.md, "Membership").
+// Memberships: their laws, the steps of a change, and the encoding (docs/log_format.md).
 #include "zraft/raft/types.h"
 
 #include <algorithm>

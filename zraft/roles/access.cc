@@ -23,7 +23,8 @@ using Parts = std::vector<KeyAccess>;
 Role role_for(const net::RequestBody& request) {
   return std::visit(
       []<class Body>(const Body&) {
-        constexpr bool is_free = std::is_same_v<Body, net::GetStatus> || std::is_same_v<Body, net::CancelWatch>;
+        constexpr bool is_free = std::is_same_v<Body, net::GetStatus> || std::is_same_v<Body, net::AwaitStatus> ||
+                                 std::is_same_v<Body, net::CancelWatch>;
         constexpr bool is_read = std::is_same_v<Body, net::Query> || std::is_same_v<Body, net::Watch> ||
                                  std::is_same_v<Body, net::QueryChanges> || std::is_same_v<Body, net::SaveSnapshot>;
         constexpr bool is_write = std::is_same_v<Body, net::Propose> || std::is_same_v<Body, net::SessionWrite> ||

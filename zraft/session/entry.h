@@ -76,7 +76,6 @@ struct Write {
   bool is_ordered = false;
   friend bool operator==(const Write&, const Write&) = default;
 };
-constexpr raft::Version version_of_order = 11;
 // The leader's digest at that index. All members compare it with theirs (session/state_comparison.h). Does not affect
 // sessions.
 struct Compare {
@@ -96,7 +95,6 @@ struct Sent {
   BytesView client;
   BytesView entry;
 };
-constexpr raft::Version version_of_clients = 4;
 [[nodiscard]] Bytes encode(const Entry& entry, BytesView client);
 [[nodiscard]] Sent split(BytesView bytes);
 

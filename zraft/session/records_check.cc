@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/session/session_machine.h"
 
 namespace zraft::session {
@@ -58,7 +59,7 @@ bool agree(const SessionTable& stored, const SessionTable& expected, const Repli
 
 Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk, node::SnapshotReader* snapshot,
                                    std::span<const raft::Record> entries) {
-  const auto opened = SessionMachine::open(std::make_unique<WithoutState>(), entries_compared, raft::version_newest,
+  const auto opened = SessionMachine::open(std::make_unique<WithoutState>(), entries_compared, versions::newest,
                                            {.program_version = UINT32_MAX});
   if (!opened) return fail(opened);
   SessionMachine& again = **opened;
@@ -72,7 +73,7 @@ Result<RecordsCheck> check_records(const SessionTable& stored, bool is_on_disk, 
     add_if_oldest(record, certain);
   }
   if (agree(stored, again.table(), certain)) return RecordsCheck{};
-  if (stored.size() > 0 || stored.version() != raft::version_first) {
+  if (stored.size() > 0 || stored.version() != versions::v3) {
     return RecordsCheck{.breach = breach("its session records do not match durable(). commit() must store them with "
                                          "the index, and snapshot() and restore() must include them")};
   }

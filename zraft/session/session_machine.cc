@@ -9,6 +9,7 @@
 
 #include "zraft/base/codec.h"
 #include "zraft/base/digest.h"
+#include "zraft/base/versions.h"
 #include "zraft/session/session_records.h"
 
 namespace zraft::session {
@@ -101,6 +102,12 @@ Result<> check_program_version(std::uint32_t version, std::uint32_t newest) {
 }
 
 Result<> check_version(raft::Version version, raft::Version newest) {
+  if (versions::is_unreleased(version)) {
+    return fail(Code::unsupported,
+                "the group has version " + std::to_string(version) +
+                    ", which only builds between two releases wrote. Start its nodes with the build 630555c6, and run "
+                    "zraft upgrade and zraft snapshot take for the group. Nothing was changed");
+  }
   if (version <= newest) return {};
   return fail(Code::unsupported, "the group has version " + std::to_string(version) +
                                      ", and this build of zraft supports only version " + std::to_string(newest) +
@@ -111,7 +118,7 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
   if (type == raft::EntryType::version) return {};
   if (type != raft::EntryType::session) return admit_command(data);
   const Sent sent = split(data);
-  if (!sent.client.empty() && version() < version_of_clients) {
+  if (!sent.client.empty() && version() < versions::v4) {
     return fail(Code::unsupported, "the sessions of this group cannot have owners yet: it has version " +
                                        std::to_string(version()) + "; upgrade all its nodes, then run `zraft upgrade`");
   }
@@ -119,7 +126,7 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
   if (!entry) return fail(entry);
   if (Result<> good = session::admit(*entry); !good) return good;
   const auto* write = std::get_if<Write>(&*entry);
-  if (write != nullptr && write->is_ordered && version() < version_of_order) {
+  if (write != nullptr && write->is_ordered && version() < versions::v11) {
     return fail(Code::loading,
                 "the group has version " + std::to_string(version()) +
                     ", which cannot keep writes in order; upgrade all its nodes, then run `zraft upgrade`");

@@ -14,6 +14,7 @@
 #include <atomic>
 #include <memory>
 
+#include "zraft/base/versions.h"
 #include "zraft/node/guarded.h"
 #include "zraft/node/machine.h"
 #include "zraft/session/bookmarks.h"
@@ -42,7 +43,7 @@ class SessionMachine final : public node::Machine {
   // `newest`: the latest version that is supported. Errors: see MachineStorage::load().
   static Result<std::unique_ptr<SessionMachine>> open(std::unique_ptr<node::StateMachine> machine,
                                                       std::uint64_t digest_interval = entries_compared,
-                                                      raft::Version newest = raft::version_newest,
+                                                      raft::Version newest = versions::newest,
                                                       MachineHome home = {});
 
   Result<node::Outcome> apply(const raft::Record& record) override;
@@ -102,7 +103,7 @@ class SessionMachine final : public node::Machine {
   OutcomeDigest digest_;
   const raft::Version newest_;
   const std::uint32_t program_newest_;
-  std::atomic<raft::Version> version_ = raft::version_first;  // that of the table, like the next one
+  std::atomic<raft::Version> version_ = versions::v3;  // that of the table, like the next one
   std::atomic<std::uint32_t> program_version_ = 0;
 };
 

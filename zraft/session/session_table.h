@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/versions.h"
 #include "zraft/node/machine.h"
 #include "zraft/session/entry.h"
 
@@ -117,7 +118,7 @@ class SessionTable {
   void changed(SessionId session);
   void changed(SessionId session, std::uint64_t sequence);
 
-  raft::Version version_ = raft::version_first;
+  raft::Version version_ = versions::v3;
   std::uint32_t program_version_ = 0;
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;

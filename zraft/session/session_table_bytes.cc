@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 #include "zraft/session/session_table.h"
 
 namespace zraft::session {
@@ -70,7 +71,7 @@ std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table
 }  // namespace
 
 std::uint16_t SessionTable::format() const {
-  if (version_ < version_of_clients) return format_version;
+  if (version_ < versions::v4) return format_version;
   const auto has_index = [](const auto& reply) { return reply.second.index != raft::Index{}; };
   const auto has_indexes = [&](const auto& session) { return std::ranges::any_of(session.second.replies, has_index); };
   return program_version_ != 0 || std::ranges::any_of(sessions_, has_indexes) ? format_with_indexes
@@ -112,7 +113,7 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
   SessionTable table(keeps_session_records);
   if (has_owners) {
     table.version_ = from.u16();
-    if (table.version_ < version_of_clients) return damaged();  // has the other format
+    if (table.version_ < versions::v4) return damaged();  // has the other format
   }
   if (format == format_with_indexes) table.program_version_ = from.u32();
   const std::size_t sessions = from.count(session_size_min);

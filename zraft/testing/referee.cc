@@ -4,6 +4,7 @@
 #include "zraft/testing/referee.h"
 
 #include "zraft/base/digest.h"
+#include "zraft/base/versions.h"
 #include "zraft/node/guarded.h"
 #include "zraft/testing/watched_machine.h"
 
@@ -106,7 +107,7 @@ Result<> Referee::open_reference(const std::string& directory) {
   auto machine = make_watched(simulation_.factory, place, std::make_unique<ReferenceWitness>(*this));
   if (!machine) return fail(machine);
   if (*machine == nullptr) return fail(Code::bad_request, "the factory returned a null pointer");
-  auto opened = session::SessionMachine::open(std::move(*machine), session::entries_compared, raft::version_newest,
+  auto opened = session::SessionMachine::open(std::move(*machine), session::entries_compared, versions::newest,
                                               {.disk = {.place = place}});
   if (!opened) return fail(opened);
   reference_ = std::move(*opened);

@@ -15,14 +15,12 @@ namespace pb = ::etcdserverpb;
 class ClusterCallsTest : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
-    reads_.emplace(*group_);
-    urls_.emplace(*group_, "", [this](const std::string& text) {
+    serve_group({.save_urls = [this](const std::string& text) {
       saved_ = text;
       return true;
-    });
-    add_cluster_calls(methods_, *group_, *reads_);
-    add_member_calls(methods_, *group_, *urls_);
+    }});
+    add_cluster_calls(methods_, *group_);
+    add_member_calls(methods_, *group_);
   }
 
   std::shared_ptr<test::Told> call(const std::string& method) {
@@ -37,8 +35,6 @@ class ClusterCallsTest : public test::OneNode {
     return told;
   }
 
-  std::optional<PagedReads> reads_;
-  std::optional<ClientUrls> urls_;
   std::string saved_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
@@ -63,21 +59,29 @@ class TwoMembersTest : public ClusterCallsTest {
     if (is_empty_) return reply(ask, Error{Code::not_found, "no such group"});
     reply(ask, net::Status{.host = ask.host(), .version = "1", .peers = {ask.host() == "a:1" ? here_ : there_}});
   }
+  // The test reports the start of a member.
+  void answer_wait(const Ask& ask) override { is_empty_ ? waits_.push_back(ask) : ClusterCallsTest::answer_wait(ask); }
+  void start_member() {
+    is_empty_ = false;
+    for (const Ask& ask : std::exchange(waits_, {})) reply(ask, net::Data{.index = {1}});
+  }
   std::string url_of_other() {
     const pb::Member other = call("Cluster/MemberList")->last<pb::MemberListResponse>().members(1);
     return other.clienturls().empty() ? "none" : other.clienturls(0);
   }
 
-  net::PeerStatus here_{.group = "kv", .self = {1}, .role = "leader", .leader = "x@a:1", .term = {1}};
+  net::PeerStatus here_{
+      .group = "kv", .self = {1}, .role = "leader", .leader = "x@a:1", .term = {1}, .has_revisions = true};
   net::PeerStatus there_;
   bool is_empty_ = false;
+  std::vector<Ask> waits_;
 };
 
 TEST_F(TwoMembersTest, ADeadMemberKeepsItsUrlAlsoIfNobodyHasAskedBefore) {
   serve_for(500);
   is_dead_["b:1"] = true;
   EXPECT_EQ(url_of_other(), "http://b:2379");
-  const ClientUrls restarted(*group_, "damaged\n" + saved_ + "1 a:23", [](const std::string&) { return true; });
+  const ClientUrls restarted(group_->client, "damaged\n" + saved_ + "1 a:23", [](const std::string&) { return true; });
   EXPECT_EQ(restarted.url_of(here_.membership.members[1]), "http://b:2379");
   EXPECT_EQ(restarted.url_of(here_.membership.members[0]), "") << "its line is cut off";
 }
@@ -85,7 +89,7 @@ TEST_F(TwoMembersTest, ADeadMemberKeepsItsUrlAlsoIfNobodyHasAskedBefore) {
 TEST_F(TwoMembersTest, AMemberThatDiesInItsFirstSecondKeepsItsUrl) {
   is_empty_ = true;
   serve_for(300);
-  is_empty_ = false;
+  start_member();
   serve_for(200);
   is_dead_["b:1"] = true;
   EXPECT_EQ(url_of_other(), "http://b:2379");
@@ -113,7 +117,7 @@ TEST_F(TwoMembersTest, OnlyTheMemberItselfTakesItsUrlBack) {
 }
 
 TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
-  NodeHealth health(*group_);
+  NodeHealth& health = group_->health;
   here_.problem = "the disk of its log is full";
   const auto listed = call("Maintenance/Alarm")->last<pb::AlarmResponse>();
   ASSERT_EQ(listed.alarms_size(), 1);
@@ -127,22 +131,22 @@ TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
 }
 
 TEST_F(TwoMembersTest, AGroupThatRefusesClientsOfEtcdIsNotHealthy) {
-  NodeHealth health(*group_);
+  NodeHealth& health = group_->health;
   here_.version = 4;
   serve_for(2000);
   EXPECT_TRUE(health.now().problem().ends_with("run zraft upgrade kv"));
   here_.version = 5;
-  here_.backend = "rocksdb";
+  here_.has_revisions = false;
   serve_for(2000);
   EXPECT_TRUE(health.now().problem().ends_with("need memory"));
 }
 
 TEST_F(TwoMembersTest, LocalReadsAreReadyFromTheFirstLeaderOn) {
-  NodeHealth health(*group_);
+  NodeHealth& health = group_->health;
   is_empty_ = true;
   serve_for(2000);
   EXPECT_TRUE(health.now().problem().starts_with("this node runs no member of the group kv: "));
-  is_empty_ = false;
+  start_member();
   here_.role = "follower";
   here_.leader = "";
   serve_for(2000);

@@ -3,6 +3,7 @@
 // The calls at a node that does not lead: after its start, without a majority, and when their clients leave. The test
 // plays the member of this node, a:1, and the leader, b:1, each with a real store.
 #include "test/etcd/calls/one_node.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
@@ -23,11 +24,11 @@ class AtAFollower : public client::test::LongBench {
   };
 
   void SetUp() override {
-    add_key_value_calls(methods_, group_, reads_);
-    add_watch_calls(methods_, group_, watches_);
-    add_lease_calls(methods_, group_, leases_);
-    add_cluster_calls(methods_, group_, reads_);
-    add_member_calls(methods_, group_, urls_);
+    add_key_value_calls(methods_, group_);
+    add_watch_calls(methods_, group_);
+    add_lease_calls(methods_, group_);
+    add_cluster_calls(methods_, group_);
+    add_member_calls(methods_, group_);
   }
 
   void answer_look(const Ask& ask) override {
@@ -36,12 +37,13 @@ class AtAFollower : public client::test::LongBench {
     here.group_id = group_id_;
     here.self = {1};
     here.problem = problem_;
-    here.version = is_confirmed_ ? raft::version_newest : raft::version_first;
+    here.has_revisions = true;
+    here.version = is_confirmed_ ? versions::newest : versions::v3;
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
   }
   Bytes commit(const Bytes& command) {
     log_.push_back(command);
-    leader_->begin_entry({.index = {log_.size() + 1}, .time = time_, .version = raft::version_newest});
+    leader_->begin_entry({.index = {log_.size() + 1}, .time = time_, .version = versions::newest});
     return leader_->apply({.index = {log_.size() + 1}, .data = command}).result;
   }
   void answer_query(const Ask& ask) {
@@ -129,11 +131,7 @@ class AtAFollower : public client::test::LongBench {
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
-  GroupClient group_{loop_, network_, {.own_address = "a:1"}, Random(3)};
-  PagedReads reads_{group_};
-  WatchHub watches_{group_};
-  LeaseClock leases_{group_};
-  ClientUrls urls_{group_, "", [](const std::string&) { return true; }};
+  ServedGroup group_{loop_, network_, {.group = {.own_address = "a:1"}}, Random(3)};
   Methods methods_;
 };
 
@@ -141,14 +139,14 @@ TEST_F(AtAFollower, AMemberThatHasJustStartedShowsNoOldState) {
   commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "k"}}}})));
   is_stalled_ = true;
   EXPECT_EQ(read(true), "1") << "the leader answers";
-  EXPECT_NE(group_.problem(), "");
+  EXPECT_NE(group_.client.status().problem(), "");
   has_leader_ = false;
   EXPECT_EQ(read(true), "unavailable");
   EXPECT_EQ(call("Maintenance/Status", etcdserverpb::StatusRequest()).heard->end->code, Status::Code::unavailable);
   has_leader_ = true;
   is_stalled_ = false;
   serve_for(1'500);
-  EXPECT_EQ(group_.problem(), "");
+  EXPECT_EQ(group_.client.status().problem(), "");
   EXPECT_GT(
       call("Maintenance/Status", etcdserverpb::StatusRequest()).heard->last<etcdserverpb::StatusResponse>().dbsize(),
       0);
@@ -254,7 +252,7 @@ TEST_F(AtAFollower, WatchesGoOnWhileTheDiskOfTheMemberIsFull) {
   commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "k"}}}})));
   serve_for(6'000);
   EXPECT_EQ(stream.heard->last<etcdserverpb::WatchResponse>().events_size(), 1);
-  EXPECT_EQ(group_.leader_problem(), "");
+  EXPECT_EQ(group_.client.status().leader_problem(), "");
 }
 
 TEST_F(AtAFollower, OnlyALinearizableListOfMembersNeedsAMajority) {
@@ -268,7 +266,7 @@ TEST_F(AtAFollower, OnlyALinearizableListOfMembersNeedsAMajority) {
 
 TEST_F(AtAFollower, AMemberThatCatchesUpAsksForNoUpgrade) {
   is_stalled_ = true;
-  NodeHealth health(group_);
+  NodeHealth& health = group_.health;
   serve_for(1'500);
   EXPECT_TRUE(health.now().problem().ends_with("is catching up")) << health.now().problem();
 }

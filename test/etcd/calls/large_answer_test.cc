@@ -4,6 +4,7 @@
 #include "zraft/etcd/calls/large_answer.h"
 
 #include "test/etcd/calls/one_node.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/calls/bulk.h"
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/group/operations.h"
@@ -17,14 +18,13 @@ constexpr std::size_t mebibyte = std::size_t{1} << 20;
 class LargeAnswerTest : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
-    reads_.emplace(*group_);
+    serve_group();
     apply(kv::KeepHistory{});
     list_.set_key("key");
     list_.set_range_end("kez");
   }
-  void fill_store(int keys, std::size_t value_bytes, const KeyValueLimits& limits = {}) {
-    add_key_value_calls(methods_, *group_, *reads_, limits);
+  void fill_store(int keys, std::size_t value_bytes, ServedGroupOptions limits = {}) {
+    add_key_value_calls(methods_, serve_group(std::move(limits)));
     for (int number = 0; number < keys; ++number) {
       apply(
           etcd::only(kv::PutOperation{.key = "key" + std::to_string(100 + number), .value = Bytes(value_bytes, 'x')}));
@@ -44,12 +44,11 @@ class LargeAnswerTest : public test::OneNode {
     return told.last<Answer>();
   }
 
-  std::optional<PagedReads> reads_;
   pb::RangeRequest list_;
 };
 
 TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
-  fill_store(30, 100'000, {.kept_bytes = 2 * mebibyte});
+  fill_store(30, 100'000, {.kept_bytes = Allowance(2 * mebibyte)});
   const Running list = begin_call("/etcdserverpb.KV/Range", list_);
   list.heard->unread = 100 * mebibyte;
   settle(*list.heard);
@@ -64,12 +63,12 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
 }
 
 TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
-  version_ = raft::version_newest;
+  version_ = versions::newest;
   apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
-  fill_store(33, mebibyte, {.kept_bytes = 0});
+  fill_store(33, mebibyte, {.kept_bytes = Allowance(0)});
   before_each_read_ = [this] {
     for (const char* key : {"a", "b"}) apply(etcd::only(kv::PutOperation{.key = key}));
-    apply(kv::Compact{kv::revision_of_version(index_)});
+    apply(kv::Compact{kv::revision_of_number(index_)});
   };
   const Running list = begin_call("/etcdserverpb.KV/Range", list_);
   EXPECT_EQ(answer_of<pb::RangeResponse>(*list.heard).kvs_size(), 33);
@@ -82,7 +81,7 @@ TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
 }
 
 TEST_F(LargeAnswerTest, AClientThatStallsHoldsItsStateForTwoMinutes) {
-  fill_store(30, 100'000, {.kept_bytes = 0});
+  fill_store(30, 100'000, {.kept_bytes = Allowance(0)});
   for (const std::int64_t seconds : {110, 130}) {
     const Running list = begin_call("/etcdserverpb.KV/Range", list_);
     list.heard->unread = 100 * mebibyte;
@@ -125,7 +124,7 @@ TEST_F(LargeAnswerTest, OnlySmallAnswersAreSentWhileThePortHasNoRoom) {
 }
 
 TEST_F(LargeAnswerTest, NoPageIsReadForAClientThatHasLeft) {
-  fill_store(30, 100'000, {.kept_bytes = 0});
+  fill_store(30, 100'000, {.kept_bytes = Allowance(0)});
   Running list = begin_call("/etcdserverpb.KV/Range", list_);
   list.heard->unread = 100 * mebibyte;
   settle(*list.heard);
@@ -169,14 +168,14 @@ TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {
   const auto result = std::get<kv::TxnResult>(apply(without_bulk(request)));
   apply(kv::Compact{result.revision});
   const auto told = std::make_shared<test::Told>(nullptr);
-  LargeAnswers{*group_, *reads_, Allowance(0), Allowance(0)}.send(told, std::make_shared<HeldState>(*group_), request,
-                                                                  result, LargeAnswers::Shape::only_operation);
+  LargeAnswers{group_->client, group_->pages, Allowance(0), Allowance(0)}.send(
+      told, std::make_shared<HeldState>(group_->client), request, result, LargeAnswers::Shape::only_operation);
   settle(*told);
   EXPECT_TRUE(told->end.value_or(Status{}).text.starts_with("the request was applied at revision"));
 }
 
 TEST_F(LargeAnswerTest, TheLimitOfOperationsCanBeRaised) {
-  fill_store(0, 0, {.operations = 200});
+  add_key_value_calls(methods_, serve_group(), 200);
   pb::TxnRequest transaction;
   for (int count = 0; count < 200; ++count) *transaction.add_success()->mutable_request_range() = list_;
   const Running allowed = begin_call("/etcdserverpb.KV/Txn", transaction);
@@ -229,12 +228,12 @@ TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
     const auto trimmed = std::get<kv::TxnResult>(apply(without_bulk(request)));
     const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
     const auto told = std::make_shared<test::Told>(nullptr);
-    LargeAnswers{*group_, *reads_, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
-        told, std::make_shared<HeldState>(*group_), request, trimmed, LargeAnswers::Shape::transaction);
+    LargeAnswers{group_->client, group_->pages, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
+        told, std::make_shared<HeldState>(group_->client), request, trimmed, LargeAnswers::Shape::transaction);
     const auto rebuilt = answer_of<pb::TxnResponse>(*told);
     pb::TxnResponse expected;
     fill(expected, std::get<kv::TxnResult>(*kv::decode_revision_outcome(whole)));
-    group_->complete(*expected.mutable_header());
+    group_->client.complete(*expected.mutable_header());
     ASSERT_EQ(rebuilt.SerializeAsString(), expected.SerializeAsString()) << "round " << round;
     if (round % 5 == 0) earlier = trimmed.revision;
   }

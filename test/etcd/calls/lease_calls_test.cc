@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The service Lease, and the end of leases, in a group whose other leases are renewed all the time.
+// The service Lease.
 #include "zraft/etcd/calls/lease_calls.h"
 
 #include "test/etcd/calls/one_node.h"
@@ -15,9 +15,8 @@ class LeaseCalls : public test::OneNode {
   static constexpr std::int64_t busy_lease = 1;
 
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
-    clock_.emplace(*group_);
-    add_lease_calls(methods_, *group_, *clock_, renewals_max);
+    serve_group();
+    add_lease_calls(methods_, *group_, renewals_max);
     apply(kv::KeepHistory{});
     grant(busy_lease, 100);
   }
@@ -25,50 +24,15 @@ class LeaseCalls : public test::OneNode {
   void grant_many(std::int64_t count, std::int64_t seconds) {
     for (std::int64_t number = 0; number < count; ++number) grant(1'000 + number, seconds);
   }
-  void renew_all_the_time() {
-    before_each_read_ = [this] { apply(kv::RenewLeases{{busy_lease}}); };
-  }
-  bool exists(std::int64_t lease) {
-    const auto answer = store_.query(encode(kv::RevisionQuery(kv::ReadLease{.lease = lease})));
-    return std::holds_alternative<kv::Leases>(*kv::decode_revision_answer(answer->result));
-  }
-  void expect_that_a_lease_ends_in_time() {
-    grant(7, 2);
-    serve_for(2'000);
-    EXPECT_TRUE(exists(7));
-    serve_for(1'500);
-    EXPECT_FALSE(exists(7));
-    EXPECT_TRUE(exists(busy_lease));
-  }
-
-  std::optional<LeaseClock> clock_;
 };
 
-TEST_F(LeaseCalls, ALeaseEndsInTimeAfterAnotherWasRevoked) {
-  grant(2, 100);
-  serve_for(1'200);
-  apply(kv::RevokeLease{2});
-  serve_for(500);  // the clock notices that one is missing
-  renew_all_the_time();
-  expect_that_a_lease_ends_in_time();
-}
-
-TEST_F(LeaseCalls, ALeaseEndsInTimeBehindManyPagesOfOthers) {
-  serve_for(1'200);
-  renew_all_the_time();
-  grant_many(6 * kv::ReadLeases::page_size, 100);
-  expect_that_a_lease_ends_in_time();
-}
-
-// Otherwise each would cost a write, and delay the end of the others.
-TEST_F(LeaseCalls, RevokedLeasesAreNotEndedAgain) {
-  renew_all_the_time();
-  grant_many(100, 3);
-  serve_for(1'200);
-  for (std::int64_t lease = 1'000; lease < 1'100; ++lease) apply(kv::RevokeLease{lease});
-  const std::uint64_t before = index_;
-  serve_for(4'000);
-  EXPECT_LT(index_ - before, 20U) << "only renewals";
+// Go's package `concurrency` is tested with a server that rounds down.
+TEST_F(LeaseCalls, ANewLeaseHasLessThanItsWholeTimeLeft) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(busy_lease);
+  const Running asked = begin_call("/etcdserverpb.Lease/LeaseTimeToLive", request);
+  serve_for(200);
+  EXPECT_EQ(asked.heard->last<etcdserverpb::LeaseTimeToLiveResponse>().ttl(), 99);
 }
 
 TEST_F(LeaseCalls, TheListHasEachLeaseOnceInTheOrderOfTheRenewals) {

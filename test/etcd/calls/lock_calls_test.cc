@@ -17,9 +17,8 @@ namespace elections = ::v3electionpb;
 class LockCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
-    watches_.emplace(*group_);
-    add_lock_calls(methods_, *group_, *watches_);
+    serve_group();
+    add_lock_calls(methods_, *group_);
     apply(kv::KeepHistory{});
     for (const std::int64_t lease : {1, 2, 0xab}) apply(kv::GrantLease{.lease = lease, .seconds = 100});
   }
@@ -82,7 +81,7 @@ TEST_F(LockCalls, WhoWaitsReadsAgainAfterACompaction) {
   const Running second = lock("jobs", 2);
   const auto compact_all = [this] {
     for (const char* key : {"one", "other"}) apply(etcd::only(kv::PutOperation{.key = key}));
-    apply(kv::Compact{kv::revision_of_version(index_)});
+    apply(kv::Compact{kv::revision_of_number(index_)});
   };
   compact_all();
   settle();

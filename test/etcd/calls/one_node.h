@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "test/client/long_bench.h"
-#include "zraft/etcd/group/watch_hub.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/machines/memory_kv.h"
 
@@ -76,9 +76,12 @@ class OneNode : public client::test::LongBench {
     return {std::move(heard), std::move(call)};
   }
   void answer_look(const Ask& ask) override {
-    net::PeerStatus here{.group = "kv", .role = "leader", .leader = "x@a:1", .term = {1}};
-    here.membership = raft::membership_of({{{1}, "x@a:1"}});
-    reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
+    status_.membership = raft::membership_of({{{1}, "x@a:1"}});
+    reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {status_}});
+  }
+  ServedGroup& serve_group(ServedGroupOptions options = {}) {
+    options.group.own_address = "a:1";
+    return group_.emplace(loop_, network_, std::move(options), Random(3));
   }
   Bytes applied(BytesView command) {
     ++index_;
@@ -140,8 +143,8 @@ class OneNode : public client::test::LongBench {
   bool has_restarted_ = false;         // the member knows no entry with a change
   std::vector<Ask> following_;         // wait for the next change
   Instant following_until_;
-  std::optional<GroupClient> group_;
-  std::optional<WatchHub> watches_;
+  net::PeerStatus status_{.group = "kv", .role = "leader", .leader = "x@a:1", .term = {1}, .has_revisions = true};
+  std::optional<ServedGroup> group_;
   Methods methods_;
 };
 

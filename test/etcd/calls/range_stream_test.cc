@@ -14,8 +14,8 @@ namespace pb = ::etcdserverpb;
 class RangeStream : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
-    add_range_stream(methods_, *group_, reads_.emplace(*group_));
+    serve_group();
+    add_range_stream(methods_, *group_);
     apply(kv::KeepHistory{});
     for (int number = 0; number < 100; ++number) put("key" + std::to_string(100 + number), Bytes(100'000, 'x'));
     request_.set_key("key");
@@ -49,7 +49,6 @@ class RangeStream : public test::OneNode {
     return all;
   }
 
-  std::optional<PagedReads> reads_;
   pb::RangeRequest request_;
   std::shared_ptr<test::Told> heard_ = std::make_shared<test::Told>(nullptr);
   std::unique_ptr<Call> call_;
@@ -62,7 +61,7 @@ TEST_F(RangeStream, PartsAreOfOneRevisionAndWaitForTheClient) {
   EXPECT_EQ(heard_->answers.size(), 1U);
   put("key150", "new");
   put("key1500", "new");
-  apply(kv::Compact{kv::revision_of_version(index_)});
+  apply(kv::Compact{kv::revision_of_number(index_)});
   heard_->unread = 0;
   call_->on_drained();
   settle();

@@ -23,13 +23,11 @@ class RightsTest : public test::OneNode {
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
       loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1", .authorise = authorise}, Random(3));
-    watches_.emplace(*group_);
-    leases_.emplace(*group_);
-    add_watch_calls(methods_, *group_, *watches_);
-    add_lease_calls(methods_, *group_, *leases_);
+    serve_group({.group = {.authorise = authorise}});
+    add_watch_calls(methods_, *group_);
+    add_lease_calls(methods_, *group_);
     add_snapshot_calls(methods_, *group_);
-    add_range_stream(methods_, *group_, reads_.emplace(*group_));
+    add_range_stream(methods_, *group_);
     set_roles("alice write:kv/app/\n");
   }
   void set_roles(const std::string& text) {
@@ -63,8 +61,6 @@ class RightsTest : public test::OneNode {
 
   const node::Principal alice_{.names = {"alice"}};
   roles::KnownRoles roles_;
-  std::optional<LeaseClock> leases_;
-  std::optional<PagedReads> reads_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 

@@ -8,6 +8,7 @@
 
 #include "test/etcd/calls/one_node.h"
 #include "zraft/base/codec.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/group/operations.h"
@@ -72,7 +73,7 @@ class BoltReader {
 class SnapshotCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
+    serve_group();
     add_snapshot_calls(methods_, *group_);
     apply(kv::KeepHistory{});
   }
@@ -288,7 +289,7 @@ TEST_F(SnapshotCalls, AClientThatHasStoppedGivesUpItsPlace) {
 }
 
 TEST_F(SnapshotCalls, OutlastsWritesAndCompactions) {
-  version_ = raft::version_newest;
+  version_ = versions::newest;
   for (int number = 0; number < 30; ++number) put({{"key" + std::to_string(number), Bytes(100'000, 'x')}});
   before_each_read_ = [this] { apply(kv::Compact{put({{"key9", "new"}})}); };
   const auto [heard, call] = begin();

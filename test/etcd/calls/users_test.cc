@@ -2,6 +2,7 @@
 //
 // Calls of clients of etcd while authentication is on. The status of the group tells no version, as after a restart.
 #include "test/etcd/calls/one_node.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/auth/credentials.h"
 #include "zraft/etcd/calls/auth_calls.h"
 #include "zraft/etcd/calls/cluster_calls.h"
@@ -30,16 +31,14 @@ class WorkerAtOnce final : public node::Worker {
 class UsersTest : public test::OneNode {
  protected:
   void SetUp() override {
-    version_ = kv::version_of_accounts;
-    const auto identify = [this](const Answers& call) { return credentials_->caller_of(call); };
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1", .identify = identify}, Random(3));
-    credentials_.emplace(*group_, AuthSettings{.token_seconds = 10, .bcrypt_cost = 4}, std::nullopt);
-    add_watch_calls(methods_, *group_, watches_.emplace(*group_));
-    add_lease_calls(methods_, *group_, leases_.emplace(*group_));
-    add_key_value_calls(methods_, *group_, reads_.emplace(*group_), {});
-    add_cluster_calls(methods_, *group_, *reads_);
-    add_lock_calls(methods_, *group_, *watches_);
-    add_auth_calls(methods_, *group_, *credentials_, hashes_, nullptr);
+    version_ = versions::v10;
+    serve_group({.auth = {.token_seconds = 10, .bcrypt_cost = 4}});
+    add_watch_calls(methods_, *group_);
+    add_lease_calls(methods_, *group_);
+    add_key_value_calls(methods_, *group_);
+    add_cluster_calls(methods_, *group_);
+    add_lock_calls(methods_, *group_);
+    add_auth_calls(methods_, *group_, hashes_, nullptr);
     add_gates(methods_, *group_);
     change(kv::AddUser{"root", "r"});
     change(kv::GrantRole{"root", "root"});
@@ -57,7 +56,7 @@ class UsersTest : public test::OneNode {
   std::string token_of_alice() {
     change(kv::SetAuthentication{true});
     kv::LogIn login{.user = "alice", .hash = "a"};
-    std::string token = credentials_->draw_token(login).value();
+    std::string token = group_->credentials.draw_token(login).value();
     as_node(login);
     return token;
   }
@@ -83,9 +82,6 @@ class UsersTest : public test::OneNode {
 
   WorkerAtOnce worker_;
   HashQueue hashes_{worker_, 1};
-  std::optional<Credentials> credentials_;
-  std::optional<LeaseClock> leases_;
-  std::optional<PagedReads> reads_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
@@ -110,7 +106,7 @@ TEST_F(UsersTest, APasswordGivesATokenOnlyWhileAuthenticationIsOn) {
 }
 
 TEST_F(UsersTest, AGroupOfAnOlderBuildHasNoUsersAndNoRoles) {
-  version_ = kv::version_of_alarms;
+  version_ = versions::v5;
   refuse_read_ = [](const kv::RevisionQuery& query) {
     const bool is_new = std::holds_alternative<kv::ReadAccounts>(query) || std::holds_alternative<kv::Needs>(query);
     return is_new ? Error{Code::bad_request, "cannot decode"} : Error();
@@ -187,7 +183,6 @@ TEST_F(UsersTest, AHashOutlastsACompaction) {
 }
 
 TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRights) {
-  credentials_.emplace(*group_, AuthSettings{.has_certificate_users = true}, std::nullopt);
   change(kv::SetAuthentication{true});
   const node::Principal nameless;
   pb::RangeRequest request;

@@ -4,9 +4,10 @@
 #include "zraft/etcd/calls/watch_calls.h"
 
 #include "test/etcd/calls/one_node.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/rpc.pb.h"
-#include "zraft/machines/quota.h"
+#include "zraft/machines/store/quota.h"
 
 namespace zraft::etcd {
 namespace {
@@ -17,10 +18,9 @@ using etcdserverpb::WatchResponse;
 class WatchCalls : public test::OneNode {
  protected:
   void SetUp() override {
-    group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3));
     const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
-    watches_.emplace(*group_, WatchHubOptions{.kept_bytes = 40'000, .page_bytes = 4'000, .log = log});
-    add_watch_calls(methods_, *group_, *watches_, {.watches_bytes = 100'000, .requests_bytes = 100'000});
+    serve_group({.watches = {.kept_bytes = 40'000, .page_bytes = 4'000, .log = log}});
+    add_watch_calls(methods_, *group_, {.watches_bytes = 100'000, .requests_bytes = 100'000});
     apply(kv::KeepHistory{});
   }
   static WatchRequest creation(const kv::KeyRange& keys, kv::Revision first = 0) {
@@ -68,6 +68,11 @@ class WatchCalls : public test::OneNode {
       if (response.events_size() != 0) counts.push_back(response.events_size());
     }
     return counts;
+  }
+  // The member of this node cannot follow, and the group has a version that old builds support.
+  void rely_on_old_leader() {
+    status_.version = versions::v5;
+    status_.problem = "it is stuck";
   }
   // Lets the store refuse some reads of changes.
   void refuse_changes(Code code, const std::function<bool(const kv::ReadChanges&)>& belongs) {
@@ -274,7 +279,7 @@ TEST_F(WatchCalls, AnUnfinishedRevisionIsNeitherToldNorPassed) {
 }
 
 TEST_F(WatchCalls, OutliveACompactionThatIsAppliedTogetherWithItsWrites) {
-  version_ = machines::version_of_sparing;
+  version_ = versions::v10;
   const Running quiet = watch({"quiet"});
   const Running busy = watch({"busy"});
   put("busy");
@@ -287,7 +292,7 @@ TEST_F(WatchCalls, OutliveACompactionThatIsAppliedTogetherWithItsWrites) {
 }
 
 TEST_F(WatchCalls, ANewOneCannotBeginBeforeTheCompactedRevision) {
-  version_ = machines::version_of_sparing;
+  version_ = versions::v10;
   const kv::Revision first = put("a");
   const kv::Revision last = put("a");
   apply(kv::Compact{last});
@@ -358,6 +363,7 @@ TEST_F(WatchCalls, AWatchThatJoinsWhileTheFeedWaitsForOtherKeysMissesNothing) {
 }
 
 TEST_F(WatchCalls, ANodeThatCannotChooseAmongRangesSendsAllChanges) {
+  rely_on_old_leader();
   refuse_changes(Code::bad_request, [](const kv::ReadChanges& read) { return !read.among.empty(); });
   const Running stream = watch({"a"});
   put("b");
@@ -367,6 +373,7 @@ TEST_F(WatchCalls, ANodeThatCannotChooseAmongRangesSendsAllChanges) {
 }
 
 TEST_F(WatchCalls, ANodeThatCannotCutRevisionsServesThemWhole) {
+  rely_on_old_leader();
   put_many();
   refuse_changes(Code::bad_request, [](const kv::ReadChanges& read) { return read.passed.has_value(); });
   const Running stream = watch(many_);
@@ -453,7 +460,7 @@ TEST_F(WatchCalls, ClientsThatNeverReadKeepLessThanHalfOfTheMemory) {
   }
   put_many();
   serve_for(1'000);
-  EXPECT_TRUE(watches_->has_much_memory());
+  EXPECT_TRUE(group_->watches.has_much_memory());
   for (const Running& stream : stuck) EXPECT_EQ(events(stream), std::vector{1});
 }
 
@@ -511,7 +518,7 @@ TEST_F(WatchCalls, EachWatchGetsEachRevisionOnceAndWhole) {
     for (int count = 0; count < 2; ++count) put(any_key(), random.below(1'500));
     if (random.below(15) == 0) apply(etcd::only(kv::DeleteOperation{.keys = any_range()}));
     if (random.below(20) == 0) {
-      const kv::ReadChanges wanted{.from = kv::revision_of_version(index_ - random.below(std::min(index_, 30UL))),
+      const kv::ReadChanges wanted{.from = kv::revision_of_number(index_ - random.below(std::min(index_, 30UL))),
                                    .keys = any_range(),
                                    .wants_previous = random.below(2) == 0,
                                    .page_bytes = UINT32_MAX};
@@ -572,11 +579,11 @@ TEST_F(WatchCalls, ANodeThatStopsTellsProgressToTheWatchesThatWouldBeCompacted) 
   put_many(10, 1);
   const kv::Revision last = put("busy");
   serve_for(200);
-  watches_->say_farewell();
+  group_->watches.say_farewell();
   serve_for(50);
   EXPECT_EQ(quiet.heard->answers.size(), 1U) << "nothing is compacted";
   apply(kv::Compact{last - 5});
-  watches_->say_farewell();
+  group_->watches.say_farewell();
   serve_for(50);
   ASSERT_EQ(quiet.heard->answers.size(), 2U);
   EXPECT_EQ(quiet.heard->last<WatchResponse>().header().revision(), last);

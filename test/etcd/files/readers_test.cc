@@ -5,9 +5,11 @@
 
 #include "test/etcd/files/samples.h"
 #include "test/machines/memory_snapshot.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/files/database.h"
 #include "zraft/etcd/files/wal_reader.h"
-#include "zraft/machines/revision_rules.h"
+#include "zraft/machines/files/store_snapshot.h"
+#include "zraft/machines/rules/revision_rules.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::etcd {
@@ -26,7 +28,7 @@ Result<MemoryStore> imported(const Bytes& file, std::uint64_t quota = 0) {
   test::MemorySnapshotWriter writer;
   EXPECT_TRUE(std::move(*store).finish(quota).write(writer));
   test::MemorySnapshotReader reader(writer.files);
-  Result<MemoryStore> restored = MemoryStore::restored(reader);
+  Result<MemoryStore> restored = machines::restore_store(reader);
   const std::uint64_t used = restored.value().usage().data_bytes + restored->usage().history_bytes;
   EXPECT_GE(database->store_bytes().value(), used);
   EXPECT_LE(database->store_bytes().value(), used + used / 10 + 256);
@@ -68,7 +70,7 @@ TEST(EtcdDatabase, KeepsTheChangesOfTheCompactedRevisionWithoutTheirPast) {
   EXPECT_EQ(changes_in(store),
             (std::vector<std::string>{"9 often=b 4/5", "9 gone", "9 new=c 9/1", "10 old=d 2/3 <a", "11 often <b"}));
   EXPECT_EQ(store.owned_by(kv::owner_of_lease(7)).value(), std::vector<Bytes>{"old"});
-  EXPECT_EQ(store.values().leases().find(7).value().seconds, 60);
+  EXPECT_EQ(store.leases().find(7).value().seconds, 60);
 }
 
 TEST(EtcdDatabase, FinishesTheCompactionOfABumpedRevision) {
@@ -90,7 +92,7 @@ TEST(EtcdDatabase, GetsARetentionOnlyIfTheDefaultWouldDropItsHistory) {
   for (int revision = 2; revision < 100; ++revision) sample.put(revision, "k", Bytes(10'000, 'v'), 2, revision - 1);
   for (const std::uint64_t quota : {2U << 20, 8U << 20}) {
     MemoryStore store = imported(sample.bytes(), quota).value();
-    store.begin_entry({.index = {10}, .time = {}, .version = raft::version_newest});
+    store.begin_entry({.index = {10}, .time = {}, .version = versions::newest});
     store.forget(ClusterTime{Duration::seconds(100'000).ns}, SIZE_MAX);
     EXPECT_EQ(store.compacted(), -1);
     EXPECT_EQ(store.quota().settings().retention.by == kv::Retention::By::size, quota == 2U << 20);

@@ -16,7 +16,7 @@ namespace {
 
 class GroupTest : public client::test::LongBench {
  protected:
-  void SetUp() override { group_.emplace(loop_, network_, GroupClient::Options{.own_address = "a:1"}, Random(3)); }
+  void SetUp() override { group_.emplace(loop_, network_, GroupOptions{.own_address = "a:1"}, Random(3)); }
 
   // A node describes the group if it has a member.
   void answer_look(const Ask& ask) override {
@@ -28,9 +28,11 @@ class GroupTest : public client::test::LongBench {
       here.membership.voters.push_back({id});
       is_member |= node == ask.host();
     }
+    ++looks_;
     if (!is_member) return reply(ask, {Code::not_found, "no member here"});
     reply(ask, net::Status{.host = ask.host(), .version = "1", .peers = {here}});
   }
+  void answer_wait(const Ask& ask) override { waits_ ? waits_->push_back(ask) : LongBench::answer_wait(ask); }
   void lead(std::vector<std::string> members, const std::string& leader) {
     members_ = std::move(members);
     leader_ = "x@" + leader;
@@ -72,7 +74,7 @@ class GroupTest : public client::test::LongBench {
     const auto overview = [](kv::Revision revision) {
       return net::Data{encode(kv::RevisionAnswer(kv::Overview{.revision = revision}))};
     };
-    for (; !is_over; wait_ms(10)) {
+    while (!is_over) {
       for (const Ask& ask : fresh()) {
         if (ask.is<net::OpenSession>()) {
           reply(ask, net::SessionOpened{{9}});
@@ -82,6 +84,7 @@ class GroupTest : public client::test::LongBench {
           has_leader_ ? reply(ask, overview(8)) : reply(ask, {Code::not_leader, "there is no leader"});
         }
       }
+      wait_ms(10);
     }
   }
   kv::Revision read_here() {
@@ -100,6 +103,8 @@ class GroupTest : public client::test::LongBench {
   std::string leader_;
   raft::Term term_;
   bool has_leader_ = true;
+  int looks_ = 0;
+  std::optional<std::vector<Ask>> waits_;  // for a report; empty: the host refuses them
 };
 
 // Followers of changes alone send nothing for which the client would look for the leader.
@@ -133,9 +138,41 @@ TEST_F(GroupTest, ShowsANewLeaderAtOnceIfItIsAsked) {
   answer_looks_for(1'500);
   lead({"a:1", "b:1", "c:1"}, "c:1");
   std::string seen;
-  group_->learn_member([this, &seen] { seen = group_->member().leader; });
+  group_->status().learn([this, &seen] { seen = group_->status().member().leader; });
   answer_looks_for(20);
   EXPECT_EQ(seen, "x@c:1");
+}
+
+TEST_F(GroupTest, AHealthyMemberIsAskedOnlyAfterItReportsAChange) {
+  waits_.emplace();
+  lead({"a:1", "b:1", "c:1"}, "b:1");
+  answer_looks_for(50'000);
+  EXPECT_EQ(looks_, 1);
+  std::string heard;
+  group_->status().listen(group_->life(), [&] { heard = group_->status().member().leader; });
+  lead({"a:1", "b:1", "c:1"}, "c:1");
+  reply(waits_->at(0), net::Data{.index = {5}});
+  answer_looks_for(30);
+  EXPECT_EQ(heard, "x@c:1");
+  EXPECT_EQ(waits_->at(1).body<net::AwaitStatus>().seen, raft::Index{5});
+}
+
+TEST_F(GroupTest, TheSessionOfTheWritesClosesWhenTheyEnd) {
+  lead({"a:1"}, "a:1");
+  bool is_written = false;
+  group_->write(nullptr, kv::KeepHistory{}, [&](const auto& outcome) { is_written = outcome.has_value(); });
+  serve_until(is_written);
+  std::vector<Ask> asked;
+  for (int steps = 0; steps < 6'000; ++steps, wait_ms(10)) {
+    for (const Ask& ask : fresh()) {
+      if (is_probe(ask)) continue;
+      asked.push_back(ask);
+      reply(ask, net::Nothing{});
+    }
+  }
+  ASSERT_FALSE(asked.empty());
+  EXPECT_TRUE(asked.back().is<net::CloseSession>());
+  EXPECT_LE(asked.size(), 7U) << "keep-alives for at most 20 s";
 }
 
 TEST_F(GroupTest, AReadOfThisNodeSeesTheWritesOfItsClients) {

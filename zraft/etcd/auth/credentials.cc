@@ -68,7 +68,7 @@ kv::Caller Credentials::caller_of(const Answers& call) {
   if (jwt_) return caller_of_jwt(call.token());
   if (settings_.tokens != "simple") return {.kind = kv::Caller::Kind::invalid};
   kv::Caller caller{.kind = kv::Caller::Kind::token, .name = digest_of_token(call.token())};
-  if (group_.may_have_authentication()) note_use(caller.name);
+  if (group_.reads().may_have_authentication()) note_use(caller.name);
   return caller;
 }
 

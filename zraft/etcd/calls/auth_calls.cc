@@ -34,13 +34,16 @@ const Status no_permission_given{Status::Code::invalid_argument, "etcdserver: pe
 const Status invalid_hash{Status::Code::invalid_argument, "hashedPassword must be a hash of bcrypt in base64"};
 
 // What the calls share.
+struct LoginWarnings {
+  Instant next = {};
+  std::uint64_t unreported = 0;  // failed logins
+};
 struct Desk {
   GroupClient& group;
   Credentials& credentials;
   HashQueue& hashes;
-  LogSink log;
-  Instant next_warning = {};
-  std::uint64_t unreported_failures = 0;
+  const LogSink& log;
+  LoginWarnings& warnings;
 };
 
 // --- changes ---
@@ -80,10 +83,11 @@ Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
 // client gets its answer, the change already applies to serializable reads and watches at this node, and to other nodes
 // a moment later.
 template <class Answer>
-void write_change(Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
+void write_change(const Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
   GroupClient& group = desk.group;
-  group.write(reply.caller(), change, [&desk, &group, change, reply](const auto& outcome) {
-    if (!outcome && group.lacks_accounts(outcome.error())) return reply.refuse(in_older_group(change, outcome.error()));
+  group.write(reply.caller(), change, [desk, &group, change, reply](const auto& outcome) {
+    if (!outcome && group.callers().lacks_accounts(outcome.error()))
+      return reply.refuse(in_older_group(change, outcome.error()));
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done == nullptr) return;
     if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + reply.caller()->remote());
@@ -100,7 +104,7 @@ bool needs_hashing(const pb::AuthUserAddRequest& request) {
 bool needs_hashing(const pb::AuthUserChangePasswordRequest& request) { return !request.password().empty(); }
 
 template <class Request, class Answer>
-void change_with_password(Desk& desk, const Request& request, const Reply<Answer>& reply) {
+void change_with_password(const Desk& desk, const Request& request, const Reply<Answer>& reply) {
   if (request.name().size() > kv::AccountTable::name_bytes_max) return reply.refuse(status_of(kv::Denial::too_large));
   if (!needs_hashing(request)) {
     std::optional<Bytes> hash = decode_base64(request.hashedpassword());
@@ -116,12 +120,12 @@ void change_with_password(Desk& desk, const Request& request, const Reply<Answer
       [hash, password = request.password(), cost = desk.credentials.settings().bcrypt_cost] {
         *hash = hash_password(password, cost);
       },
-      [&desk, hash, rest, reply] {
+      [desk, hash, rest, reply] {
         *hash ? write_change(desk, change_of(rest, **hash), reply) : reply.refuse(status_of(hash->error()));
       });
 }
 
-void grant_permission(Desk& desk, const pb::AuthRoleGrantPermissionRequest& request,
+void grant_permission(const Desk& desk, const pb::AuthRoleGrantPermissionRequest& request,
                       const Reply<pb::AuthRoleGrantPermissionResponse>& reply) {
   request.has_perm() ? write_change(desk, change_of(request), reply) : reply.refuse(no_permission_given);
 }
@@ -130,18 +134,20 @@ void grant_permission(Desk& desk, const pb::AuthRoleGrantPermissionRequest& requ
 
 // A group without support for accounts reports empty lists. Some programs list users only as a health check.
 void read_accounts(GroupClient& group, const Answers* caller, const kv::ReadAccounts& query,
-                   GroupClient::Then<kv::AccountsRead> then) {
+                   Then<kv::AccountsRead> then) {
   group.read(caller, query, [&group, then = std::move(then)](auto answer) mutable {
     if (auto* read = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr) return then(std::move(*read));
-    if (answer || group.lacks_accounts(answer.error())) return then(kv::AccountsRead{.revision = group.told()});
+    if (answer || group.callers().lacks_accounts(answer.error()))
+      return then(kv::AccountsRead{.revision = group.reads().told()});
     then(std::unexpected(std::move(answer.error())));
   });
 }
 
 // `describe` fills the answer, or returns why there is none.
 template <class Answer, class Describe>
-void answer_from_accounts(Desk& desk, const kv::ReadAccounts& query, const Reply<Answer>& reply, Describe describe) {
-  read_accounts(desk.group, reply.caller(), query, [&desk, reply, describe](const auto& read) {
+void answer_from_accounts(const Desk& desk, const kv::ReadAccounts& query, const Reply<Answer>& reply,
+                          Describe describe) {
+  read_accounts(desk.group, reply.caller(), query, [desk, reply, describe](const auto& read) {
     if (!read) return reply.refuse(read.error());
     auto answer = answer_at<Answer>(desk.group, read->revision);
     const std::optional<kv::Denial> why = describe(read->accounts, answer);
@@ -149,7 +155,7 @@ void answer_from_accounts(Desk& desk, const kv::ReadAccounts& query, const Reply
   });
 }
 
-void user_get(Desk& desk, const pb::AuthUserGetRequest& request, const Reply<pb::AuthUserGetResponse>& reply) {
+void user_get(const Desk& desk, const pb::AuthUserGetRequest& request, const Reply<pb::AuthUserGetResponse>& reply) {
   answer_from_accounts(desk, {AccountsPart::user, request.name()}, reply,
                        [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
                          if (found.users.empty()) return kv::Denial::user_not_found;
@@ -158,7 +164,7 @@ void user_get(Desk& desk, const pb::AuthUserGetRequest& request, const Reply<pb:
                        });
 }
 
-void role_get(Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb::AuthRoleGetResponse>& reply) {
+void role_get(const Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb::AuthRoleGetResponse>& reply) {
   answer_from_accounts(desk, {AccountsPart::role, request.role()}, reply,
                        [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
                          if (found.roles.empty()) return kv::Denial::role_not_found;
@@ -171,26 +177,29 @@ void role_get(Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb:
                        });
 }
 
-void user_list(Desk& desk, const pb::AuthUserListRequest& /*request*/, const Reply<pb::AuthUserListResponse>& reply) {
+void user_list(const Desk& desk, const pb::AuthUserListRequest& /*request*/,
+               const Reply<pb::AuthUserListResponse>& reply) {
   answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
     for (const kv::User& user : all.users) answer.add_users(user.name);
     return std::nullopt;
   });
 }
 
-void role_list(Desk& desk, const pb::AuthRoleListRequest& /*request*/, const Reply<pb::AuthRoleListResponse>& reply) {
+void role_list(const Desk& desk, const pb::AuthRoleListRequest& /*request*/,
+               const Reply<pb::AuthRoleListResponse>& reply) {
   answer_from_accounts(desk, {AccountsPart::names}, reply, [](const kv::Accounts& all, auto& answer) {
     for (const kv::Role& role : all.roles) answer.add_roles(role.name);
     return std::nullopt;
   });
 }
 
-void auth_status(Desk& desk, const pb::AuthStatusRequest& /*request*/, const Reply<pb::AuthStatusResponse>& reply) {
+void auth_status(const Desk& desk, const pb::AuthStatusRequest& /*request*/,
+                 const Reply<pb::AuthStatusResponse>& reply) {
   GroupClient& group = desk.group;
   group.read_allowed(reply.caller(), kv::Needs{}, [&group, reply](const auto& read) {
-    if (!read && !group.lacks_accounts(read.error())) return reply.refuse(read.error());
+    if (!read && !group.callers().lacks_accounts(read.error())) return reply.refuse(read.error());
     const auto* found = read ? std::get_if<kv::Admitted>(&*read) : nullptr;
-    const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.told()} : *found;
+    const kv::Admitted state = found == nullptr ? kv::Admitted{.revision = group.reads().told()} : *found;
     auto answer = answer_at<pb::AuthStatusResponse>(group, state.revision);
     answer.set_enabled(state.is_on);
     answer.set_authrevision(state.rights_revision);
@@ -203,59 +212,59 @@ void auth_status(Desk& desk, const pb::AuthStatusRequest& /*request*/, const Rep
 using LoginReply = Reply<pb::AuthenticateResponse>;
 
 // The log line omits the user name, because people sometimes type their password as the name.
-void refuse_login(Desk& desk, const LoginReply& reply, const Status& why) {
-  ++desk.unreported_failures;
-  if (desk.log && desk.next_warning <= desk.group.loop().now()) {
-    desk.next_warning = desk.group.loop().now() + failed_login_pause;
-    desk.log(LogLevel::warning, "failed logins: " + std::to_string(std::exchange(desk.unreported_failures, 0)) +
+void refuse_login(const Desk& desk, const LoginReply& reply, const Status& why) {
+  ++desk.warnings.unreported;
+  if (desk.log && desk.warnings.next <= desk.group.loop().now()) {
+    desk.warnings.next = desk.group.loop().now() + failed_login_pause;
+    desk.log(LogLevel::warning, "failed logins: " + std::to_string(std::exchange(desk.warnings.unreported, 0)) +
                                     ", the last one from " + reply.caller()->remote());
   }
   reply.refuse(why);
 }
 
-void give_token(Desk& desk, const kv::Admitted& login, const std::string& token, const LoginReply& reply) {
+void give_token(const Desk& desk, const kv::Admitted& login, const std::string& token, const LoginReply& reply) {
   auto answer = answer_at<pb::AuthenticateResponse>(desk.group, login.revision);
   answer.set_token(token);
   reply(answer);
 }
 
-void give_jwt(Desk& desk, const kv::Admitted& login, const LoginReply& reply) {
+void give_jwt(const Desk& desk, const kv::Admitted& login, const LoginReply& reply) {
   const auto token = std::make_shared<std::optional<std::string>>();
   desk.hashes.run(
       reply.answers(), login.user,
       [token, jwt = *desk.credentials.jwt(), claims = desk.credentials.claims_for(login)] {
         *token = jwt.sign(claims);
       },
-      [&desk, login, token, reply] { *token ? give_token(desk, login, **token, reply) : reply.refuse(cannot_sign); });
+      [desk, login, token, reply] { *token ? give_token(desk, login, **token, reply) : reply.refuse(cannot_sign); });
 }
 
-void log_in(Desk& desk, kv::LogIn login, const LoginReply& reply) {
+void log_in(const Desk& desk, kv::LogIn login, const LoginReply& reply) {
   std::optional<std::string> token;
   if (!desk.credentials.jwt()) {
     if (desk.credentials.settings().tokens == "simple") token = desk.credentials.draw_token(login);
     if (!token) return reply.refuse(status_of(kv::Denial::wrong_password));
   }
-  desk.group.write(nullptr, std::move(login), [&desk, token, reply](const auto& outcome) {
+  desk.group.write(nullptr, std::move(login), [desk, token, reply](const auto& outcome) {
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done != nullptr) token ? give_token(desk, *done, *token, reply) : give_jwt(desk, *done, reply);
   });
 }
 
-void check_password(Desk& desk, const kv::User& user, const Bytes& password, const LoginReply& reply) {
+void check_password(const Desk& desk, const kv::User& user, const Bytes& password, const LoginReply& reply) {
   const auto is_right = std::make_shared<bool>(false);
   desk.hashes.run(
       reply.answers(), user.name,
       [is_right, password, hash = *user.hash] { *is_right = is_password_of(password, hash); },
-      [&desk, is_right, login = kv::LogIn{.user = user.name, .hash = *user.hash}, reply] {
+      [desk, is_right, login = kv::LogIn{.user = user.name, .hash = *user.hash}, reply] {
         *is_right ? log_in(desk, login, reply) : refuse_login(desk, reply, status_of(kv::Denial::wrong_password));
       });
 }
 
 // If authentication is off, the error tells a client that has a password to continue without logging in.
-void authenticate(Desk& desk, const pb::AuthenticateRequest& request, const LoginReply& reply) {
+void authenticate(const Desk& desk, const pb::AuthenticateRequest& request, const LoginReply& reply) {
   const kv::ReadAccounts query{AccountsPart::password, request.name().substr(0, kv::AccountTable::name_bytes_max + 1)};
   read_accounts(desk.group, nullptr, query,
-                [&desk, password = request.password().substr(0, password_bytes_max), reply](const auto& read) {
+                [desk, password = request.password().substr(0, password_bytes_max), reply](const auto& read) {
                   if (!read) return reply.refuse(read.error());
                   const kv::Accounts& found = read->accounts;
                   if (!found.is_on) return reply.refuse(status_of(kv::Denial::authentication_is_off));
@@ -266,19 +275,21 @@ void authenticate(Desk& desk, const pb::AuthenticateRequest& request, const Logi
 }
 
 template <class Request, class Answer>
-void change_plainly(Desk& desk, const Request& request, const Reply<Answer>& reply) {
+void change_plainly(const Desk& desk, const Request& request, const Reply<Answer>& reply) {
   write_change(desk, change_of(request), reply);
 }
 
 }  // namespace
 
-void add_auth_calls(Methods& methods, GroupClient& group, Credentials& credentials, HashQueue& hashes, LogSink log) {
-  const auto desk =
-      std::make_shared<Desk>(Desk{.group = group, .credentials = credentials, .hashes = hashes, .log = std::move(log)});
+void add_auth_calls(Methods& methods, ServedGroups groups, HashQueue& hashes, LogSink log) {
+  const auto shared = std::make_shared<std::pair<LogSink, LoginWarnings>>(std::move(log), LoginWarnings());
   const auto serve = [&]<class Request, class Answer>(const std::string& name,
-                                                      void (*call)(Desk&, const Request&, const Reply<Answer>&)) {
-    add<Request, Answer>(methods, "/etcdserverpb.Auth/" + name,
-                         [desk, call](const auto& request, const auto& reply) { call(*desk, request, reply); });
+                                                      void (*call)(const Desk&, const Request&, const Reply<Answer>&)) {
+    add<Request, Answer>(
+        methods, "/etcdserverpb.Auth/" + name, [groups, &hashes, shared, call](const auto& request, const auto& reply) {
+          ServedGroup& group = groups.of(*reply.caller());
+          call({group.client, group.credentials, hashes, shared->first, shared->second}, request, reply);
+        });
   };
   serve("AuthEnable", change_plainly<pb::AuthEnableRequest, pb::AuthEnableResponse>);
   serve("AuthDisable", change_plainly<pb::AuthDisableRequest, pb::AuthDisableResponse>);

@@ -5,13 +5,13 @@
 #pragma once
 
 #include "zraft/base/log_sink.h"
-#include "zraft/etcd/auth/credentials.h"
 #include "zraft/etcd/auth/hash_queue.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Requires: the references outlive the methods and their calls. `log` may be null.
-void add_auth_calls(Methods& methods, GroupClient& group, Credentials& credentials, HashQueue& hashes, LogSink log);
+// Requires: `hashes` outlives the methods and their calls. `log` may be null.
+void add_auth_calls(Methods& methods, ServedGroups groups, HashQueue& hashes, LogSink log);
 
 }  // namespace zraft::etcd

@@ -15,10 +15,9 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration address_time = Duration::milliseconds(500);              // timeout for a member's answer
-constexpr Duration membership_look_interval = Duration::milliseconds(100);  // a new member may die soon
-constexpr Duration unknown_address_interval = Duration::seconds(1);  // or at each look while the membership is this new
-constexpr Duration known_address_interval = Duration::seconds(5);
+constexpr Duration address_time = Duration::milliseconds(500);       // timeout for a member's answer
+constexpr Duration address_pause_min = Duration::milliseconds(100);  // a new member may die soon
+constexpr Duration address_pause_max = Duration::seconds(5);
 
 bool is_loopback(const std::string& host) { return host.starts_with("127.") || host == "localhost" || host == "::1"; }
 
@@ -35,34 +34,32 @@ ClientUrls::ClientUrls(GroupClient& group, std::string_view saved, Save save)
     const std::string_view rest(after, line.data() + line.size());
     if (rest.starts_with(' ') && net::parse_address(rest.substr(1))) addresses_[id] = rest.substr(1);
   }
-  group_.loop().post([this, life = lifetime_.watch()] {
-    if (!life.is_over()) look();
-  });
+  group_.status().listen(lifetime_.watch(), [this] { on_status(); });
 }
 
-void ClientUrls::look() {
-  const Instant now = group_.loop().now();
-  const raft::Membership& membership = group_.member().membership;
-  const bool knows_all =
-      std::ranges::all_of(membership.members, [this](const raft::Member& one) { return addresses_.contains(one.id); });
-  const bool has_changed = membership != asked_;
-  if (has_changed) changed_at_ = now;
-  const bool is_urgent = has_changed || (!knows_all && now - changed_at_ < unknown_address_interval);
-  if (is_urgent || now - asked_at_ >= (knows_all ? known_address_interval : unknown_address_interval)) {
-    asked_ = membership;
-    asked_at_ = now;
-    refresh([] {});
-  }
-  group_.loop().wake_at(now + membership_look_interval, [this, life = lifetime_.watch()] {
-    if (life.is_over()) return;
-    group_.learn_member([this, life] {
-      if (!life.is_over()) look();
-    });
+void ClientUrls::on_status() {
+  const net::PeerStatus& member = group_.status().member();
+  if (member.membership == asked_.first && member.leader == asked_.second) return;
+  asked_ = {member.membership, member.leader};
+  ask(address_pause_min);
+}
+
+// Asks again while a member has never answered, or the answers are not saved; and for some seconds while a member has
+// no address, because its port may open late.
+void ClientUrls::ask(Duration pause) {
+  refresh([this, pause] {
+    group_.loop().cancel(std::exchange(timer_, {}));
+    const auto is_known = [this, pause](const raft::Member& one) {
+      return addresses_.contains(one.id) && (!addresses_.at(one.id).empty() || pause == address_pause_max);
+    };
+    if (std::ranges::all_of(asked_.first.members, is_known) && saved_ == text()) return;
+    timer_ = group_.loop().wake_at(group_.loop().now() + pause,
+                                   [this, pause] { ask(std::min(pause + pause / 2, address_pause_max)); });
   });
 }
 
 void ClientUrls::refresh(std::move_only_function<void()> then) {
-  const std::vector<raft::Member> members = group_.member().membership.members;
+  const std::vector<raft::Member> members = group_.status().member().membership.members;
   if (members.empty()) return then();
   struct Round {
     std::size_t missing;
@@ -94,15 +91,19 @@ void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
 
 // Drops former members only while this node is healthy: a member that has just started may have an old membership.
 void ClientUrls::save() {
-  if (group_.problem().empty()) {
+  if (group_.status().problem().empty()) {
     std::erase_if(addresses_,
-                  [this](const auto& one) { return group_.member().membership.find(one.first) == nullptr; });
+                  [this](const auto& one) { return group_.status().member().membership.find(one.first) == nullptr; });
   }
-  std::string text;
+  if (std::string now = text(); now != saved_ && save_(now)) saved_ = std::move(now);
+}
+
+std::string ClientUrls::text() const {
+  std::string lines;
   for (const auto& [id, address] : addresses_) {
-    if (!address.empty()) text += std::to_string(id.value) + " " + address + "\n";
+    if (!address.empty()) lines += std::to_string(id.value) + " " + address + "\n";
   }
-  if (text != saved_ && save_(text)) saved_ = std::move(text);
+  return lines;
 }
 
 // A node that listens on all addresses is reached at the host in its peer name. A node that listens only on loopback

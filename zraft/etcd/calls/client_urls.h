@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The addresses at which the members serve clients of etcd. Each node reports only its own address. A dead member must
-// keep its address, or health checks of the cluster would omit that member. So this node polls the others and saves
-// their answers across its own restarts. The saved text has one line for each member:
+// keep its address, or health checks of the cluster would omit that member. So this node asks the others when the
+// members or the leader change, and saves their answers across its own restarts. The text has one line for each member:
 //
 //   ID HOST:PORT
 #pragma once
@@ -11,6 +11,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "zraft/etcd/group/group_client.h"
 
@@ -23,6 +24,9 @@ class ClientUrls {
 
   // `saved`: the last text that `save` got; invalid lines are ignored. Requires: the group outlives this object.
   ClientUrls(GroupClient& group, std::string_view saved, Save save);
+  ~ClientUrls() { group_.loop().cancel(timer_); }
+  ClientUrls(const ClientUrls&) = delete;
+  ClientUrls& operator=(const ClientUrls&) = delete;
 
   // Asks all members now. Calls `then` when all have answered, or after half a second.
   void refresh(std::move_only_function<void()> then);
@@ -30,17 +34,18 @@ class ClientUrls {
   [[nodiscard]] std::string url_of(const raft::Member& member) const;
 
  private:
-  void look();
+  void on_status();
+  void ask(Duration pause);
   void take(raft::NodeId id, const net::Reply& reply);
   void save();
+  [[nodiscard]] std::string text() const;
 
   GroupClient& group_;
   const Save save_;
   std::map<raft::NodeId, std::string> addresses_;  // an empty address: the member reported no address
   std::string saved_;
-  raft::Membership asked_;  // the membership at the last poll
-  Instant asked_at_;
-  Instant changed_at_;  // when `asked_` last changed
+  std::pair<raft::Membership, std::string> asked_;  // the membership and its leader, when all were last asked
+  node::TimerId timer_;
   node::Lifetime lifetime_;
 };
 

@@ -38,15 +38,15 @@ std::vector<pb::AlarmMember> alarms_of(const GroupClient& group) {
     alarms.emplace_back().set_memberid(member);
     alarms.back().set_alarm(type);
   };
-  for (const std::uint64_t member : group.alarms()) add_alarm(member, pb::NOSPACE);
+  for (const std::uint64_t member : group.reads().alarms()) add_alarm(member, pb::NOSPACE);
   const Health::Alarm own = alarm_of(group);
-  if (own == Health::Alarm::corrupt) add_alarm(group.member().self.value, pb::CORRUPT);
-  if (own == Health::Alarm::no_space && alarms.empty()) add_alarm(group.member().self.value, pb::NOSPACE);
+  if (own == Health::Alarm::corrupt) add_alarm(group.status().member().self.value, pb::CORRUPT);
+  if (own == Health::Alarm::no_space && alarms.empty()) add_alarm(group.status().member().self.value, pb::NOSPACE);
   return alarms;
 }
 
 void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb::StatusResponse>& reply) {
-  const net::PeerStatus& member = group.member();
+  const net::PeerStatus& member = group.status().member();
   pb::StatusResponse answer;
   group.complete(*answer.mutable_header());
   answer.mutable_header()->set_revision(revision.value);
@@ -56,13 +56,14 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
     if (one.peer == member.leader) answer.set_leader(one.id.value);
   }
   if (answer.leader() == 0) answer.add_errors("etcdserver: no leader");
-  if (group.leader_problem().empty() && !group.problem().empty()) answer.add_errors(group.problem());
+  if (group.status().leader_problem().empty() && !group.status().problem().empty())
+    answer.add_errors(group.status().problem());
   for (const pb::AlarmMember& alarm : alarms_of(group)) {
     answer.add_errors("memberID:" + std::to_string(alarm.memberid()) + " alarm:" + pb::AlarmType_Name(alarm.alarm()));
   }
   answer.set_raftindex(member.commit.value);
   answer.set_raftappliedindex(member.applied.value);
-  answer.set_raftterm(group.term().value);
+  answer.set_raftterm(group.status().term().value);
   const raft::Member* self = member.membership.find(member.self);
   answer.set_islearner(self == nullptr || member_of(member.membership, *self).is_learner);
   // The size is at least 1, because etcdctl divides by it.
@@ -77,7 +78,7 @@ void status(GroupClient& group, const pb::StatusRequest& /*request*/, const Repl
   group.read_here(nullptr, kv::ReadOverview{}, [&group, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto* overview = std::get_if<kv::Overview>(&*read);
-    group.learn_member([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
+    group.status().learn([&group, revision = overview == nullptr ? 0 : overview->revision, reply] {
       tell_status(group, revision, reply);
     });
   });
@@ -96,7 +97,7 @@ void list_alarms(GroupClient& group, pb::AlarmType type, const Reply<pb::AlarmRe
     reply(answer);
   };
   // A member with a full disk may be unable to serve a read through the leader.
-  const bool has_own = alarm_of(group) != Health::Alarm::none && group.alarms().empty();
+  const bool has_own = alarm_of(group) != Health::Alarm::none && group.reads().alarms().empty();
   const kv::RevisionQuery query = group.query_of_alarms();
   has_own ? group.read_here(nullptr, query, then) : group.read(nullptr, query, then);
 }
@@ -107,7 +108,7 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
     if (!read) return reply.refuse(read.error());
     pb::AlarmResponse answer;
     group.complete(*answer.mutable_header());
-    if (!wanted.is_raised && !std::ranges::binary_search(group.alarms(), wanted.member)) return reply(answer);
+    if (!wanted.is_raised && !std::ranges::binary_search(group.reads().alarms(), wanted.member)) return reply(answer);
     answer.add_alarms()->set_memberid(wanted.member);
     answer.mutable_alarms(0)->set_alarm(pb::NOSPACE);
     group.write(reply.caller(), wanted, [&group, answer, reply](auto&& written) mutable {
@@ -130,21 +131,21 @@ void alarms(GroupClient& group, const pb::AlarmRequest& request, const Reply<pb:
 }
 
 void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const Reply<pb::MoveLeaderResponse>& reply) {
-  if (!group.leads()) return reply.refuse(statuses::not_leader);
-  const raft::Member* target = group.member().membership.find({request.targetid()});
+  if (!group.status().leads()) return reply.refuse(statuses::not_leader);
+  const raft::Member* target = group.status().member().membership.find({request.targetid()});
   if (target == nullptr) return reply.refuse(statuses::bad_target);
   const std::string& name = group.options().name;
-  group.check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
-              [&group, reply, name, peer = target->peer](Result<GroupClient::Audited> may) {
-                if (!may) return reply.refuse(status_of(may.error()));
-                client::transfer_leadership(group.loop(), group.client(), name, peer,
-                                            group.loop().now() + transfer_time,
-                                            [reply, audited = std::move(*may)](const auto& moved) mutable {
-                                              if (audited) audited(moved ? Error() : moved.error());
-                                              if (!moved) return reply.refuse(status_of(moved.error()));
-                                              reply({});
-                                            });
-              });
+  group.callers().check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
+                        [&group, reply, name, peer = target->peer](Result<Audited> may) {
+                          if (!may) return reply.refuse(status_of(may.error()));
+                          client::transfer_leadership(group.loop(), group.client(), name, peer,
+                                                      group.loop().now() + transfer_time,
+                                                      [reply, audited = std::move(*may)](const auto& moved) mutable {
+                                                        if (audited) audited(moved ? Error() : moved.error());
+                                                        if (!moved) return reply.refuse(status_of(moved.error()));
+                                                        reply({});
+                                                      });
+                        });
 }
 
 template <class Answer>
@@ -194,19 +195,18 @@ void hash(GroupClient& group, PagedReads& reads, kv::Revision revision, const Re
 
 // Adds a call that first refreshes the member's status, so that an operator sees the effect of a recent change.
 template <class Request, class Answer, class Serve>
-void add_with_new_member(Methods& methods, const std::string& name, GroupClient& group, Serve serve) {
-  add<Request, Answer>(methods, name, [&group, serve](const Request& request, const Reply<Answer>& reply) {
-    group.learn_member([&group, serve, request, reply] { serve(group, request, reply); });
+void add_with_new_member(Methods& methods, const std::string& name, ServedGroups groups, Serve serve) {
+  add<Request, Answer>(methods, name, [groups, serve](const Request& request, const Reply<Answer>& reply) {
+    GroupClient& group = groups.of(*reply.caller()).client;
+    group.status().learn([&group, serve, request, reply] { serve(group, request, reply); });
   });
 }
 
 }  // namespace
 
-void add_cluster_calls(Methods& methods, GroupClient& group, PagedReads& reads) {
-  add<pb::StatusRequest, pb::StatusResponse>(
-      methods, "/etcdserverpb.Maintenance/Status",
-      [&group](const auto& request, const auto& reply) { status(group, request, reply); });
-  add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", group, alarms);
+void add_cluster_calls(Methods& methods, ServedGroups groups) {
+  add<pb::StatusRequest, pb::StatusResponse>(methods, "/etcdserverpb.Maintenance/Status", groups.with_client(status));
+  add_with_new_member<pb::AlarmRequest, pb::AlarmResponse>(methods, "/etcdserverpb.Maintenance/Alarm", groups, alarms);
   // Downgrade is refused, because no version of etcd reads zraft's files. A snapshot is the way back to etcd.
   add<pb::DowngradeRequest, pb::DowngradeResponse>(
       methods, "/etcdserverpb.Maintenance/Downgrade", [](const auto& request, const auto& reply) {
@@ -216,14 +216,17 @@ void add_cluster_calls(Methods& methods, GroupClient& group, PagedReads& reads) 
   add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
                                                      [](const auto&, const auto& reply) { reply({}); });
   add_with_new_member<pb::MoveLeaderRequest, pb::MoveLeaderResponse>(methods, "/etcdserverpb.Maintenance/MoveLeader",
-                                                                     group, move_leader);
-  add<pb::HashRequest, pb::HashResponse>(
-      methods, "/etcdserverpb.Maintenance/Hash",
-      [&group, &reads](const auto&, const auto& reply) { hash<pb::HashResponse>(group, reads, 0, reply); });
-  add<pb::HashKVRequest, pb::HashKVResponse>(methods, "/etcdserverpb.Maintenance/HashKV",
-                                             [&group, &reads](const auto& request, const auto& reply) {
-                                               hash<pb::HashKVResponse>(group, reads, request.revision(), reply);
-                                             });
+                                                                     groups, move_leader);
+  add<pb::HashRequest, pb::HashResponse>(methods, "/etcdserverpb.Maintenance/Hash",
+                                         [groups](const auto&, const auto& reply) {
+                                           ServedGroup& group = groups.of(*reply.caller());
+                                           hash<pb::HashResponse>(group.client, group.pages, 0, reply);
+                                         });
+  add<pb::HashKVRequest, pb::HashKVResponse>(
+      methods, "/etcdserverpb.Maintenance/HashKV", [groups](const auto& request, const auto& reply) {
+        ServedGroup& group = groups.of(*reply.caller());
+        hash<pb::HashKVResponse>(group.client, group.pages, request.revision(), reply);
+      });
 }
 
 }  // namespace zraft::etcd

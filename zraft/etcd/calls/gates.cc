@@ -47,8 +47,8 @@ class GatedCall final : public Call {
       if (life.is_over()) return;
       admitted ? behind_->on_message(*request) : answers_->finish(admitted.error());
     };
-    is_about_status(message) ? group_.admit_to_status(*answers_, std::move(pass))
-                             : group_.admit(*answers_, {.rank = kv::Needs::Rank::root}, std::move(pass));
+    is_about_status(message) ? group_.callers().admit_to_status(*answers_, std::move(pass))
+                             : group_.callers().admit(*answers_, {.rank = kv::Needs::Rank::root}, std::move(pass));
   }
   void on_drained() override { behind_->on_drained(); }
 
@@ -62,11 +62,11 @@ class GatedCall final : public Call {
 
 }  // namespace
 
-void add_gates(Methods& methods, GroupClient& group) {
+void add_gates(Methods& methods, ServedGroups groups) {
   for (auto& [name, method] : methods) {
     if (!has_gate(name)) continue;
-    method.begin = [&group, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {
-      return std::make_unique<GatedCall>(group, answers, begin(answers));
+    method.begin = [groups, begin = std::move(method.begin)](const std::shared_ptr<Answers>& answers) {
+      return std::make_unique<GatedCall>(groups.of(*answers).client, answers, begin(answers));
     };
   }
 }

@@ -4,12 +4,12 @@
 // never. A gate asks the store about the caller before such a method begins.
 #pragma once
 
-#include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Puts a gate before each of the methods that needs one. Requires: the group outlives the methods and their calls.
-void add_gates(Methods& methods, GroupClient& group);
+// Puts a gate before each of the methods that needs one.
+void add_gates(Methods& methods, ServedGroups groups);
 
 }  // namespace zraft::etcd

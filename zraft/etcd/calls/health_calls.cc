@@ -19,17 +19,20 @@ using ::grpc::health::v1::HealthListRequest;
 using ::grpc::health::v1::HealthListResponse;
 
 constexpr Duration health_interval = Duration::seconds(1);
-HealthCheckResponse answer_of(const std::string& problem) {
-  HealthCheckResponse answer;
-  answer.set_status(problem.empty() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING);
-  return answer;
+
+void ask_health(ServedGroup& group, std::move_only_function<void(const HealthCheckResponse&)> then) {
+  group.health.refresh([&group, then = std::move(then)]() mutable {
+    HealthCheckResponse answer;
+    const bool is_healthy = group.health.now().problem().empty();
+    answer.set_status(is_healthy ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING);
+    then(answer);
+  });
 }
 
 // Sends the present state, and then each change.
 class HealthWatch final : public Call {
  public:
-  HealthWatch(node::Loop& loop, const std::function<std::string()>& problem, std::shared_ptr<Answers> answers)
-      : loop_(loop), problem_(problem), answers_(std::move(answers)) {}
+  HealthWatch(ServedGroup& group, std::shared_ptr<Answers> answers) : group_(group), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
     if (static_cast<const HealthCheckRequest&>(request).service().empty()) return look();
@@ -41,16 +44,17 @@ class HealthWatch final : public Call {
 
  private:
   void look() {
-    const HealthCheckResponse now = answer_of(problem_());
-    if (told_ != now.status()) answers_->send(now);
-    told_ = now.status();
-    loop_.wake_at(loop_.now() + health_interval, [this, life = lifetime_.watch()] {
-      if (!life.is_over()) look();
+    ask_health(group_, [this, life = lifetime_.watch()](const HealthCheckResponse& now) {
+      if (life.is_over()) return;
+      if (std::exchange(told_, now.status()) != now.status()) answers_->send(now);
+      node::Loop& loop = group_.client.loop();
+      loop.wake_at(loop.now() + health_interval, [this, life] {
+        if (!life.is_over()) look();
+      });
     });
   }
 
-  node::Loop& loop_;
-  const std::function<std::string()>& problem_;
+  ServedGroup& group_;
   const std::shared_ptr<Answers> answers_;
   std::optional<HealthCheckResponse::ServingStatus> told_;
   node::Lifetime lifetime_;
@@ -58,23 +62,26 @@ class HealthWatch final : public Call {
 
 }  // namespace
 
-void add_health_calls(Methods& methods, node::Loop& loop, std::function<std::string()> problem) {
-  const auto shared = std::make_shared<std::function<std::string()>>(std::move(problem));
+void add_health_calls(Methods& methods, ServedGroups groups) {
   add<HealthCheckRequest, HealthCheckResponse>(methods, "/grpc.health.v1.Health/Check",
-                                               [shared](const auto& request, const auto& reply) {
+                                               [groups](const auto& request, const auto& reply) {
                                                  if (!request.service().empty())
                                                    return reply.refuse({Status::Code::not_found, "unknown service"});
-                                                 reply(answer_of((*shared)()));
+                                                 ask_health(groups.of(*reply.caller()), reply);
                                                });
-  add<HealthListRequest, HealthListResponse>(methods, "/grpc.health.v1.Health/List",
-                                             [shared](const auto& /*request*/, const auto& reply) {
-                                               HealthListResponse all;
-                                               (*all.mutable_statuses())[""] = answer_of((*shared)());
-                                               reply(all);
-                                             });
+  add<HealthListRequest, HealthListResponse>(
+      methods, "/grpc.health.v1.Health/List", [groups](const auto& /*request*/, const auto& reply) {
+        ask_health(groups.of(*reply.caller()), [reply](const HealthCheckResponse& now) {
+          HealthListResponse all;
+          (*all.mutable_statuses())[""] = now;
+          reply(all);
+        });
+      });
   add_answer_stream<HealthCheckRequest, HealthCheckResponse>(
-      methods, "/grpc.health.v1.Health/Watch",
-      [&loop, shared](auto answers) { return std::make_unique<HealthWatch>(loop, *shared, std::move(answers)); });
+      methods, "/grpc.health.v1.Health/Watch", [groups](auto answers) {
+        ServedGroup& group = groups.of(*answers);
+        return std::make_unique<HealthWatch>(group, std::move(answers));
+      });
 }
 
 }  // namespace zraft::etcd

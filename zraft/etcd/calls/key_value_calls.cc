@@ -190,23 +190,20 @@ void compact(GroupClient& group, const pb::CompactionRequest& request, const Rep
 
 }  // namespace
 
-void add_key_value_calls(Methods& methods, GroupClient& group, PagedReads& reads, const KeyValueLimits& limits) {
-  const auto large = std::make_shared<const LargeAnswers>(LargeAnswers{.group = group,
-                                                                       .reads = reads,
-                                                                       .kept_bytes = Allowance(limits.kept_bytes),
-                                                                       .sorted_bytes = Allowance(limits.sorted_bytes)});
-  const auto with = [&large](auto serve) {
-    return [large, serve](const auto& request, const auto& reply) { serve(*large, request, reply); };
+void add_key_value_calls(Methods& methods, ServedGroups groups, int operations_max) {
+  const auto with = [groups](auto serve) {
+    return [groups, serve](const auto& request, const auto& reply) {
+      serve(groups.of(*reply.caller()).large, request, reply);
+    };
   };
   add<pb::RangeRequest, pb::RangeResponse>(methods, "/etcdserverpb.KV/Range", with(range));
   add<pb::PutRequest, pb::PutResponse>(methods, "/etcdserverpb.KV/Put", with(put));
   add<pb::DeleteRangeRequest, pb::DeleteRangeResponse>(methods, "/etcdserverpb.KV/DeleteRange", with(delete_range));
-  add<pb::TxnRequest, pb::TxnResponse>(
-      methods, "/etcdserverpb.KV/Txn",
-      [large, most = limits.operations](const auto& request, const auto& reply) { txn(*large, most, request, reply); });
-  add<pb::CompactionRequest, pb::CompactionResponse>(
-      methods, "/etcdserverpb.KV/Compact",
-      [&group](const auto& request, const auto& reply) { compact(group, request, reply); });
+  add<pb::TxnRequest, pb::TxnResponse>(methods, "/etcdserverpb.KV/Txn",
+                                       [groups, operations_max](const auto& request, const auto& reply) {
+                                         txn(groups.of(*reply.caller()).large, operations_max, request, reply);
+                                       });
+  add<pb::CompactionRequest, pb::CompactionResponse>(methods, "/etcdserverpb.KV/Compact", groups.with_client(compact));
 }
 
 }  // namespace zraft::etcd

@@ -52,7 +52,7 @@ kv::Txn all_of(const auto& keys) {
   return operations;
 }
 
-void revoke_allowed(GroupClient& group, std::int64_t lease, GroupClient::Audited audited,
+void revoke_allowed(GroupClient& group, std::int64_t lease, Audited audited,
                     const Reply<pb::LeaseRevokeResponse>& reply) {
   group.write_allowed(reply.caller(), kv::RevokeLease{lease}, std::move(audited), [&group, reply](auto outcome) {
     const auto* applied = result_or_end<kv::Applied>(*reply.answers(), outcome);
@@ -70,11 +70,11 @@ void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Rep
     const auto* found = std::get_if<kv::Leases>(&*read);
     const kv::RevisionCommand wanted =
         all_of<kv::DeleteOperation>(found == nullptr ? std::vector<Bytes>() : found->keys);
-    group.check(reply.caller(), net::Propose{group.options().name, encode(wanted)},
-                [&group, id, reply](Result<GroupClient::Audited> may) {
-                  if (!may) return reply.refuse(status_of(may.error()));
-                  revoke_allowed(group, id, std::move(*may), reply);
-                });
+    group.callers().check(reply.caller(), net::Propose{group.options().name, encode(wanted)},
+                          [&group, id, reply](Result<Audited> may) {
+                            if (!may) return reply.refuse(status_of(may.error()));
+                            revoke_allowed(group, id, std::move(*may), reply);
+                          });
   });
 }
 
@@ -82,17 +82,17 @@ void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Rep
 void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const kv::RevisionQuery wanted = all_of<kv::RangeOperation>(answer.keys());
-  group.check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
-              [answer = std::move(answer), reply](const Result<GroupClient::Audited>& may) {
-                may ? reply(answer) : reply.refuse(status_of(may.error()));
-              });
+  group.callers().check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
+                        [answer = std::move(answer), reply](const Result<Audited>& may) {
+                          may ? reply(answer) : reply.refuse(status_of(may.error()));
+                        });
 }
 
-void time_to_live(GroupClient& group, LeaseClock& clock, const pb::LeaseTimeToLiveRequest& request,
+void time_to_live(GroupClient& group, LeaseRenewals& leases, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const std::int64_t id = request.id();
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
-  group.read_allowed(reply.caller(), query, [&group, &clock, id, reply](auto read) {
+  group.read_allowed(reply.caller(), query, [&group, &leases, id, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     pb::LeaseTimeToLiveResponse answer;
     answer.set_id(id);
@@ -103,7 +103,7 @@ void time_to_live(GroupClient& group, LeaseClock& clock, const pb::LeaseTimeToLi
     if (found == nullptr) return tell_time_to_live(group, std::move(answer), reply);
     for (Bytes& key : found->keys) answer.add_keys(std::move(key));
     answer.set_grantedttl(found->leases.at(0).seconds);
-    clock.ask_left(found->leases.at(0), [&group, answer = std::move(answer), reply](std::int64_t seconds) mutable {
+    leases.ask_left(found->leases.at(0), [&group, answer = std::move(answer), reply](std::int64_t seconds) mutable {
       answer.set_ttl(seconds);
       tell_time_to_live(group, std::move(answer), reply);
     });
@@ -133,8 +133,8 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
 
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(GroupClient& group, LeaseClock& clock, Allowance renewals, std::shared_ptr<Answers> answers)
-      : group_(group), clock_(clock), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
+  KeepAliveCall(GroupClient& group, LeaseRenewals& leases, Allowance renewals, std::shared_ptr<Answers> answers)
+      : group_(group), leases_(leases), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
     const std::int64_t id = static_cast<const pb::LeaseKeepAliveRequest&>(request).id();
@@ -143,7 +143,7 @@ class KeepAliveCall final : public Call {
       return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
     }
     ++under_way_;
-    if (is_open_ && !group_.may_have_authentication() && unchecked_.empty()) return renew(id, share);
+    if (is_open_ && !group_.reads().may_have_authentication() && unchecked_.empty()) return renew(id, share);
     unchecked_.push_back({id, share});
     if (unchecked_.size() == 1) check_waiting();
   }
@@ -168,25 +168,25 @@ class KeepAliveCall final : public Call {
   void check_waiting() {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());
-    group_.check(answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
-                 [this, life = lifetime_.watch(), renewals](const Result<GroupClient::Audited>& may) {
-                   if (life.is_over()) return;
-                   may ? admit(renewals) : answers_->finish(status_of(may.error()));
-                 });
+    group_.callers().check(answers_.get(), net::Propose{group_.options().name, encode(command_of(renewals))},
+                           [this, life = lifetime_.watch(), renewals](const Result<Audited>& may) {
+                             if (life.is_over()) return;
+                             may ? admit(renewals) : answers_->finish(status_of(may.error()));
+                           });
   }
   void admit(const Renewals& renewals) {
-    group_.admit(*answers_, kv::needs_of(command_of(renewals)),
-                 [this, life = lifetime_.watch(), renewals](const auto& admitted) {
-                   if (life.is_over()) return;
-                   if (!admitted) return answers_->finish(admitted.error());
-                   is_open_ = !admitted->is_on && answers_->client() == nullptr;
-                   for (const Renewal& one : renewals) renew(one.lease, one.share);
-                   unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
-                   if (!unchecked_.empty()) check_waiting();
-                 });
+    group_.callers().admit(*answers_, kv::needs_of(command_of(renewals)),
+                           [this, life = lifetime_.watch(), renewals](const auto& admitted) {
+                             if (life.is_over()) return;
+                             if (!admitted) return answers_->finish(admitted.error());
+                             is_open_ = !admitted->is_on && answers_->client() == nullptr;
+                             for (const Renewal& one : renewals) renew(one.lease, one.share);
+                             unchecked_.erase(unchecked_.begin(), unchecked_.begin() + std::ssize(renewals));
+                             if (!unchecked_.empty()) check_waiting();
+                           });
   }
   void renew(std::int64_t id, const Allowance::Share& share) {
-    clock_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
+    leases_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
       if (life.is_over()) return;
       --under_way_;
       if (!seconds) return answers_->finish(seconds.error());
@@ -201,7 +201,7 @@ class KeepAliveCall final : public Call {
   }
 
   GroupClient& group_;
-  LeaseClock& clock_;
+  LeaseRenewals& leases_;
   const Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
   std::size_t under_way_ = 0;
@@ -213,23 +213,24 @@ class KeepAliveCall final : public Call {
 
 }  // namespace
 
-void add_lease_calls(Methods& methods, GroupClient& group, LeaseClock& clock, std::size_t renewals_max) {
-  add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(
-      methods, "/etcdserverpb.Lease/LeaseGrant",
-      [&group](const auto& request, const auto& reply) { grant(group, request, reply); });
-  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(
-      methods, "/etcdserverpb.Lease/LeaseRevoke",
-      [&group](const auto& request, const auto& reply) { revoke(group, request, reply); });
+void add_lease_calls(Methods& methods, ServedGroups groups, std::size_t renewals_max) {
+  add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(methods, "/etcdserverpb.Lease/LeaseGrant",
+                                                     groups.with_client(grant));
+  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke",
+                                                       groups.with_client(revoke));
   add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
-      methods, "/etcdserverpb.Lease/LeaseTimeToLive",
-      [&group, &clock](const auto& request, const auto& reply) { time_to_live(group, clock, request, reply); });
+      methods, "/etcdserverpb.Lease/LeaseTimeToLive", [groups](const auto& request, const auto& reply) {
+        ServedGroup& group = groups.of(*reply.caller());
+        time_to_live(group.client, group.leases, request, reply);
+      });
   add<pb::LeaseLeasesRequest, pb::LeaseLeasesResponse>(
-      methods, "/etcdserverpb.Lease/LeaseLeases",
-      [&group](const auto&, const auto& reply) { list(group, std::make_shared<LeaseList>(), -1, reply); });
+      methods, "/etcdserverpb.Lease/LeaseLeases", [groups](const auto&, const auto& reply) {
+        list(groups.of(*reply.caller()).client, std::make_shared<LeaseList>(), -1, reply);
+      });
   add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
-      methods, "/etcdserverpb.Lease/LeaseKeepAlive",
-      [&group, &clock, renewals = Allowance(renewals_max)](auto answers) {
-        return std::make_unique<KeepAliveCall>(group, clock, renewals, std::move(answers));
+      methods, "/etcdserverpb.Lease/LeaseKeepAlive", [groups, renewals = Allowance(renewals_max)](auto answers) {
+        ServedGroup& group = groups.of(*answers);
+        return std::make_unique<KeepAliveCall>(group.client, group.leases, renewals, std::move(answers));
       });
 }
 

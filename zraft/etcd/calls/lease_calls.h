@@ -5,13 +5,13 @@
 
 #include <cstddef>
 
-#include "zraft/etcd/group/lease_clock.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Requires: the group and the clock outlive the methods and their calls. `renewals_max` limits the unanswered renewals
+// `renewals_max` limits the unanswered renewals
 // of all clients together.
-void add_lease_calls(Methods& methods, GroupClient& group, LeaseClock& clock, std::size_t renewals_max = 1'000'000);
+void add_lease_calls(Methods& methods, ServedGroups groups, std::size_t renewals_max = 1'000'000);
 
 }  // namespace zraft::etcd

@@ -44,13 +44,13 @@ void fill_place(elections::CampaignResponse& answer, const Bytes& name, Candidat
 void prove_user(GroupClient& group, const std::shared_ptr<Answers>& answers, const node::Lifetime& call,
                 node::Task then) {
   if (answers->token().empty()) return then();
-  group.admit(*answers, {.rank = kv::Needs::Rank::current_user},
-              [answers, life = call.watch(), then = std::move(then)](const auto& admitted) mutable {
-                if (life.is_over()) return;
-                if (!admitted) return answers->finish(admitted.error());
-                if (admitted->is_on) answers->set_proved_user(admitted->user);
-                then();
-              });
+  group.callers().admit(*answers, {.rank = kv::Needs::Rank::current_user},
+                        [answers, life = call.watch(), then = std::move(then)](const auto& admitted) mutable {
+                          if (life.is_over()) return;
+                          if (!admitted) return answers->finish(admitted.error());
+                          if (admitted->is_on) answers->set_proved_user(admitted->user);
+                          then();
+                        });
 }
 
 // A call that is answered when the client holds the lock, or leads. A client that gives up earlier leaves the queue.
@@ -187,31 +187,33 @@ class ObserveCall final : public Call {
 };
 
 template <class Request, class Answer>
-void add_queue_call(Methods& methods, const std::string& name, GroupClient& group, WatchHub& hub) {
-  methods.emplace(name, Method{.request = std::make_unique<Request>(),
-                               .answer = std::make_unique<Answer>(),
-                               .begin = [&group, &hub](std::shared_ptr<Answers> answers) -> std::unique_ptr<Call> {
-                                 return std::make_unique<QueueCall<Request, Answer>>(group, hub, std::move(answers));
-                               }});
+void add_queue_call(Methods& methods, const std::string& name, ServedGroups groups) {
+  const auto begin = [groups](std::shared_ptr<Answers> answers) -> std::unique_ptr<Call> {
+    ServedGroup& group = groups.of(*answers);
+    return std::make_unique<QueueCall<Request, Answer>>(group.client, group.watches, std::move(answers));
+  };
+  methods.emplace(name,
+                  Method{.request = std::make_unique<Request>(), .answer = std::make_unique<Answer>(), .begin = begin});
 }
 
 }  // namespace
 
-void add_lock_calls(Methods& methods, GroupClient& group, WatchHub& hub) {
-  const auto with = [&group](auto serve) {
-    return [&group, serve](const auto& request, const auto& reply) { serve(group, request, reply); };
-  };
-  add_queue_call<locks::LockRequest, locks::LockResponse>(methods, "/v3lockpb.Lock/Lock", group, hub);
-  add<locks::UnlockRequest, locks::UnlockResponse>(methods, "/v3lockpb.Lock/Unlock", with(unlock));
+void add_lock_calls(Methods& methods, ServedGroups groups) {
+  add_queue_call<locks::LockRequest, locks::LockResponse>(methods, "/v3lockpb.Lock/Lock", groups);
+  add<locks::UnlockRequest, locks::UnlockResponse>(methods, "/v3lockpb.Lock/Unlock", groups.with_client(unlock));
   add_queue_call<elections::CampaignRequest, elections::CampaignResponse>(methods, "/v3electionpb.Election/Campaign",
-                                                                          group, hub);
+                                                                          groups);
   add<elections::ProclaimRequest, elections::ProclaimResponse>(methods, "/v3electionpb.Election/Proclaim",
-                                                               with(proclaim));
-  add<elections::LeaderRequest, elections::LeaderResponse>(methods, "/v3electionpb.Election/Leader", with(leader));
+                                                               groups.with_client(proclaim));
+  add<elections::LeaderRequest, elections::LeaderResponse>(methods, "/v3electionpb.Election/Leader",
+                                                           groups.with_client(leader));
   add_answer_stream<elections::LeaderRequest, elections::LeaderResponse>(
-      methods, "/v3electionpb.Election/Observe",
-      [&group, &hub](auto answers) { return std::make_unique<ObserveCall>(group, hub, std::move(answers)); });
-  add<elections::ResignRequest, elections::ResignResponse>(methods, "/v3electionpb.Election/Resign", with(resign));
+      methods, "/v3electionpb.Election/Observe", [groups](auto answers) {
+        ServedGroup& group = groups.of(*answers);
+        return std::make_unique<ObserveCall>(group.client, group.watches, std::move(answers));
+      });
+  add<elections::ResignRequest, elections::ResignResponse>(methods, "/v3electionpb.Election/Resign",
+                                                           groups.with_client(resign));
 }
 
 }  // namespace zraft::etcd

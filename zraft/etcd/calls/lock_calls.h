@@ -3,12 +3,11 @@
 // The methods of etcd's services Lock and Election.
 #pragma once
 
-#include "zraft/etcd/group/watch_hub.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Requires: the group and the hub outlive the methods and their calls.
-void add_lock_calls(Methods& methods, GroupClient& group, WatchHub& hub);
+void add_lock_calls(Methods& methods, ServedGroups groups);
 
 }  // namespace zraft::etcd

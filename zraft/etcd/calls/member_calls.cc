@@ -45,7 +45,7 @@ Answer with_members(const Roster& roster, const raft::Membership& membership, An
 
 // Lists the members, after asking those that have not published their client URLs.
 void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& reply) {
-  const std::vector<Member> members = members_of(roster.group.member().membership);
+  const std::vector<Member> members = members_of(roster.group.status().member().membership);
   if (members.empty()) {
     return reply.refuse({Status::Code::unavailable,
                          "the group " + roster.group.options().name +
@@ -53,7 +53,7 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
                              (roster.group.options().needs_own_member ? "" : ", or create it with zraft create")});
   }
   const auto list = [roster, reply] {
-    reply(with_members<pb::MemberListResponse>(roster, roster.group.member().membership));
+    reply(with_members<pb::MemberListResponse>(roster, roster.group.status().member().membership));
   };
   const auto is_unknown = [](const Member& member) { return !member.name.empty() && member.client_urls.empty(); };
   std::ranges::any_of(members, is_unknown) ? roster.urls.refresh(list) : list();
@@ -62,7 +62,7 @@ void list_members(const Roster& roster, const Reply<pb::MemberListResponse>& rep
 // Only `unavailable` fails the call: a group whose store cannot serve this API still has members to list.
 void member_list(const Roster& roster, const pb::MemberListRequest& request,
                  const Reply<pb::MemberListResponse>& reply) {
-  const auto list = [roster, reply] { roster.group.learn_member([roster, reply] { list_members(roster, reply); }); };
+  const auto list = [roster, reply] { roster.group.status().learn([roster, reply] { list_members(roster, reply); }); };
   if (!request.linearizable()) return list();
   roster.group.read(nullptr, kv::ReadOverview{}, [list, reply](auto&& read) {
     read || read.error().code != Status::Code::unavailable ? list() : reply.refuse(read.error());
@@ -70,12 +70,12 @@ void member_list(const Roster& roster, const pb::MemberListRequest& request,
 }
 
 template <class Answer>
-void change_allowed(Roster roster, const Change& change, GroupClient::Audited audited, const Answer& answer,
+void change_allowed(Roster roster, const Change& change, Audited audited, const Answer& answer,
                     const Reply<Answer>& reply) {
   GroupClient& group = roster.group;
-  roster.rules.here = group.member();
+  roster.rules.here = group.status().member();
   MembershipEdit edit{.address = group.options().own_address,
-                      .deadline = std::min(group.loop().now() + GroupClient::request_time, reply.caller()->deadline()),
+                      .deadline = std::min(group.loop().now() + request_time, reply.caller()->deadline()),
                       .change = [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
                         const bool has_left = reply.caller()->has_call_ended();
                         return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);
@@ -89,14 +89,14 @@ void change_allowed(Roster roster, const Change& change, GroupClient::Audited au
 
 template <class Answer>
 void change_members(const Roster& roster, const Change& change, const Answer& answer, const Reply<Answer>& reply) {
-  roster.group.learn_member([roster, change, answer, reply] {
-    const net::PeerStatus& here = roster.group.member();
-    roster.group.check(reply.caller(),
-                       net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership},
-                       [roster, change, answer, reply](Result<GroupClient::Audited> may) {
-                         if (!may) return reply.refuse(status_of(may.error()));
-                         change_allowed(roster, change, std::move(*may), answer, reply);
-                       });
+  roster.group.status().learn([roster, change, answer, reply] {
+    const net::PeerStatus& here = roster.group.status().member();
+    roster.group.callers().check(
+        reply.caller(), net::ChangeMembers{roster.group.options().name, here.membership_index, here.membership},
+        [roster, change, answer, reply](Result<Audited> may) {
+          if (!may) return reply.refuse(status_of(may.error()));
+          change_allowed(roster, change, std::move(*may), answer, reply);
+        });
   });
 }
 
@@ -138,23 +138,24 @@ void member_update(const Roster& roster, const pb::MemberUpdateRequest& request,
 }
 
 template <class Request, class Answer>
-void add_call(Methods& methods, const std::string& name, const Roster& roster,
+void add_call(Methods& methods, const std::string& name, ServedGroups groups, const ChangeRules& rules,
               void (*serve)(const Roster&, const Request&, const Reply<Answer>&)) {
   add<Request, Answer>(methods, "/etcdserverpb.Cluster/" + name,
-                       [roster, serve](const auto& request, const auto& reply) { serve(roster, request, reply); });
+                       [groups, rules, serve](const auto& request, const auto& reply) {
+                         ServedGroup& group = groups.of(*reply.caller());
+                         serve({.group = group.client, .urls = group.urls, .rules = rules}, request, reply);
+                       });
 }
 
 }  // namespace
 
-void add_member_calls(Methods& methods, GroupClient& group, ClientUrls& urls, const ClusterSettings& settings) {
-  const Roster roster{.group = group,
-                      .urls = urls,
-                      .rules = {.is_strict = settings.has_strict_changes, .learners_max = settings.learners_max}};
-  add_call(methods, "MemberList", roster, member_list);
-  add_call(methods, "MemberAdd", roster, member_add);
-  add_call(methods, "MemberRemove", roster, member_remove);
-  add_call(methods, "MemberPromote", roster, member_promote);
-  add_call(methods, "MemberUpdate", roster, member_update);
+void add_member_calls(Methods& methods, ServedGroups groups, const ClusterSettings& settings) {
+  const ChangeRules rules{.is_strict = settings.has_strict_changes, .learners_max = settings.learners_max};
+  add_call(methods, "MemberList", groups, rules, member_list);
+  add_call(methods, "MemberAdd", groups, rules, member_add);
+  add_call(methods, "MemberRemove", groups, rules, member_remove);
+  add_call(methods, "MemberPromote", groups, rules, member_promote);
+  add_call(methods, "MemberUpdate", groups, rules, member_update);
 }
 
 }  // namespace zraft::etcd

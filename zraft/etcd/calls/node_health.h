@@ -17,14 +17,14 @@ class NodeHealth {
   // Requires: the group outlives this object.
   explicit NodeHealth(GroupClient& group);
 
+  // Call refresh() first, because a problem of the member begins without a report.
   [[nodiscard]] Health now();
+  void refresh(std::move_only_function<void()> then);
   // Reports the health after a linearizable read has succeeded or failed. Without that read, a partitioned node looks
   // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever.
   void confirm(std::move_only_function<void(const Health&)> then);
 
  private:
-  void look();
-
   GroupClient& group_;
   raft::NodeId caught_up_;  // id of this node's member, once it has known a leader and caught up
   node::Lifetime lifetime_;

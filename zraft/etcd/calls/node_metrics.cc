@@ -20,6 +20,7 @@ constexpr Duration round_trip_max = Duration::seconds(5);
 
 void NodeMetrics::serve_in(ServiceOptions& service) {
   service.metrics = [this](Then then) { collect(std::move(then)); };
+  service.refresh_health = [this](auto then) { health_.refresh(std::move(then)); };
   service.confirm_health = [this](auto then) { health_.confirm(std::move(then)); };
   service.health_counts = health_counts_;
 }
@@ -27,7 +28,7 @@ void NodeMetrics::serve_in(ServiceOptions& service) {
 void NodeMetrics::collect(Then then) {
   waiting_.push_back(std::move(then));
   if (waiting_.size() > 1) return;
-  group_.learn_member([this, life = lifetime_.watch()] {
+  group_.status().learn([this, life = lifetime_.watch()] {
     if (life.is_over()) return;
     const auto end = [this, life, round = round_](const monitoring::MemberLoad* load) {
       if (!life.is_over() && round == round_) finish(load);
@@ -41,7 +42,7 @@ void NodeMetrics::finish(const monitoring::MemberLoad* load) {
   ++round_;
   measure_round_trips();
   MetricValues values{.version = etcd_version,
-                      .member = group_.has_member() ? &group_.member() : nullptr,
+                      .member = group_.status().has_member() ? &group_.status().member() : nullptr,
                       .load = load,
                       .pending_writes = group_.pending_writes(),
                       .failed_writes = group_.failed_writes(),
@@ -58,11 +59,11 @@ void NodeMetrics::measure_round_trips() {
   const Instant now = group_.loop().now();
   if (now < next_measurement_) return;
   next_measurement_ = now + round_trip_pause;
-  const raft::Membership& membership = group_.member().membership;
+  const raft::Membership& membership = group_.status().member().membership;
   std::erase_if(round_trips_, [&membership](const auto& one) { return membership.find(one.first) == nullptr; });
   for (const raft::Member& member : membership.members) {
     const Result<net::PeerName> peer = net::parse_peer(member.peer);
-    if (!peer || member.id == group_.member().self) continue;
+    if (!peer || member.id == group_.status().member().self) continue;
     round_trips_.try_emplace(member.id);
     ping(peer->address, [this, id = member.id, address = peer->address](Duration /*with_connection*/) {
       ping(address, [this, id](Duration took) { round_trips_[id].observe(took); });

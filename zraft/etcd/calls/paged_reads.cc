@@ -32,7 +32,7 @@ void continue_after(const kv::RangeResult& page, kv::RangeOperation& range) {
 }
 
 void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-                      GroupClient::Then<kv::Revision> then, Pace pace) {
+                      Then<kv::Revision> then, Pace pace) {
   range.revision = std::max<kv::Revision>(range.revision, 0);
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
   const auto held = std::make_shared<HeldState>(group_);
@@ -48,7 +48,7 @@ void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation 
 }
 
 void PagedReads::read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held,
-                           kv::RangeOperation range, Take take, GroupClient::Then<kv::Revision> then, Pace pace) {
+                           kv::RangeOperation range, Take take, Then<kv::Revision> then, Pace pace) {
   if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
   read_rest(std::make_unique<Read>(Read{.caller = std::move(caller),
                                         .held = std::move(held),
@@ -91,7 +91,7 @@ void PagedReads::take_page(std::unique_ptr<Read> read, std::expected<kv::TxnResu
 }
 
 void PagedReads::read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page,
-                           Pace pace, GroupClient::Then<kv::TxnResult> then) {
+                           Pace pace, Then<kv::TxnResult> then) {
   waiting_.push_back({.caller = std::move(caller),
                       .held = std::move(held),
                       .page = std::move(page),
@@ -128,8 +128,8 @@ void PagedReads::resume() {
 }
 
 void PagedReads::start(QueuedRead waiting) {
-  GroupClient::Then<kv::RevisionAnswer> then = [this, life = lifetime_.watch(),
-                                                done = std::move(waiting.then)](auto answer) mutable {
+  Then<kv::RevisionAnswer> then = [this, life = lifetime_.watch(),
+                                   done = std::move(waiting.then)](auto answer) mutable {
     if (life.is_over()) return;
     --in_flight_;
     done(page_of(std::move(answer)));

@@ -30,14 +30,14 @@ class PagedReads {
   // ended.
   using Take = std::function<void(kv::RangeResult)>;
   void read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
-            GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
+            Then<kv::Revision> then, Pace pace = Pace::of_store);
   // Like read(), for a request whose rights are checked and whose revision is chosen.
   void read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::RangeOperation range,
-                 Take take, GroupClient::Then<kv::Revision> then, Pace pace = Pace::of_store);
+                 Take take, Then<kv::Revision> then, Pace pace = Pace::of_store);
   // Reads one page at this node, when it is the turn of the call. A refusal of the store becomes a status. If `held` is
   // null, the caller's rights are checked.
   void read_page(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held, kv::Txn page, Pace pace,
-                 GroupClient::Then<kv::TxnResult> then);
+                 Then<kv::TxnResult> then);
   // Calls `then` in a new task when the client can take another page. Drops `then` if the call ends first.
   void await_client(std::shared_ptr<const Answers> caller, node::Task then);
   // Starts the page reads that need not wait any more. Call resume() when a client has read its answers.
@@ -50,7 +50,7 @@ class PagedReads {
     kv::RangeOperation range;  // the part of the range that is still unread
     Pace pace = Pace::of_store;
     Take take;
-    GroupClient::Then<kv::Revision> then;
+    Then<kv::Revision> then;
     kv::Revision revision = 0;
     bool is_allowed = false;  // the rights are checked, and the state is frozen
   };
@@ -59,7 +59,7 @@ class PagedReads {
     std::shared_ptr<HeldState> held;
     kv::Txn page;  // an empty Txn only waits and reads nothing
     Pace pace = Pace::of_store;
-    GroupClient::Then<kv::TxnResult> then;
+    Then<kv::TxnResult> then;
   };
 
   void read_first(std::unique_ptr<Read> read, bool is_stale);

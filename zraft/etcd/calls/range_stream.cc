@@ -77,10 +77,12 @@ class RangeStreamCall final : public Call {
 
 }  // namespace
 
-void add_range_stream(Methods& methods, GroupClient& group, PagedReads& reads) {
+void add_range_stream(Methods& methods, ServedGroups groups) {
   add_answer_stream<pb::RangeRequest, pb::RangeStreamResponse>(
-      methods, "/etcdserverpb.KV/RangeStream",
-      [&group, &reads](auto answers) { return std::make_unique<RangeStreamCall>(group, reads, std::move(answers)); });
+      methods, "/etcdserverpb.KV/RangeStream", [groups](auto answers) {
+        ServedGroup& group = groups.of(*answers);
+        return std::make_unique<RangeStreamCall>(group.client, group.pages, std::move(answers));
+      });
 }
 
 }  // namespace zraft::etcd

@@ -4,12 +4,11 @@
 // read most of the earlier parts, so a list of any length needs little memory.
 #pragma once
 
-#include "zraft/etcd/calls/paged_reads.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Requires: the group outlives the methods and their calls.
-void add_range_stream(Methods& methods, GroupClient& group, PagedReads& reads);
+void add_range_stream(Methods& methods, ServedGroups groups);
 
 }  // namespace zraft::etcd

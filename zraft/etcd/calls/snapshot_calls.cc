@@ -45,7 +45,7 @@ constexpr std::size_t change_key_size = 17;
 // Encodes etcd's database key for a change: the revision, and the number of the change within the revision.
 Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
   Bytes key;
-  bolt::append_number(key, kv::version_of(revision));
+  bolt::append_number(key, kv::number_of(revision));
   key += '_';
   bolt::append_number(key, number);
   return key;
@@ -89,8 +89,8 @@ class SnapshotCall final : public Call {
   void send_in_parts(BytesView pages);
   void send_end();
   // Returns the callback for a read. It calls `then` with the answer, or ends the call after an error.
-  template <class Answer, class Then>
-  [[nodiscard]] GroupClient::Then<kv::RevisionAnswer> expect(Then then);
+  template <class Answer, class Next>
+  [[nodiscard]] Then<kv::RevisionAnswer> expect(Next then);
 
   GroupClient& group_;
   const std::shared_ptr<Answers> answers_;
@@ -111,8 +111,8 @@ class SnapshotCall final : public Call {
   node::Lifetime lifetime_;
 };
 
-template <class Answer, class Then>
-GroupClient::Then<kv::RevisionAnswer> SnapshotCall::expect(Then then) {
+template <class Answer, class Next>
+Then<kv::RevisionAnswer> SnapshotCall::expect(Next then) {
   is_reading_ = true;
   return [this, life = lifetime_.watch(), then = std::move(then)](auto answer) mutable {
     if (life.is_over()) return;
@@ -136,10 +136,10 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
     return answers_->finish({.code = Status::Code::resource_exhausted,
                              .text = "this node sends other snapshots now; try again later, or ask another node"});
   }
-  group_.learn_member([this, life = lifetime_.watch()] {
+  group_.status().learn([this, life = lifetime_.watch()] {
     if (life.is_over()) return;
     held_->keep([this, life] {
-      if (!life.is_over()) group_.member().leader.empty() ? ask_member() : ask_leader();
+      if (!life.is_over()) group_.status().member().leader.empty() ? ask_member() : ask_leader();
     });
   });
 }
@@ -174,7 +174,7 @@ void SnapshotCall::begin_at(kv::Revision revision) {
 void SnapshotCall::read_accounts() {
   group_.read_here(answers_.get(), kv::ReadAccounts{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
-    if (!answer && !group_.lacks_accounts(answer.error())) return answers_->finish(answer.error());
+    if (!answer && !group_.callers().lacks_accounts(answer.error())) return answers_->finish(answer.error());
     if (auto* found = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr)
       accounts_ = std::move(found->accounts);
     read_leases(-1);
@@ -347,9 +347,10 @@ void SnapshotCall::send_end() {
 
 }  // namespace
 
-void add_snapshot_calls(Methods& methods, GroupClient& group) {
+void add_snapshot_calls(Methods& methods, ServedGroups groups) {
   add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
-      methods, "/etcdserverpb.Maintenance/Snapshot", [&group, snapshots = Allowance(snapshots_max)](auto answers) {
+      methods, "/etcdserverpb.Maintenance/Snapshot", [groups, snapshots = Allowance(snapshots_max)](auto answers) {
+        GroupClient& group = groups.of(*answers).client;
         return std::make_unique<SnapshotCall>(group, std::move(answers), snapshots);
       });
 }

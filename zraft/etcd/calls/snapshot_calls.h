@@ -4,12 +4,11 @@
 // itself would write it, so etcd's tools can check it, and restore it to a cluster of etcd.
 #pragma once
 
-#include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
 
-// Requires: the group outlives the methods and their calls.
-void add_snapshot_calls(Methods& methods, GroupClient& group);
+void add_snapshot_calls(Methods& methods, ServedGroups groups);
 
 }  // namespace zraft::etcd

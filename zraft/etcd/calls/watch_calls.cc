@@ -102,16 +102,16 @@ class OneWatch final : public WatchHub::Watcher {
   kv::Revision last_kept_ = 0;     // revision of the last held event
 };
 
-class WatchCall final : public Call, private GroupClient::AccountReader {
+class WatchCall final : public Call, private AccountCopy::Reader {
  public:
   WatchCall(GroupClient& group, WatchHub& hub, Allowances allowances, std::shared_ptr<Answers> answers)
       : group_(group), hub_(hub), allowances_(std::move(allowances)), answers_(std::move(answers)) {
     arm_progress();
-    group_.add_reader(*this);
+    hub_.accounts().add_reader(*this);
     if (answers_->client() != nullptr) arm_check();
   }
   ~WatchCall() override {
-    group_.remove_reader(*this);
+    hub_.accounts().remove_reader(*this);
     group_.loop().cancel(progress_timer_);
     group_.loop().cancel(stall_timer_);
     for (const auto& [id, watch] : watches_) hub_.remove(watch->number);
@@ -242,13 +242,13 @@ bool WatchCall::only_cancels() const {
 
 // A batch of only cancellations is served even if no member answers.
 void WatchCall::serve_batch() {
-  if (only_cancels() && !group_.problem().empty()) {
+  if (only_cancels() && !group_.status().problem().empty()) {
     return group_.loop().post([this, life = lifetime_.watch()] {
-      if (!life.is_over()) serve_batch_at(group_.told());
+      if (!life.is_over()) serve_batch_at(group_.reads().told());
     });
   }
   // Refreshes the member first: the hub ends all watches when it learns of a replaced group, and must spare new ones.
-  group_.learn_member([this, life = lifetime_.watch()] {
+  group_.status().learn([this, life = lifetime_.watch()] {
     if (!life.is_over()) read_revision();
   });
 }
@@ -256,7 +256,7 @@ void WatchCall::serve_batch() {
 void WatchCall::read_revision() {
   group_.read_newest(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
-    if (!answer) return only_cancels() ? serve_batch_at(group_.told()) : answers_->finish(answer.error());
+    if (!answer) return only_cancels() ? serve_batch_at(group_.reads().told()) : answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);
     if (overview == nullptr) return answers_->finish({Status::Code::internal, "unexpected answer"});
     compacted_ = overview->compacted;
@@ -269,17 +269,17 @@ void WatchCall::identify(kv::Revision revision) {
   const auto creates = [](const QueuedRequest& waiting) { return waiting.request.has_create_request(); };
   if (std::ranges::none_of(batch_, creates)) return serve_batch_at(revision);
   const kv::Needs needs{.rank = kv::Needs::Rank::current_user};
-  group_.admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
+  group_.callers().admit(*answers_, needs, [this, life = lifetime_.watch(), revision](const auto& admitted) {
     if (life.is_over()) return;
     if (!admitted && !admitted.error().denial) return answers_->finish(admitted.error());
     denial_ = admitted ? std::nullopt : std::optional(admitted.error());
     if (denial_) return serve_batch_at(revision);
-    const bool is_needed = admitted->is_on || group_.accounts().accounts().is_on;
-    group_.await_accounts(is_needed ? admitted->account_changes : 0,
+    const bool is_needed = admitted->is_on || hub_.accounts().table().accounts().is_on;
+    hub_.accounts().await(is_needed ? admitted->account_changes : 0,
                           [this, life, revision, caller = *admitted](const auto& known) {
                             if (life.is_over()) return;
                             if (!known) return answers_->finish(known.error());
-                            if (!caller.is_on && group_.accounts().accounts().is_on) return finish(needs_user);
+                            if (!caller.is_on && hub_.accounts().table().accounts().is_on) return finish(needs_user);
                             if (caller.is_on) user_ = caller.user;
                             serve_batch_at(revision);
                           });
@@ -287,7 +287,7 @@ void WatchCall::identify(kv::Revision revision) {
 }
 
 bool WatchCall::may_watch(const kv::KeyRange& keys) const {
-  return !group_.accounts().accounts().is_on || (user_ && group_.accounts().allows(*user_, {.keys = keys}));
+  return !hub_.accounts().table().accounts().is_on || (user_ && hub_.accounts().table().allows(*user_, {.keys = keys}));
 }
 
 void WatchCall::on_accounts_changed() {
@@ -318,10 +318,10 @@ void WatchCall::serve(const QueuedRequest& waiting, kv::Revision revision) {
 void WatchCall::check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then) {
   if (answers_->client() == nullptr) return then({});
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
-  group_.check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},
-               [life = lifetime_.watch(), then = std::move(then)](const Result<GroupClient::Audited>& may) mutable {
-                 if (!life.is_over()) then(may ? Result<>() : fail(may));
-               });
+  group_.callers().check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},
+                         [life = lifetime_.watch(), then = std::move(then)](const Result<Audited>& may) mutable {
+                           if (!life.is_over()) then(may ? Result<>() : fail(may));
+                         });
 }
 
 // The roles of the client can change while it watches.
@@ -568,13 +568,14 @@ void OneWatch::on_failed(const Status& why) { call_.finish(why); }
 
 }  // namespace
 
-void add_watch_calls(Methods& methods, GroupClient& group, WatchHub& hub, WatchLimits limits) {
+void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits) {
   const Allowances allowances{.watches = Allowance(limits.watches_bytes),
                               .requests = Allowance(limits.requests_bytes),
                               .progress_interval = limits.progress_interval};
   add_stream<pb::WatchRequest, pb::WatchResponse>(
-      methods, "/etcdserverpb.Watch/Watch", [&group, &hub, allowances](auto answers) {
-        return std::make_unique<WatchCall>(group, hub, allowances, std::move(answers));
+      methods, "/etcdserverpb.Watch/Watch", [groups, allowances](auto answers) {
+        ServedGroup& group = groups.of(*answers);
+        return std::make_unique<WatchCall>(group.client, group.watches, allowances, std::move(answers));
       });
 }
 

@@ -5,7 +5,7 @@
 
 #include <cstddef>
 
-#include "zraft/etcd/group/watch_hub.h"
+#include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
 
 namespace zraft::etcd {
@@ -17,7 +17,6 @@ struct WatchLimits {
   Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };
 
-// Requires: the group and the hub outlive the methods and their calls.
-void add_watch_calls(Methods& methods, GroupClient& group, WatchHub& hub, WatchLimits limits = {});
+void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits = {});
 
 }  // namespace zraft::etcd

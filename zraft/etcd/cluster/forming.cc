@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/versions.h"
 #include "zraft/etcd/cluster/initial_cluster.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/net/address.h"
@@ -107,7 +108,7 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
                         .self = id,
                         .peer = own.node + "@" + address_of(*self),
                         .membership = std::move(others),
-                        .version = std::max(row.version, raft::version_of_notes),
+                        .version = std::max(row.version, versions::v10),
                         .is_incomplete = is_incomplete}};
 }
 

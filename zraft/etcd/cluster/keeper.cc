@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See keeper.h. Each round begins with look(), and ends with look_later().
+// See keeper.h. Each round begins with look(), and ends with look_later() or look_at_change().
 #include "zraft/etcd/cluster/keeper.h"
 
 #include <algorithm>
@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/versions.h"
 #include "zraft/etcd/cluster/membership_edit.h"
 #include "zraft/etcd/group/notes.h"
 #include "zraft/raft/lineage.h"
@@ -39,6 +40,15 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
 
 void ClusterKeeper::look_later(Duration pause) {
   loop_.wake_at(loop_.now() + pause, [this] { look(); });
+}
+
+void ClusterKeeper::look_at_change(Duration pause_max) {
+  client_.ask(options_.own_address, net::AwaitStatus{options_.group, stamp_}, loop_.now() + pause_max * 2,
+              [this](const net::Reply& reply) {
+                const auto* report = std::get_if<net::Data>(&reply.body);
+                if (report != nullptr) stamp_ = report->index;
+                look_later(report == nullptr ? keeping_pause : quick_pause);
+              });
 }
 
 void ClusterKeeper::look() {
@@ -125,7 +135,7 @@ void ClusterKeeper::take(const Found& step) {
                        .self = {own.self.id},
                        .peer = step.membership.find({own.self.id})->peer,
                        .membership = step.membership,
-                       .version = raft::version_newest};
+                       .version = versions::newest};
   options_.log(LogLevel::info, "this node founds the cluster " + text_of_id(own.cluster_id) +
                                    (own.has_data ? ", with its data of etcd" : ""));
   if (own.is_forced) {
@@ -180,7 +190,7 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   if (member.role == "leader" && configured_ != std::pair(member.term, member.version)) return configure_store(member);
   if (is_ready_) {
     const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time : reminder_pause);
-    return is_due ? compare(member) : look_later(keeping_pause);
+    return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time : reminder_pause);
   }
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
@@ -263,15 +273,14 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
   // Until a new leader has applied its log, it may report an earlier version, whose rules would drop history at once.
   if (log_as_new_leader_.term != member.term) log_as_new_leader_ = {.term = member.term, .index = member.last};
   if (member.applied < log_as_new_leader_.index) return look_later(quick_pause);
-  const kv::Configure& wanted =
-      member.version >= kv::version_of_etcd_rules ? options_.store.now : options_.store.before_etcd_rules;
+  const kv::Configure& wanted = member.version >= versions::v11 ? options_.store.now : options_.store.before_etcd_rules;
   const std::pair state(member.term, member.version);
   if (!wanted.chosen_quota && !wanted.retention) {
     configured_ = state;
     return look_later({});
   }
   Bytes command = encode(kv::RevisionCommand(wanted));
-  if (member.version >= kv::version_of_accounts) command = kv::signed_by({kv::Caller::Kind::node}, command);
+  if (member.version >= versions::v10) command = kv::signed_by({kv::Caller::Kind::node}, command);
   client_.ask(options_.own_address, net::Propose{options_.group, std::move(command)}, loop_.now() + answer_time * 3,
               [this, state](const net::Reply& reply) {
                 const Code code = reply.error.code;

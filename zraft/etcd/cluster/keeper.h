@@ -59,6 +59,7 @@ class ClusterKeeper {
 
   void look();
   void look_later(Duration pause);
+  void look_at_change(Duration pause_max);
   void ask_all(std::vector<std::string> addresses, const TakeStatus& then);
   [[nodiscard]] std::vector<std::string> addresses_in_settings() const;
 
@@ -87,6 +88,7 @@ class ClusterKeeper {
   std::string told_;                    // the last reason for waiting
   Instant told_at_;
   std::optional<Instant> compared_at_;
+  raft::Index stamp_;                 // see net::AwaitStatus
   Instant started_at_ = loop_.now();  // when the member started
   bool is_announced_ = true;          // starts true, because the owner of this object may have announced
   bool has_rival_ = false;

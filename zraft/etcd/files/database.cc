@@ -105,7 +105,7 @@ bool Database::take_meta(BytesView key, BytesView value) {
     return value.size() == 8;
   }
   if (key != "scheduledCompactRev" && key != "finishedCompactRev") return true;
-  const kv::Revision revision = kv::revision_of_version(bolt::number_at(value));
+  const kv::Revision revision = kv::revision_of_number(bolt::number_at(value));
   compacted_ = std::max(compacted_, revision);
   if (key == "finishedCompactRev") removed_before_ = revision;
   return value.size() == revision_key_size && revision <= machines::StoreImport::revision_max;
@@ -126,7 +126,7 @@ bool Database::take_version(BytesView key, BytesView value) {
 
 Result<> Database::visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const {
   return bolt_.visit("key", [&](BytesView key, BytesView value) {
-    if (kv::revision_of_version(bolt::number_at(key)) <= last) take(key, value);
+    if (kv::revision_of_number(bolt::number_at(key)) <= last) take(key, value);
     return Result<>();
   });
 }
@@ -142,7 +142,7 @@ Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&
   kv::ChangeOfKey change;
   return bolt_.visit("key", [&](BytesView key, BytesView value) -> Result<> {
     change.is_deletion = key.size() == revision_key_size + 1 && key.back() == 't';
-    change.now.mod_revision = kv::revision_of_version(bolt::number_at(key));
+    change.now.mod_revision = kv::revision_of_number(bolt::number_at(key));
     // `etcdutl snapshot restore --bump-revision` writes an empty record.
     if (value.empty() && change.now.mod_revision <= compacted_) return {};
     if ((change.is_deletion || key.size() == revision_key_size) && parse_into(record, value)) {

@@ -24,7 +24,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/etcd/files/bolt_reader.h"
 #include "zraft/etcd/files/member_list.h"
-#include "zraft/machines/store_import.h"
+#include "zraft/machines/rules/store_import.h"
 
 namespace zraft::etcd {
 

@@ -19,8 +19,8 @@ Bytes record_in_database(const machines::CowMap::Item& item) {
   mvccpb::KeyValue record;
   record.set_key(Bytes(item.key()));
   if (item.is_deletion()) return record.SerializeAsString();
-  record.set_create_revision(kv::revision_of_version(item.create_revision()).value);
-  record.set_mod_revision(kv::revision_of_version(item.version()).value);
+  record.set_create_revision(kv::revision_of_number(item.create_revision()).value);
+  record.set_mod_revision(kv::revision_of_number(item.revision()).value);
   record.set_version(static_cast<std::int64_t>(item.writes()));
   record.set_value(Bytes(item.value()));
   record.set_lease(kv::id_of_owner(item.owner()));
@@ -37,7 +37,7 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
   const Result<> read = database.visit_records(compacted, [&](BytesView key, BytesView value) {
     if (!record.ParseFromString(Bytes(value))) return;
     const machines::CowMap::Item* item = values.now().find(record.key());
-    if (item != nullptr && item->version() == bolt::number_at(key) && key.back() != 't') {
+    if (item != nullptr && item->revision() == bolt::number_at(key) && key.back() != 't') {
       hash = crc32c(record_in_database(*item), crc32c(key, hash));
     } else if (value.empty()) {  // of `etcdutl snapshot restore --bump-revision`, and current for ever
       hash = crc32c(key, hash);
@@ -47,7 +47,7 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
   std::uint64_t version = 0;
   std::uint64_t number = 0;
   values.visit_changes(std::max<kv::Revision>(compacted, 0) + 1, [&](const machines::ChangeLog::Change& change) {
-    number = std::exchange(version, change.version) == change.version ? number + 1 : 0;
+    number = std::exchange(version, change.revision) == change.revision ? number + 1 : 0;
     Bytes key;
     bolt::append_number(key, version);
     bolt::append_number(key += '_', number);

@@ -13,7 +13,7 @@
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/messages.h"
-#include "zraft/machines/account_rules.h"
+#include "zraft/machines/rules/account_rules.h"
 
 namespace zraft::etcd {
 namespace {

@@ -97,17 +97,18 @@ kv::PutOperation Candidate::put() const { return {.key = place_.key, .value = wa
 void Candidate::check_rights() {
   place_.key = wanted_.name + "/" + in_hexadecimal(place_.lease);
   kv::Txn wanted = if_created(place_.key, 0, put());
-  group_.check(caller_.get(), net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
-               [this, life = lifetime_.watch()](Result<GroupClient::Audited> may) {
-                 if (life.is_over()) return;
-                 may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
-               });
+  group_.callers().check(caller_.get(),
+                         net::Propose{group_.options().name, encode(kv::RevisionCommand(std::move(wanted)))},
+                         [this, life = lifetime_.watch()](Result<Audited> may) {
+                           if (life.is_over()) return;
+                           may ? join(std::move(*may)) : end(std::unexpected(status_of(may.error())));
+                         });
 }
 
 // The write continues after the call has ended, because only its outcome tells whether there is a key to delete.
-void Candidate::join(GroupClient::Audited audited) {
+void Candidate::join(Audited audited) {
   const auto is_answered = std::make_shared<bool>(false);
-  group_.loop().wake_at(group_.loop().now() + GroupClient::request_time, [this, life = lifetime_.watch(), is_answered] {
+  group_.loop().wake_at(group_.loop().now() + request_time, [this, life = lifetime_.watch(), is_answered] {
     if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
   });
   kv::Txn joining = if_created(place_.key, 0, put());

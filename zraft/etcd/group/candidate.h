@@ -73,7 +73,7 @@ class Candidate {
 
  private:
   void check_rights();
-  void join(GroupClient::Audited audited);
+  void join(Audited audited);
   void take_over();
   [[nodiscard]] kv::PutOperation put() const;
   void look();

@@ -30,7 +30,7 @@ void HeldState::freeze(node::Task then) {
                   });
 }
 
-void HeldState::freeze_for(const Answers& caller, GroupClient::Then<void> then) {
+void HeldState::freeze_for(const Answers& caller, Then<void> then) {
   const kv::RangeOperation count{.keys = {.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)}, .only_count = true};
   group_.read_here(&caller, only(count), [self = shared_from_this(), then = std::move(then)](auto answer) mutable {
     if (!answer) return then(std::unexpected(std::move(answer.error())));
@@ -38,7 +38,7 @@ void HeldState::freeze_for(const Answers& caller, GroupClient::Then<void> then) 
   });
 }
 
-void HeldState::read(kv::Txn ranges, GroupClient::Then<kv::RevisionAnswer> then) {
+void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
   if (!is_frozen_) return group_.read_here(nullptr, std::move(ranges), std::move(then));
   note_progress();
   const kv::Hold query{.id = id_, .step = kv::Hold::Step::read, .operations = ranges};

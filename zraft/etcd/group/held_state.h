@@ -7,7 +7,8 @@
 //   4. read() for each page. A request is authorised once, so the node reads the pages in its own name.
 //
 // Without a hold, the pages come from the history, and a compaction can end the read. That happens if this node has no
-// member that follows, if the member is over its limits (machines/held_states.h), or after `patience` without a read.
+// member that follows, if the member is over its limits (machines/rules/held_states.h), or after `patience` without a
+// read.
 #pragma once
 
 #include <cstdint>
@@ -32,11 +33,11 @@ class HeldState : public std::enable_shared_from_this<HeldState> {
   void keep(node::Task then);
   void freeze(node::Task then);
   // Like freeze(), but first checks that the caller may read all keys.
-  void freeze_for(const Answers& caller, GroupClient::Then<void> then);
+  void freeze_for(const Answers& caller, Then<void> then);
   // True if a state is held, but a compaction has freed this revision before.
   [[nodiscard]] bool is_too_late_for(kv::Revision revision) const { return is_frozen_ && revision < oldest_; }
   // Requires: each range names its revision.
-  void read(kv::Txn ranges, GroupClient::Then<kv::RevisionAnswer> then);
+  void read(kv::Txn ranges, Then<kv::RevisionAnswer> then);
   // Begins `patience` again, as read() does.
   void note_progress() { used_ = group_.loop().now(); }
 

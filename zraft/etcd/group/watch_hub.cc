@@ -114,10 +114,10 @@ void WatchHub::say_farewell() {
 
 // The revisions of the former group mean nothing in the new one, which may begin at 1 again.
 void WatchHub::end_watches_of_former_group() {
-  if (std::exchange(generation_, group_.generation()) == group_.generation()) return;
+  if (std::exchange(generation_, group_.status().generation()) == group_.status().generation()) return;
   Numbers all;
   for (const auto& [number, watch] : watches_) all.insert(number);
-  end_compacted(all, std::max<kv::Revision>(group_.told(), 1));
+  end_compacted(all, std::max<kv::Revision>(group_.reads().told(), 1));
   feed_.reset();
   open_.clear();
 }
@@ -240,13 +240,13 @@ void WatchHub::start_reads() {
                          .passed = reader->cursor.passed,
                          .among = {all_keys},
                          .wants_compacted = true},
-                        [this, reader, life = lifetime_.watch()](Answer answer) {
+                        accounts_.before([this, reader, life = lifetime_.watch()](Answer answer) {
                           if (life.is_over()) return;
                           --reads_;
                           end_watches_of_former_group();
                           on_history(reader, std::move(answer));
                           start_reads();
-                        });
+                        }));
   }
 }
 
@@ -380,19 +380,19 @@ void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
   if (fed_.empty() || !feed_) return feed_.reset();
   shrink_cover();
   has_cover_grown_ = false;
-  group_.await_changes(
-      {.from = feed_->next,
-       .keys = all_keys,
-       .wants_previous = with_previous,
-       .page_bytes = options_.page_bytes,
-       .passed = feed_->passed,
-       .among = of_all_keys || cover_.ranges().empty() ? std::vector{all_keys} : cover_.ranges(),
-       .wants_compacted = true},
-      [this, life = lifetime_.watch(), generation = generation_, with_previous, of_all_keys](Answer answer) {
-        if (life.is_over()) return;
-        end_watches_of_former_group();
-        if (generation == generation_) on_feed(std::move(answer), with_previous, of_all_keys);
-      });
+  group_.await_changes({.from = feed_->next,
+                        .keys = all_keys,
+                        .wants_previous = with_previous,
+                        .page_bytes = options_.page_bytes,
+                        .passed = feed_->passed,
+                        .among = of_all_keys || cover_.ranges().empty() ? std::vector{all_keys} : cover_.ranges(),
+                        .wants_compacted = true},
+                       accounts_.before([this, life = lifetime_.watch(), generation = generation_, with_previous,
+                                         of_all_keys](Answer answer) {
+                         if (life.is_over()) return;
+                         end_watches_of_former_group();
+                         if (generation == generation_) on_feed(std::move(answer), with_previous, of_all_keys);
+                       }));
 }
 
 void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {

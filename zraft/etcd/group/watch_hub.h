@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
-#include "zraft/etcd/group/group_client.h"
+#include "zraft/etcd/group/account_copy.h"
 #include "zraft/etcd/group/key_cover.h"
 
 namespace zraft::etcd {
@@ -95,6 +95,7 @@ class WatchHub {
   [[nodiscard]] bool has_much_memory() const { return *kept_ < options_.kept_bytes / 2; }
   // Schedules on_farewell() for all watches on the feed.
   void say_farewell();
+  [[nodiscard]] AccountCopy& accounts() { return accounts_; }
 
  private:
   using Answer = std::expected<kv::RevisionAnswer, Status>;
@@ -156,6 +157,7 @@ class WatchHub {
   void give_feed(const std::vector<Audience>& audiences, kv::Changes read);
 
   GroupClient& group_;
+  AccountCopy accounts_{group_};
   const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;

@@ -91,10 +91,9 @@ void GatewayCall::begin_in_turn(Method& method, http::HttpRequest request) {
 
 void GatewayCall::show_page(const http::Request& request) {
   const ServiceOptions& options = service_.options();
-  const Health health = service_.health();
   const bool is_metrics = request.path == "/metrics" && options.metrics;
   std::optional<http::Response> page = fixed_page(request.path, options.version);
-  if (!page && !is_metrics && !answer_probe(request, health)) {
+  if (!page && !is_metrics && !answer_probe(request, {})) {
     return finish({.code = Status::Code::not_found, .text = "Not Found"});
   }
   if (request.method != "GET" && request.method != "HEAD") {
@@ -108,6 +107,17 @@ void GatewayCall::show_page(const http::Request& request) {
       if (self != nullptr && !self->is_finished()) self->respond(http::content_of(std::move(text), http::metrics_type));
     });
   }
+  // A process that answers is alive, so that probe does not wait for the member.
+  if (!options.refresh_health || request.path.starts_with("/livez")) return show_health(request);
+  options.refresh_health([weak = weak_from_this(), request] {
+    const auto self = weak.lock();
+    if (self != nullptr && !self->is_finished()) self->show_health(request);
+  });
+}
+
+void GatewayCall::show_health(const http::Request& request) {
+  const ServiceOptions& options = service_.options();
+  const Health health = service_.health();
   if (!options.confirm_health || !relies_on_leader(request, health)) return show_probe(request, health);
   options.confirm_health([weak = weak_from_this(), request](const Health& confirmed) {
     const auto self = weak.lock();

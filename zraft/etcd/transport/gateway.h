@@ -51,6 +51,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
 
  private:
   void show_page(const http::Request& request);
+  void show_health(const http::Request& request);
   void show_probe(const http::Request& request, const Health& health);
   void respond(http::Response response);
   void begin_in_turn(Method& method, http::HttpRequest request);

@@ -25,10 +25,7 @@ ServiceOptions with_body_limit(ServiceOptions options) {
 
 Service::Service(node::Loop& loop, ServiceOptions options, Methods methods)
     : loop_(loop), options_(with_body_limit(std::move(options))), methods_(std::move(methods)) {
-  if (!options_.problem) return;
-  loop_.post([this, life = lifetime_.watch()] {
-    if (!life.is_over()) look_for_leader();
-  });
+  look_for_leader();
 }
 
 Service::~Service() { on_stopped(); }
@@ -69,18 +66,14 @@ Health Service::health() const {
   return {.leader = options_.problem ? options_.problem() : ""};
 }
 
-// Polls even without connections, because the first request of a new connection may need has_lost_leader().
 void Service::look_for_leader() {
-  loop_.wake_at(loop_.now() + limits().check_interval, [this, life = lifetime_.watch()] {
-    if (life.is_over()) return;
-    without_leader_ = options_.problem().empty() ? Duration{} : without_leader_ + limits().check_interval;
-    look_for_leader();
-  });
+  const bool is_led = !options_.problem || options_.problem().empty();
+  leaderless_since_ = is_led ? std::nullopt : std::optional(leaderless_since_.value_or(now()));
 }
 
-bool Service::has_lost_leader() const {
-  // Checks problem() again, because the leader may have come back since the last poll.
-  return !is_held_ && without_leader_ >= limits().time_without_leader && !options_.problem().empty();
+bool Service::has_lost_leader() {
+  look_for_leader();
+  return !is_held_ && leaderless_since_ && now() - *leaderless_since_ >= limits().time_without_leader;
 }
 
 bool Service::holds(http::Outlet& outlet) {

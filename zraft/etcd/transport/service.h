@@ -40,6 +40,7 @@ struct ServiceOptions {
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: no problem
   std::function<Health()> health = {};        // for probes. Null: only `problem` counts
+  std::function<void(std::move_only_function<void()>)> refresh_health = {};  // null: `health` is always up to date
   // Reports the health after a read that needs the leader. Null: `health` is trusted.
   std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
   std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: the port has no /metrics
@@ -69,7 +70,10 @@ class Service final : public http::Application {
   [[nodiscard]] Status unimplemented(std::string_view name) const;
 
   [[nodiscard]] Health health() const;
-  [[nodiscard]] bool has_lost_leader() const;
+  // Call whenever ServiceOptions::problem may have changed: the first request of a connection may need to know since
+  // when.
+  void look_for_leader();
+  [[nodiscard]] bool has_lost_leader();
 
   // A held service sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes.
   // Returns true while held; release() then flushes the outlet, unless forget() comes first.
@@ -95,18 +99,15 @@ class Service final : public http::Application {
  private:
   using Calls = std::vector<std::unique_ptr<Call>>;
 
-  void look_for_leader();
-
   node::Loop& loop_;
   const ServiceOptions options_;
   Methods methods_;
   const std::shared_ptr<Calls> ended_ = std::make_shared<Calls>();
-  Duration without_leader_;
+  std::optional<Instant> leaderless_since_;
   bool is_held_ = options_.is_held;
   std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const Presence json_streams_ = std::make_shared<const char>();
-  node::Lifetime lifetime_;
 };
 
 // The status for a call whose answer does not fit into the memory for unread answers: see http::Outlet::can_hold().

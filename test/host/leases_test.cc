@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The leader ends the leases that nobody renews (LeaseKeeper), and members report changes of their status
+// (StatusChanges). No host has a front end.
+#include <gtest/gtest.h>
+
+#include "test/host/snapshot_world.h"
+#include "zraft/base/versions.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::host {
+namespace {
+
+class StoreOfThree : public testing::Test {
+ protected:
+  StoreOfThree() {
+    world_.each([](test::HostWorld& host) {
+      host.options.election_timeout = Duration::seconds(1);
+      host.options.snapshots.entries = 0;
+      host.options.max_log_size = 0;
+      host.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
+    });
+    world_.start();
+    for (const std::uint64_t n : {1U, 2U, 3U}) {
+      net::StartPeer start = test::lone_peer("kv");
+      start.self = world_.member(n).id;
+      start.peer = world_.member(n).peer;
+      start.backend = "memory";
+      start.membership = world_.members({1, 2, 3});
+      start.version = versions::newest;
+      EXPECT_EQ(world_.host(n).told(start).error, Error{});
+    }
+    EXPECT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
+  }
+  test::HostWorld& leader() { return world_.host(world_.leader()); }
+  std::uint64_t follower() { return world_.leader() == 1 ? 2 : 1; }
+  static Bytes as_node(const auto& message) { return kv::signed_by({kv::Caller::Kind::node}, encode(message)); }
+  void write(const kv::RevisionCommand& command) { ASSERT_EQ(leader().propose("kv", as_node(command)).error, Error{}); }
+  void propose(const kv::RevisionCommand& command) {
+    leader().host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", encode(command)}},
+                          [](const net::Reply&) {});
+  }
+  std::int64_t leases() {
+    const net::Query query{.group = "kv", .data = as_node(kv::RevisionQuery(kv::ReadLeases{}))};
+    const net::Reply reply = leader().told(query);
+    return std::get<kv::Leases>(kv::decode_revision_answer(std::get<net::Data>(reply.body).data).value()).count;
+  }
+  // Sets `is_reported_` when the member reports a change from now on.
+  void await_status(std::uint64_t n) {
+    const raft::Index stamp = std::get<net::Data>(world_.host(n).told(net::AwaitStatus{"kv", {}}).body).index;
+    is_reported_ = false;
+    world_.host(n).host().serve({.timeout_ms = 120'000, .body = net::AwaitStatus{"kv", stamp}},
+                                [this, stamp](const net::Reply& reply) {
+                                  const auto* report = std::get_if<net::Data>(&reply.body);
+                                  is_reported_ = report != nullptr && report->index != stamp;
+                                });
+  }
+  bool is_reported_within(Duration time) {
+    return world_.wait([this] { return is_reported_; }, time);
+  }
+
+  bool is_reported_ = false;
+  test::SnapshotWorld world_{3};
+};
+
+TEST_F(StoreOfThree, ALeaseEndsInTimeAndCostsNoEntryBefore) {
+  write(kv::GrantLease{.lease = 7, .seconds = 3'600});
+  const raft::Index granted = world_.status(world_.leader()).last;
+  world_.run(Duration::milliseconds(3'599'900));
+  EXPECT_EQ(leases(), 1);
+  EXPECT_EQ(world_.status(world_.leader()).last, granted);
+  world_.run(Duration::milliseconds(300));
+  EXPECT_EQ(leases(), 0);
+  EXPECT_EQ(world_.status(world_.leader()).last, next(granted));
+}
+
+TEST_F(StoreOfThree, ARenewalStartsTheTimeOfItsLeaseAgain) {
+  write(kv::GrantLease{.lease = 7, .seconds = 5});
+  write(kv::GrantLease{.lease = 8, .seconds = INT64_MAX});
+  write(kv::GrantLease{.lease = 9, .seconds = 5});
+  world_.run(Duration::seconds(4));
+  write(kv::RenewLeases{{7}});
+  world_.run(Duration::seconds(4));
+  EXPECT_EQ(leases(), 2);
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(leases(), 1);
+}
+
+TEST_F(StoreOfThree, ANewLeaderGivesEachLeaseItsWholeTimeAndThenEndsAll) {
+  constexpr std::int64_t count = 6'000;  // more than one look postpones, and than one round ends
+  for (std::int64_t lease = 1; lease <= count; ++lease) propose(kv::GrantLease{.lease = lease, .seconds = 10});
+  world_.run(Duration::seconds(8));
+  ASSERT_EQ(leader().told(net::TransferLeadership{"kv", world_.member(follower()).id}).error, Error{});
+  world_.run(Duration::seconds(9));
+  EXPECT_EQ(leases(), count);
+  world_.run(Duration::seconds(4));
+  EXPECT_EQ(leases(), 0);
+}
+
+TEST_F(StoreOfThree, TheTimeOfALeaseBeginsWithTheAnswer) {
+  world_.run(Duration::seconds(1));
+  world_.each([](test::HostWorld& host) { host.disk.gate().close(); });
+  propose(kv::GrantLease{.lease = 7, .seconds = 2});
+  world_.run(Duration::milliseconds(700));
+  world_.each([](test::HostWorld& host) { host.disk.gate().open(); });
+  world_.run(Duration::milliseconds(1'900));
+  EXPECT_EQ(leases(), 1);
+}
+
+// A front end sends its next renewals only when the former have been answered.
+TEST_F(StoreOfThree, ARenewalThatWaitsBehindASlowWriteSavesItsLease) {
+  write(kv::GrantLease{.lease = 7, .seconds = 2});
+  world_.run(Duration::milliseconds(1'700));
+  world_.each([](test::HostWorld& host) { host.disk.gate().close(); });
+  leader().host().serve({.body = net::Propose{"kv", encode(kv::RevisionCommand(kv::KeepHistory{}))}},
+                        [this](const net::Reply&) { leader().loop().post([this] { propose(kv::RenewLeases{{7}}); }); });
+  world_.run(Duration::milliseconds(600));
+  world_.each([](test::HostWorld& host) { host.disk.gate().open(); });
+  world_.run(Duration::milliseconds(1'500));
+  EXPECT_EQ(leases(), 1);
+}
+
+TEST_F(StoreOfThree, AnOnlyVoterThatStoodStillWaitsForRenewals) {
+  world_.run(Duration::seconds(1));
+  const std::uint64_t voter = world_.leader();
+  raft::Membership wanted = world_.status(voter).membership;
+  wanted.voters = {world_.member(voter).id};
+  ASSERT_EQ(leader().told(net::ChangeMembers{"kv", world_.status(voter).membership_index, wanted}).error, Error{});
+  write(kv::GrantLease{.lease = 7, .seconds = 3});
+  leader().world.pause(leader().id, Duration::seconds(10));
+  world_.run(Duration::seconds(11));
+  EXPECT_EQ(leases(), 1);
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(leases(), 0);
+}
+
+TEST_F(StoreOfThree, ALeaseEndsWhileAuthenticationIsOn) {
+  write(kv::ChangeAccounts{kv::AddUser{"root", "hash"}});
+  write(kv::ChangeAccounts{kv::GrantRole{"root", "root"}});
+  await_status(follower());
+  write(kv::ChangeAccounts{kv::SetAuthentication{true}});
+  EXPECT_TRUE(is_reported_within(Duration::seconds(1)));
+  write(kv::GrantLease{.lease = 7, .seconds = 2});
+  world_.run(Duration::seconds(3));
+  EXPECT_EQ(leases(), 0);
+}
+
+TEST_F(StoreOfThree, AnAlarmIsReportedButNoOrdinaryWrite) {
+  world_.run(Duration::seconds(1));
+  await_status(follower());
+  write(kv::KeepHistory{});
+  EXPECT_FALSE(is_reported_within(Duration::seconds(30)));
+  write(kv::SetAlarm{.member = 1, .is_raised = true});
+  EXPECT_TRUE(is_reported_within(Duration::seconds(1)));
+}
+
+// A learner does not campaign, so the core has no event for it.
+TEST_F(StoreOfThree, ALearnerReportsThatItsLeaderIsGone) {
+  const std::uint64_t learner = follower();
+  const net::PeerStatus before = world_.status(world_.leader());
+  raft::Membership wanted = before.membership;
+  std::erase(wanted.voters, world_.member(learner).id);
+  world_.run(Duration::seconds(1));
+  ASSERT_EQ(leader().told(net::ChangeMembers{"kv", before.membership_index, wanted}).error, Error{});
+  world_.run(Duration::seconds(2));
+  await_status(learner);
+  for (const std::uint64_t n : {1U, 2U, 3U}) {
+    if (n != learner) world_.host(n).end();
+  }
+  EXPECT_TRUE(is_reported_within(Duration::seconds(5)));
+  EXPECT_EQ(world_.status(learner).leader, "");
+}
+
+}  // namespace
+}  // namespace zraft::host

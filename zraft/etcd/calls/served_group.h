@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// All that the port of etcd keeps for one group. A call looks its group up; budgets belong to the node. While no client
+// uses the group, none of its parts has a timer (group/member_status.h).
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "zraft/etcd/auth/credentials.h"
+#include "zraft/etcd/calls/client_urls.h"
+#include "zraft/etcd/calls/large_answer.h"
+#include "zraft/etcd/calls/node_health.h"
+#include "zraft/etcd/group/lease_renewals.h"
+#include "zraft/etcd/group/watch_hub.h"
+
+namespace zraft::etcd {
+
+struct ServedGroupOptions {
+  GroupOptions group = {};  // without `identify`
+  WatchHubOptions watches = {};
+  AuthSettings auth = {};
+  std::optional<Jwt> jwt = {};
+  std::string saved_urls = {};  // see ClientUrls
+  ClientUrls::Save save_urls = [](const std::string& /*text*/) { return true; };
+  Allowance kept_bytes = Allowance(std::size_t{128} << 20);  // see LargeAnswers
+  Allowance sorted_bytes = Allowance(std::size_t{256} << 20);
+};
+
+struct ServedGroup {
+  // Requires: the loop and the network outlive this object.
+  ServedGroup(node::Loop& loop, node::Network& network, ServedGroupOptions options, Random random)
+      : client(loop, network, with_users(std::move(options.group)), random),
+        credentials(client, std::move(options.auth), std::move(options.jwt)),
+        large{client, pages, std::move(options.kept_bytes), std::move(options.sorted_bytes)},
+        watches(client, std::move(options.watches)),
+        urls(client, options.saved_urls, std::move(options.save_urls)) {}
+
+  GroupClient client;
+  Credentials credentials;
+  PagedReads pages{client};
+  LargeAnswers large;
+  WatchHub watches;
+  LeaseRenewals leases{client};
+  ClientUrls urls;
+  NodeHealth health{client};
+
+ private:
+  GroupOptions with_users(GroupOptions options) {
+    options.identify = [this](const Answers& call) { return credentials.caller_of(call); };
+    return options;
+  }
+};
+
+// The groups of a port. It serves one. Copies refer to the same group, which must outlive the methods and their calls.
+class ServedGroups {
+ public:
+  ServedGroups(ServedGroup& only) : only_(&only) {}
+  [[nodiscard]] ServedGroup& of(const Answers& /*call*/) const { return *only_; }
+  // Makes a function for add() (unary_call.h) from one that takes the GroupClient, the request and the reply.
+  [[nodiscard]] auto with_client(auto serve) const {
+    return
+        [*this, serve](const auto& request, const auto& reply) { serve(of(*reply.caller()).client, request, reply); };
+  }
+
+ private:
+  ServedGroup* only_;
+};
+
+}  // namespace zraft::etcd

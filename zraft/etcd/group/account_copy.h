@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A node's copy of etcd's users and roles, for watches. The store checks reads and writes. Only watches are checked at
+// the node, because it reads their events once for all clients. So the copy is refreshed before the node passes on
+// events that were read after the accounts changed.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <vector>
+
+#include "zraft/etcd/group/group_client.h"
+#include "zraft/kv/account_table.h"
+
+namespace zraft::etcd {
+
+class AccountCopy {
+ public:
+  class Reader {
+   public:
+    virtual ~Reader() = default;
+    // The callback must not add or remove a reader.
+    virtual void on_accounts_changed() = 0;
+  };
+
+  // Requires: the group outlives this object.
+  explicit AccountCopy(GroupClient& group);
+
+  [[nodiscard]] const kv::AccountTable& table() const { return table_; }
+  void add_reader(Reader& reader) { readers_.insert(&reader); }
+  void remove_reader(Reader& reader) { readers_.erase(&reader); }
+  // Calls `then` when the change count of table() has reached `changes`.
+  void await(std::uint64_t changes, Then<void> then);
+  // Returns a callback for a read of changes, which calls `then` when the readers know the accounts of its answer.
+  [[nodiscard]] Then<kv::RevisionAnswer> before(Then<kv::RevisionAnswer> then);
+
+ private:
+  struct Waiting {
+    std::uint64_t changes = 0;
+    Then<void> then;
+  };
+
+  void read();
+
+  GroupClient& group_;
+  std::uint64_t generation_ = 0;  // of the group
+  kv::AccountTable table_;
+  std::set<Reader*> readers_;
+  std::vector<Waiting> waiting_;  // not empty while a read is in flight
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

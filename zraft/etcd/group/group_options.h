@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the parts of a GroupClient (group_client.h) share: its options, and the types of its results.
+#pragma once
+
+#include <expected>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "zraft/client/settings.h"
+#include "zraft/etcd/group/answers.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::etcd {
+
+// Request timeout. The request then ends with `Unavailable`, so its client tries another node. etcd uses 7 seconds.
+constexpr Duration request_time = Duration::milliseconds(6'500);
+
+template <class Value>
+using Then = std::move_only_function<void(std::expected<Value, Status>)>;
+using StoreAnswer = std::expected<kv::RevisionAnswer, Status>;
+
+// Records the outcome of a request in the audit log. Null: the request is not audited.
+using Audited = std::move_only_function<void(const Error& outcome)>;
+
+struct GroupOptions {
+  std::string own_address = {};  // this node's "host:port"
+  std::string name = "kv";       // the name of the group
+  std::shared_ptr<net::TlsContext> tls = {};
+  bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
+  // If true, only this node's member is asked for the leader, because other nodes may have started another group.
+  bool needs_own_member = false;
+  // Checks the roles of a client, and calls `then` on the loop of the group's client. Null: there are no roles.
+  std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
+                     std::move_only_function<void(Result<Audited>)> then)>
+      authorise = {};
+  // Returns true while reads and writes may skip `authorise`. Null: they never may.
+  std::function<bool()> allows_all_keys = {};
+  std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
+};
+
+// Returns when the request of this call ends. Null: the node itself asks.
+[[nodiscard]] inline Instant deadline_of(const Answers* caller, Instant now) {
+  return caller == nullptr ? now + request_time : std::min(now + request_time, caller->deadline());
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See lease_renewals.h.
+#include "zraft/etcd/group/lease_renewals.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "zraft/etcd/group/statuses.h"
+
+namespace zraft::etcd {
+namespace {
+
+constexpr std::size_t renewed_at_once = 10'000;
+constexpr Duration time_to_ask_leader = Duration::seconds(2);
+
+// Subtracts a millisecond, because some time has passed when the client asks, even if the clock has not moved yet.
+std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
+  const Duration left = Duration::seconds(lease.seconds) - passed - Duration::milliseconds(1);
+  return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
+}
+
+}  // namespace
+
+void LeaseRenewals::renew(std::int64_t lease, Then<Renewed> then) {
+  waiting_.push_back({.lease = lease, .then = std::move(then)});
+  if (is_renewing_) return;
+  is_renewing_ = true;
+  group_.loop().post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) renew_waiting();
+  });
+}
+
+void LeaseRenewals::renew_waiting() {
+  is_renewing_ = !waiting_.empty();
+  if (!is_renewing_) return;
+  const std::size_t count = std::min(waiting_.size(), renewed_at_once);
+  std::vector<QueuedRenewal> all(std::make_move_iterator(waiting_.begin()),
+                                 std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
+  waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
+  kv::RenewLeases command;
+  for (const QueuedRenewal& one : all) command.leases.push_back(one.lease);
+  group_.write(nullptr, std::move(command),
+               [this, life = lifetime_.watch(), all = std::move(all)](auto outcome) mutable {
+                 if (life.is_over()) return;
+                 // Fails the waiting renewals too. They would otherwise fail only after a second timeout.
+                 if (!outcome) {
+                   for (QueuedRenewal& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
+                 }
+                 const auto* renewed = outcome ? std::get_if<kv::Renewed>(&*outcome) : nullptr;
+                 for (std::size_t i = 0; i < all.size(); ++i) {
+                   if (renewed != nullptr && i < renewed->seconds.size()) {
+                     all[i].then(Renewed{.revision = renewed->revision, .seconds = renewed->seconds[i]});
+                   } else {
+                     all[i].then(std::unexpected(outcome ? statuses::timed_out : outcome.error()));
+                   }
+                 }
+                 renew_waiting();
+               });
+}
+
+void LeaseRenewals::ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then) {
+  group_.client().repeat(
+      {.body = net::Query{.group = group_.options().name,
+                          .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease.lease}))},
+       .deadline = group_.loop().now() + time_to_ask_leader,
+       .refresh = nullptr,
+       .done = [life = lifetime_.watch(), lease, then = std::move(then)](const client::Repeated& told) mutable {
+         if (life.is_over()) return;
+         const auto* data = std::get_if<net::Data>(&told.reply.body);
+         const auto answer = kv::decode_revision_answer(data == nullptr ? BytesView() : BytesView(data->data));
+         if (!answer || data == nullptr) return then(seconds_left(lease, {}));
+         const auto* start = std::get_if<kv::LeaseStart>(&*answer);
+         if (start == nullptr) return then(0);  // the lease has ended meanwhile
+         then(seconds_left(lease, Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0))));
+       }});
+}
+
+}  // namespace zraft::etcd

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The time to live of leases, as clients see it. Renewals that arrive while a write is in flight share the next write.
+// The leader ends the leases that nobody renews (host/lease_keeper.h).
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "zraft/etcd/group/group_client.h"
+
+namespace zraft::etcd {
+
+class LeaseRenewals {
+ public:
+  explicit LeaseRenewals(GroupClient& group) : group_(group) {}
+
+  struct Renewed {
+    kv::Revision revision = 0;  // the store's current revision
+    std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
+  };
+  void renew(std::int64_t lease, Then<Renewed> then);
+  // Tells the full seconds until the lease ends, if it is not renewed. If the leader does not say when the time began,
+  // as one of version 5, all of it counts.
+  void ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then);
+
+ private:
+  struct QueuedRenewal {
+    std::int64_t lease = 0;
+    Then<Renewed> then;
+  };
+
+  void renew_waiting();
+
+  GroupClient& group_;
+  std::vector<QueuedRenewal> waiting_;
+  bool is_renewing_ = false;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::etcd

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Chooses the member that answers a query, and remembers what the answers have shown of the store. The revision that
+// clients see at a node never falls, not even when the node restarts:
+//   1. A member answers only after a leader has confirmed its state, once after each start.
+//   2. An answer of the leader waits until this node's member has applied it too, as in etcd. So this member can go on
+//      without a majority.
+//   3. If this node's member still lags, the leader answers, or the request fails.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <variant>
+#include <vector>
+
+#include "zraft/etcd/group/member_status.h"
+
+namespace zraft::etcd {
+
+// Returns the store's revision from an outcome or answer, or 0 if the message does not carry it.
+template <class Message>
+[[nodiscard]] kv::Revision revision_in(const Message& message) {
+  const auto* refusal = std::get_if<kv::Refusal>(&message);
+  if (refusal != nullptr && refusal->why == kv::Refusal::Why::compacted) return 0;
+  return std::visit([](const auto& any) { return any.revision; }, message);
+}
+
+class MemberReads {
+ public:
+  // Requires: the references outlive this object, and no callback of `client` runs after it.
+  MemberReads(node::Loop& loop, client::AsyncClient& client, const GroupOptions& options, MemberStatus& status)
+      : loop_(loop), client_(client), options_(options), status_(status) {}
+
+  // --- the ways of a query ---
+
+  using Ask = void (MemberReads::*)(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);  // linearizable
+  void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Sees what this node has applied, and told(). If this node has no member, or its member lags, the leader answers.
+  void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  void ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Asks this node's member, whatever its state, and nobody else. The revision of the answer does not count as told.
+  void ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
+  void ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
+  // `then` gets nothing if this node's member times out, or answers with a revision that is too old.
+  void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
+                  std::move_only_function<void(std::optional<StoreAnswer>)> then);
+
+  // --- the revisions of writes ---
+
+  // Calls `then` when this node's member has applied the revision, or cannot do so soon. It then counts as told.
+  void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
+  // Returns true, and counts the revision as told, if await_applied() would not wait.
+  [[nodiscard]] bool tell_at_once(kv::Revision revision, Instant deadline);
+
+  // --- what the answers have shown ---
+
+  // The highest revision in any answer, the highest in an answer of this node's member, and that of the last answer.
+  [[nodiscard]] kv::Revision told() const { return shown_.told; }
+  [[nodiscard]] kv::Revision applied_here() const { return shown_.applied_here; }
+  [[nodiscard]] kv::Revision answered() const { return shown_.answered; }
+  // The members for which the alarm NOSPACE is raised.
+  [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return shown_.alarms; }
+  void note_alarm(std::uint64_t member);
+  // Becomes true with the check (member_status.h) after authentication is turned on.
+  [[nodiscard]] bool may_have_authentication() const { return shown_.may_have_authentication; }
+  void note_authentication(bool is_on) { shown_.may_have_authentication = is_on; }
+  [[nodiscard]] Status take_denial(const kv::Denied& denied);
+  void forget_group() { shown_ = {}; }
+
+ private:
+  struct Shown {
+    kv::Revision told = 0;
+    kv::Revision applied_here = 0;
+    kv::Revision answered = 0;
+    raft::Index answered_index = {};  // the last log entry that `answered` includes
+    std::vector<std::uint64_t> alarms = {};
+    bool may_have_authentication = false;
+  };
+  struct Unapplied {
+    kv::Revision revision = 0;
+    std::move_only_function<void()> then;
+  };
+
+  [[nodiscard]] StoreAnswer decode(const Error& error, BytesView data);
+  [[nodiscard]] StoreAnswer take_answer(const Error& error, BytesView data);
+  [[nodiscard]] StoreAnswer take_answer(const net::Reply& reply);
+  void catch_up();
+
+  node::Loop& loop_;
+  client::AsyncClient& client_;
+  const GroupOptions& options_;
+  MemberStatus& status_;
+  Shown shown_;
+  std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
+  bool is_catching_up_ = false;       // the member is catching up with the leader for `unapplied_`
+};
+
+}  // namespace zraft::etcd

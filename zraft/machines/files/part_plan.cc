@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See part_plan.h. The records are first divided into runs: one for each earlier part, and one for each gap.
+#include "zraft/machines/files/part_plan.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace zraft::machines {
+namespace {
+
+using PartRecords = std::span<const PartRecord>;
+
+constexpr std::size_t name_digits = 16;
+constexpr std::uint64_t record_overhead = 10;  // the usual size of the numbers of a record
+constexpr std::uint64_t listing_overhead = 2;  // the usual size of a record's numbers in the table
+constexpr std::uint64_t small_parts_in_one = 4;
+
+struct Run {
+  PartRecords records;
+  std::uint64_t bytes = 0;              // the size of the records in a new part
+  std::optional<PartName> shared = {};  // the earlier part to share; empty: the records are written
+  std::uint64_t waste = 0;              // bytes in the shared part of records that no longer count
+};
+
+std::string digits_of(std::uint64_t number) {
+  std::string digits(name_digits, '0');
+  for (std::size_t at = name_digits; number != 0; number >>= 4) digits[--at] = "0123456789abcdef"[number & 15];
+  return digits;
+}
+
+std::uint64_t bytes_of(const PartRecord& record) {
+  return record_overhead + record.item->key().size() + record.item->value().size();
+}
+
+Run written_run(PartRecords records) {
+  Run run{.records = records};
+  for (const PartRecord& record : records) run.bytes += bytes_of(record);
+  return run;
+}
+
+Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
+  if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
+  Run run{.records = records};
+  std::uint64_t listing = 0;
+  for (const PartRecord& record : records) {
+    run.bytes += bytes_of(record);
+    listing += listing_overhead + record.item->key().size();
+  }
+  if (listing * 2 > run.bytes) return run;  // rule 1
+  run.shared = name;
+  run.waste = size - std::min(size, run.bytes);
+  return run;
+}
+
+std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>& earlier) {
+  std::vector<Run> runs;
+  std::optional<std::uint64_t> covered;  // the last revision of the parts so far
+  for (const node::SnapshotPart& part : earlier) {
+    const std::optional<PartName> name = PartName::parse(part.name);
+    if (!name || (covered && name->first <= *covered)) continue;
+    const auto begin = std::ranges::lower_bound(rest, name->first, {}, &PartRecord::revision);
+    const auto end = std::ranges::upper_bound(begin, rest.end(), name->last, {}, &PartRecord::revision);
+    if (begin == end || std::cmp_greater(end - begin, name->records)) continue;
+    if (begin != rest.begin()) runs.push_back(written_run({rest.begin(), begin}));
+    runs.push_back(run_of_part({begin, end}, *name, part.size));
+    rest = {end, rest.end()};
+    covered = name->last;
+  }
+  if (!rest.empty()) runs.push_back(written_run(rest));
+  return runs;
+}
+
+// Rule 2.
+void limit_waste(std::vector<Run>& runs) {
+  std::uint64_t bytes = 0;
+  std::uint64_t waste = 0;
+  std::vector<Run*> wasteful;
+  for (Run& run : runs) {
+    bytes += run.bytes;
+    waste += run.waste;
+    if (run.waste != 0) wasteful.push_back(&run);
+  }
+  std::ranges::sort(wasteful, {}, [](const Run* run) {
+    return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
+  });
+  for (Run* run : wasteful) {
+    if (waste <= bytes / 2) return;
+    waste -= run->waste;
+    run->shared.reset();
+  }
+}
+
+// Joins neighbours that are both written, and those of rule 3. Rule 3 applies only if the earlier run is at most twice
+// as large as the later. Otherwise each snapshot of a store with few writes would rewrite the newest part.
+std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes) {
+  std::vector<Run> result;
+  for (Run run : runs) {
+    for (; !result.empty(); result.pop_back()) {
+      const Run& before = result.back();
+      const bool are_small = before.bytes + run.bytes <= small_bytes && before.bytes <= run.bytes * 2;
+      if (!are_small && (before.shared || run.shared)) break;
+      run = {.records = {before.records.begin(), run.records.end()}, .bytes = before.bytes + run.bytes};
+    }
+    result.push_back(run);
+  }
+  return result;
+}
+
+// Cuts a run into parts of about the same size. The records of one revision stay together.
+void cut_run(const Run& run, std::uint64_t part_bytes, std::vector<PlannedPart>& parts) {
+  const std::uint64_t wanted = run.bytes / (run.bytes / part_bytes + 1) + 1;
+  for (PartRecords rest = run.records; !rest.empty();) {
+    std::size_t count = 0;
+    for (std::uint64_t bytes = 0; count < rest.size() && bytes < wanted; ++count) bytes += bytes_of(rest[count]);
+    while (count < rest.size() && rest[count].revision == rest[count - 1].revision) ++count;
+    parts.push_back({.name = {.first = rest.front().revision, .last = rest[count - 1].revision, .records = count},
+                     .records = rest.first(count)});
+    rest = rest.subspan(count);
+  }
+}
+
+}  // namespace
+
+std::string PartName::text() const {
+  return std::string(node::snapshot_part_prefix) + digits_of(first) + "-" + digits_of(last) + "-" + digits_of(records);
+}
+
+std::optional<PartName> PartName::parse(std::string_view text) {
+  PartName name;
+  std::size_t at = node::snapshot_part_prefix.size();
+  for (std::uint64_t* number : {&name.first, &name.last, &name.records}) {
+    if (text.size() < at + name_digits) return std::nullopt;
+    const std::string_view digits = text.substr(at, name_digits);
+    std::from_chars(digits.data(), digits.data() + digits.size(), *number, 16);
+    at += name_digits + 1;
+  }
+  return name.text() == text ? std::optional(name) : std::nullopt;
+}
+
+std::vector<PartRecord> records_of(const VersionedMap& values) {
+  std::vector<PartRecord> records;
+  records.reserve(values.now().size() + values.changes());
+  const auto add_item = [&records](const CowMap::Item& item) {
+    records.push_back({.revision = item.revision(), .item = &item});
+    return true;
+  };
+  values.has_history() ? values.visit_first_state(add_item) : values.visit({{}, kv::no_end}, 1, add_item);
+  std::ranges::sort(records, [](const PartRecord& a, const PartRecord& b) {
+    return a.revision != b.revision ? a.revision < b.revision : a.item->key() < b.item->key();
+  });
+  values.visit_changes(values.compacted(), [&records](const ChangeLog::Change& change) {
+    records.push_back({.revision = change.revision, .item = change.now});
+    return true;
+  });
+  return records;
+}
+
+std::vector<PlannedPart> plan_parts(PartRecords records, std::size_t part_bytes, node::SnapshotWriter& writer) {
+  std::vector<Run> runs = runs_of(records, writer.earlier_parts());
+  limit_waste(runs);
+  runs = joined(runs, part_bytes / small_parts_in_one);
+  for (Run& run : runs) {
+    if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);  // rule 4
+  }
+  std::vector<PlannedPart> parts;
+  for (const Run& run : joined(runs, 0)) {
+    if (run.shared) {
+      parts.push_back({.name = *run.shared, .records = run.records, .is_shared = true});
+    } else {
+      cut_run(run, std::max<std::size_t>(part_bytes, 1), parts);
+    }
+  }
+  return parts;
+}
+
+}  // namespace zraft::machines

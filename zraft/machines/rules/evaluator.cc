@@ -1,0 +1,275 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See evaluator.h. The sections of this file follow the three steps of a Txn.
+#include "zraft/machines/rules/evaluator.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <variant>
+
+#include "zraft/kv/messages.h"
+#include "zraft/machines/rules/ranges.h"
+
+namespace zraft::machines {
+namespace {
+
+using kv::Comparison;
+
+const std::vector<kv::Operation>& branch_of(const kv::Txn& operations, bool has_held) {
+  return has_held ? operations.then : operations.otherwise;
+}
+
+template <class Value>
+bool is_true(const Value& left, Comparison::Is is, const Value& right) {
+  switch (is) {
+    case Comparison::Is::equal: return left == right;
+    case Comparison::Is::greater: return left > right;
+    case Comparison::Is::less: return left < right;
+    case Comparison::Is::not_equal: return left != right;
+  }
+  return false;
+}
+
+bool holds_for(const Comparison& comparison, const KvItem& item) {
+  const auto with = [&](auto number) {
+    return is_true(static_cast<std::int64_t>(number), comparison.is, comparison.number);
+  };
+  switch (comparison.of) {
+    case Comparison::Of::writes: return with(item.writes);
+    case Comparison::Of::create_revision: return with(item.create_revision);
+    case Comparison::Of::mod_revision: return with(item.revision);
+    case Comparison::Of::lease: return with(kv::id_of_owner(item.owner));
+    case Comparison::Of::value: return is_true(item.value, comparison.is, BytesView(comparison.value));
+  }
+  return false;
+}
+
+std::int64_t quota_bytes_of(const KvItem& item) {
+  return quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
+}
+
+bool may_be_large(const kv::RangeOperation& range) { return !range.only_count && range.page_bytes == 0; }
+
+bool needs_item_before(const kv::PutOperation& put) { return put.keeps_value || put.keeps_owner || put.wants_previous; }
+
+}  // namespace
+
+template <class Value>
+Value Evaluator::take(Result<Value> result) {
+  if (result) return std::move(*result);
+  if (state_) state_ = fail(result);
+  return {};
+}
+
+template <class Visit>
+void Evaluator::visit(Keys keys, Visit visit) {
+  const Result<> visited = store_.visit(keys, store_.revision(), std::ref(visit));
+  if (state_) state_ = visited;
+}
+
+// Requires a store with revisions, because only there the views stay valid after visit().
+std::optional<KvItem> Evaluator::find(BytesView key) {
+  std::optional<KvItem> found;
+  visit(Keys(key), [&found](const KvItem& item) { return (found = item).has_value(); });
+  return found;
+}
+
+std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations) {
+  choose(operations);
+  if (const auto why = check(operations)) return std::unexpected(*why);
+  // Ranges may read what earlier operations write.
+  if (plan_.bytes_read + plan_.bytes_written * plan_.ranges > result_bytes_max) {
+    return std::unexpected(Why::result_too_large);
+  }
+  if (!puts_.empty() && !has_room(puts_)) return std::unexpected(Why::no_space);
+  if (plan_.has_written) revision_ = writable_->begin_change(entry_);
+  plan_.step = 0;
+  return carry_out(operations);
+}
+
+std::expected<void, Evaluator::Why> Evaluator::put(kv::PutView put, const std::shared_ptr<const void>& buffer) {
+  const KvItem item{.key = put.key, .value = put.value, .owner = owner_};
+  if (!has_room({&item, 1})) return std::unexpected(Why::no_space);
+  revision_ = writable_->begin_change(entry_);
+  write(item, put.is_mostly_value() ? buffer : nullptr);
+  return {};
+}
+
+void Evaluator::erase_keys_of(std::span<const std::uint64_t> owners) {
+  revision_ = writable_->begin_change(entry_);
+  const std::size_t first = changes_.size();
+  for (const std::uint64_t owner : owners) {
+    for (Bytes& key : take(store_.owned_by(owner))) changes_.push_back({.key = std::move(key), .event = {}});
+  }
+  erase_changed_from(first, true);
+}
+
+Result<node::Applied> Evaluator::finish(Bytes&& result) {
+  if (!state_) return fail(state_);
+  return node::Applied{.result = std::move(result), .changes = std::move(changes_)};
+}
+
+// --- 1. the comparisons choose the branches ---
+
+bool Evaluator::holds(const Comparison& comparison) {
+  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});  // if the range has no keys
+  visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item); });
+  return has_held;
+}
+
+void Evaluator::choose(const kv::Txn& operations) {
+  const auto& all = operations.comparisons;
+  const auto failed = std::ranges::find_if_not(all, [this](const Comparison& one) { return holds(one); });
+  if (failed != all.end()) failed_comparison_ = static_cast<std::size_t>(failed - all.begin());
+  plan_.path.push_back(failed == all.end());
+  for (const kv::Operation& one : branch_of(operations, failed == all.end())) {
+    if (const auto* inner = std::get_if<kv::Txn>(&one.what)) choose(*inner);
+  }
+}
+
+// --- 2. the first reason for which the chosen operations cannot run ---
+
+std::optional<Evaluator::Why> Evaluator::check(const kv::Txn& operations) {
+  for (const kv::Operation& one : branch_of(operations, plan_.path[plan_.step++])) {
+    const auto why = std::visit([this](const auto& any) { return check(any); }, one.what);
+    if (why) return why;
+  }
+  return std::nullopt;
+}
+
+std::optional<Evaluator::Why> Evaluator::check(const kv::RangeOperation& range) {
+  if (range.revision != 0 && range.revision > store_.revision()) return Why::future_revision;
+  if (range.revision != 0 && range.revision < store_.compacted()) return Why::compacted;
+  ++plan_.ranges;
+  if (!may_be_large(range)) return std::nullopt;
+  if (range.limit <= 0 || plan_.has_written) {
+    add_size(range);
+  } else if (plan_.bytes_read <= result_bytes_max) {
+    plan_.read_early.push_back(take(read_within(store_, range, result_bytes_max, plan_.bytes_read)));
+  }
+  return std::nullopt;
+}
+
+std::optional<Evaluator::Why> Evaluator::check(const kv::PutOperation& put) {
+  plan_.has_written = true;
+  if (!put.keeps_owner && put.lease != 0 && !store_.owner_of(put.lease)) return Why::lease_not_found;
+  const std::optional<KvItem> before = needs_item_before(put) ? find(put.key) : std::nullopt;
+  if (put.key.empty() || ((put.keeps_value || put.keeps_owner) && !before)) return Why::key_not_found;
+  const KvItem& item = puts_.emplace_back(item_of(put, before));
+  plan_.bytes_written += size_of(item) + (put.keeps_value ? put.value.size() : 0);
+  if (put.wants_previous && before) plan_.bytes_read += size_of(*before);
+  return std::nullopt;
+}
+
+std::optional<Evaluator::Why> Evaluator::check(const kv::DeleteOperation& erase) {
+  if (erase.wants_previous) add_size({.keys = erase.keys});
+  erased_.emplace_back(erase.keys);
+  plan_.has_written = true;
+  return std::nullopt;
+}
+
+void Evaluator::add_size(const kv::RangeOperation& range) {
+  if (plan_.bytes_read > result_bytes_max) return;
+  plan_.bytes_read += take(result_size(store_, range, result_bytes_max - plan_.bytes_read));
+}
+
+// Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
+bool Evaluator::has_room(std::span<const KvItem> puts) {
+  std::int64_t growth = 0;
+  std::uint64_t records = 0;
+  for (const KvItem& item : puts) {
+    growth += quota_bytes_of(item);
+    records += database_bytes(item.key.size(), item.value.size());
+  }
+  if (!store_.has_room_in_database(records)) return false;
+  if (store_.has_room(growth)) return true;
+  for (const KvItem& item : puts) {
+    if (const std::optional<KvItem> before = find(item.key)) growth -= quota_bytes_of(*before);
+  }
+  std::set<BytesView> counted;  // deletions may overlap
+  for (const Keys keys : erased_) {
+    visit(keys, [&](const KvItem& item) {
+      if (counted.insert(item.key).second) growth -= quota_bytes_of(item);
+      return growth > 0;
+    });
+  }
+  return store_.has_room(growth);
+}
+
+// --- 3. the operations run, and can no longer be refused ---
+
+kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
+  kv::TxnResult result{.revision = 0, .has_held = plan_.path[plan_.step++]};
+  for (const kv::Operation& one : branch_of(operations, result.has_held)) {
+    kv::OperationResult& to = result.results.emplace_back();
+    std::visit(
+        [this, &to](const auto& any) {
+          auto done = this->carry_out(any);
+          to.what.emplace<decltype(done)>(std::move(done));
+        },
+        one.what);
+  }
+  result.revision = store_.revision();
+  return result;
+}
+
+Result<kv::RangeResult> Evaluator::read_now(const kv::RangeOperation& range, std::size_t overhead) const {
+  return read(store_, range, overhead);
+}
+
+kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) {
+  const bool was_read = may_be_large(range) && range.limit > 0 && plan_.next_read < plan_.read_early.size();
+  return was_read ? std::move(plan_.read_early[plan_.next_read++]) : take(read(store_, range));
+}
+
+kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
+  kv::PutResult result;
+  const std::optional<KvItem> before = needs_item_before(put) ? find(put.key) : std::nullopt;
+  if (put.wants_previous && before) result.previous = stored_of(*before);
+  write(item_of(put, before));
+  result.revision = store_.revision();
+  return result;
+}
+
+kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
+  kv::DeleteResult result;
+  const std::size_t first = changes_.size();
+  visit(erase.keys, [&](const KvItem& item) {
+    changes_.push_back({.key = Bytes(item.key), .event = {}});
+    if (erase.wants_previous) result.previous.push_back(stored_of(item));
+    return true;
+  });
+  erase_changed_from(first, false);
+  result.deleted = static_cast<std::int64_t>(changes_.size() - first);
+  result.revision = store_.revision();
+  return result;
+}
+
+KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const {
+  KvItem item{.key = put.key, .value = put.keeps_value && before ? before->value : put.value, .owner = owner_};
+  if (put.keeps_owner && before) {
+    item.owner = before->owner;
+  } else if (put.lease != 0) {
+    item.owner = store_.owner_of(put.lease).value_or(kv::owner_of_lease(put.lease));
+  }
+  return item;
+}
+
+// The event is encoded before the put, because `item.value` may point into the item that the put replaces.
+void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
+  item.revision = revision_;
+  changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(revision_, item.owner, item.value)});
+  has_replaced_ |= take(writable_->put(item, std::move(buffer)));
+}
+
+// Deletes the keys of the changes from `first` on, and gives these changes their event.
+void Evaluator::erase_changed_from(std::size_t first, bool has_expired) {
+  const Bytes event = encode(kv::Event(kv::DeletedEvent{.version = revision_, .expired = has_expired}));
+  for (node::Change& change : std::span(changes_).subspan(first)) {
+    has_replaced_ |= take(writable_->erase(change.key));
+    change.event = event;
+  }
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the operations of kv/revisions.h on a store. Every read and write of a key passes through here, whichever
+// protocol sent it and whichever backend stores it: kv_rules.h translates the native messages to these operations.
+//
+// A Txn runs in three steps: the comparisons choose the branches, all reasons for a refusal are checked, and then the
+// operations run. So a refused command has changed nothing. The result depends only on the entries of the log, and not
+// on any setting of this process (P67).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "zraft/kv/put_view.h"
+#include "zraft/machines/store/kv_store.h"
+#include "zraft/node/state_machine.h"
+
+namespace zraft::machines {
+
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // size limit of a result; equal at all members
+
+// An Evaluator runs one log entry or one query.
+class Evaluator {
+ public:
+  using Why = kv::Refusal::Why;
+
+  // Makes an evaluator for a query. Requires: no operation writes.
+  explicit Evaluator(const KvStore& store) : store_(store) {}
+  // `owner`: the session that owns the keys which are put without a lease; 0: none.
+  Evaluator(KvStore& store, raft::Index entry, std::uint64_t owner = 0)
+      : store_(store), writable_(&store), entry_(entry), owner_(owner) {}
+
+  // run(), put() and erase_keys_of() each make at most one revision.
+  [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
+  // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
+  [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
+  // Fast path for a single range at the present revision, which needs no checks. `overhead`: see read() in ranges.h.
+  [[nodiscard]] Result<kv::RangeResult> read_now(const kv::RangeOperation& range, std::size_t overhead) const;
+  // Deletes the keys of sessions or leases that have ended.
+  void erase_keys_of(std::span<const std::uint64_t> owners);
+
+  // The number of the last comparison that did not hold.
+  [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
+  // Whether a key that was put or deleted existed before.
+  [[nodiscard]] bool has_replaced() const { return has_replaced_; }
+  // Returns the result with a kv::Event for each change. Errors: the first error that the store reported.
+  [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
+
+ private:
+  // What the chosen operations will do.
+  struct Plan {
+    std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
+    std::size_t step = 0;         // the next position in `path`
+    std::size_t bytes_read = 0;
+    std::size_t bytes_written = 0;
+    std::size_t ranges = 0;
+    bool has_written = false;
+    // Results of the limited ranges that precede the first write. The size check reads these ranges early.
+    std::vector<kv::RangeResult> read_early = {};
+    std::size_t next_read = 0;
+  };
+
+  bool holds(const kv::Comparison& comparison);
+  void choose(const kv::Txn& operations);
+  std::optional<Why> check(const kv::Txn& operations);
+  std::optional<Why> check(const kv::RangeOperation& range);
+  std::optional<Why> check(const kv::PutOperation& put);
+  std::optional<Why> check(const kv::DeleteOperation& erase);
+  void add_size(const kv::RangeOperation& range);
+  bool has_room(std::span<const KvItem> puts);
+
+  kv::TxnResult carry_out(const kv::Txn& operations);
+  kv::RangeResult carry_out(const kv::RangeOperation& range);
+  kv::PutResult carry_out(const kv::PutOperation& put);
+  kv::DeleteResult carry_out(const kv::DeleteOperation& erase);
+  [[nodiscard]] KvItem item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const;
+  void write(KvItem item, std::shared_ptr<const void> buffer = {});
+  void erase_changed_from(std::size_t first, bool has_expired);
+
+  template <class Visit>
+  void visit(Keys keys, Visit visit);
+  std::optional<KvItem> find(BytesView key);
+  // Returns the value, or an empty one after an error of the store.
+  template <class Value>
+  Value take(Result<Value> result);
+
+  const KvStore& store_;
+  KvStore* const writable_ = nullptr;
+  const raft::Index entry_;
+  const std::uint64_t owner_ = 0;
+  std::uint64_t revision_ = 0;  // the revision that the changes get
+  Plan plan_;
+  std::vector<KvItem> puts_;  // the puts that the plan will make
+  std::vector<Keys> erased_;
+  std::vector<node::Change> changes_;
+  std::size_t failed_comparison_ = 0;
+  bool has_replaced_ = false;
+  Result<> state_;
+};
+
+}  // namespace zraft::machines

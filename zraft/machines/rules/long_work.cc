@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See long_work.h. A step is the time that a read needs to pass one key.
+#include "zraft/machines/rules/long_work.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "zraft/kv/messages.h"
+#include "zraft/kv/put_view.h"
+#include "zraft/machines/rules/account_rules.h"
+#include "zraft/machines/rules/ranges.h"
+#include "zraft/machines/rules/revision_rules.h"
+
+namespace zraft::machines {
+namespace {
+
+constexpr std::uint64_t steps_of_change = 8;  // the cost of a change, or of a search in the tree
+
+std::uint64_t keys_in(const MemoryStore& store, Keys keys) {
+  return keys.is_one_key() ? 1 : static_cast<std::uint64_t>(store.values().count(keys, store.revision()));
+}
+
+std::uint64_t steps_of(const MemoryStore& store, const kv::RangeOperation& range, bool is_after_write) {
+  const bool is_old = range.revision > 0 && range.revision >= store.compacted();
+  const std::uint64_t detours = is_old ? store.values().detours(range.keys, range.revision) : 0;
+  if (range.only_count) return detours;
+  std::uint64_t keys = keys_in(store, range.keys);
+  const bool has_filter = range.min_mod_revision != 0 || range.max_mod_revision != 0 ||
+                          range.min_create_revision != 0 || range.max_create_revision != 0;
+  if (is_in_key_order(range) && !has_filter && !is_after_write) {
+    if (range.limit > 0) keys = std::min(keys, static_cast<std::uint64_t>(range.limit));
+    if (range.page_bytes != 0) keys = std::min<std::uint64_t>(keys, range.page_bytes / item_overhead);
+  }
+  return detours + keys;
+}
+
+}  // namespace
+
+std::uint64_t LongWork::keys_of(std::int64_t lease) const { return store_.count_owned_by(kv::owner_of_lease(lease)); }
+
+// A range after a write costs all its keys, because result_size() visits them all.
+void LongWork::add_steps(const MemoryStore& store, const kv::Txn& operations, std::uint64_t& steps) const {
+  for (const kv::Comparison& one : operations.comparisons) {
+    if (steps <= steps_max_) steps += steps_of_change + keys_in(store, one.keys);
+  }
+  const bool may_write = !kv::is_read_only(operations);
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const kv::Operation& one : *branch) {
+      if (steps > steps_max_) return;
+      steps += steps_of_change;
+      if (const auto* range = std::get_if<kv::RangeOperation>(&one.what)) steps += steps_of(store, *range, may_write);
+      if (const auto* erase = std::get_if<kv::DeleteOperation>(&one.what)) {
+        steps += steps_of_change * keys_in(store, erase->keys);
+      }
+      if (const auto* inner = std::get_if<kv::Txn>(&one.what)) add_steps(store, *inner, steps);
+    }
+  }
+}
+
+// Each condition and write has more than half as many bytes as steps, so a small command need not be decoded.
+bool LongWork::is_long_native(BytesView command) const {
+  if (command.size() <= steps_max_ / 2) return false;
+  const auto decoded = kv::decode_command(command);
+  const auto* all = decoded ? std::get_if<kv::Transaction>(&*decoded) : nullptr;
+  return all != nullptr && steps_of_change * (all->conditions.size() + all->writes.size()) > steps_max_;
+}
+
+bool LongWork::is_long_command(BytesView command) const {
+  command = kv::split_signed(command).message;
+  if (kv::view_put(command)) return false;
+  if (!kv::is_revision_command(command)) return is_long_native(command);
+  const auto& decoded = store_.command_in(command);
+  if (!decoded) return false;
+  std::uint64_t steps = 0;
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(store_, *operations, steps);
+  if (const auto* revoke = std::get_if<kv::RevokeLease>(&*decoded)) steps = steps_of_change * keys_of(revoke->lease);
+  if (const auto* ends = std::get_if<kv::EndLeases>(&*decoded)) {
+    for (const kv::EndLeases::Overdue& one : ends->leases) steps += steps_of_change * (1 + keys_of(one.lease));
+  }
+  return steps > steps_max_;
+}
+
+bool LongWork::is_long_expiry(node::SessionId session) const {
+  return steps_of_change * store_.count_owned_by(session.value) > steps_max_;
+}
+
+bool LongWork::is_long_query(BytesView query) const {
+  query = kv::split_signed(query).message;
+  if (!kv::is_revision_query(query) || kv::is_read_of_one_key(query)) return false;
+  const auto& decoded = store_.query_in(query);
+  if (!decoded) return false;
+  std::uint64_t steps = 0;
+  if (const auto* operations = std::get_if<kv::Txn>(&*decoded)) add_steps(store_, *operations, steps);
+  if (const auto* hold = std::get_if<kv::Hold>(&*decoded)) {
+    const MemoryStore* state = holds_.find(hold->id);
+    if (state != nullptr && hold->step == kv::Hold::Step::read) add_steps(*state, hold->operations, steps);
+    if (hold->step == kv::Hold::Step::release) steps = steps_of_change * holds_.changes_since(hold->id);
+  }
+  const auto* lease = std::get_if<kv::ReadLease>(&*decoded);
+  if (lease != nullptr && lease->wants_keys) steps = keys_of(lease->lease);
+  const auto* accounts = std::get_if<kv::ReadAccounts>(&*decoded);
+  if (accounts != nullptr && accounts->name.empty()) steps = store_.accounts().accounts().users.size();
+  return steps > steps_max_;
+}
+
+std::vector<Bytes> LongWork::ends_of_leases(ClusterTime now, ClusterTime since) {
+  std::vector<Bytes> commands;
+  for (const kv::LeaseState& lease : store_.leases().overdue(now, since)) {
+    commands.push_back(encode(kv::RevisionCommand(kv::EndLeases{{{.lease = lease.lease, .renewed = lease.renewed}}})));
+  }
+  return commands;
+}
+
+// Each task drops its state on the worker, so that the loop need not free the memory that only this state holds.
+node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
+  if (hold.step == kv::Hold::Step::release) {
+    return [state = holds_.release(hold.id)]() mutable -> Result<node::Queried> {
+      state.reset();
+      return node::Queried{encode(kv::RevisionAnswer(kv::Overview{}))};
+    };
+  }
+  if (hold.step != kv::Hold::Step::read) return nullptr;
+  return [state = holds_.use(hold.id), operations = hold.operations]() mutable -> Result<node::Queried> {
+    return node::Queried{encode(read_held(std::exchange(state, nullptr).get(), operations))};
+  };
+}
+
+// The frozen copy has no accounts, so the caller's rights are checked here.
+node::FrozenQuery LongWork::freeze(BytesView query) {
+  const kv::Signed parts = kv::split_signed(query);
+  if (!check_query(store_, parts)) return nullptr;
+  query = parts.message;
+  const auto& decoded = store_.query_in(query);
+  if (const auto* hold = decoded ? std::get_if<kv::Hold>(&*decoded) : nullptr) return freeze_hold(*hold);
+  if (!decoded || !std::holds_alternative<kv::Txn>(*decoded)) return nullptr;
+  return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
+    // Destroys the copy on the worker, so that the loop need not free the memory that only this copy holds.
+    const MemoryStore here = std::move(frozen);
+    return answer_revision_query(here, query);
+  };
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See ranges.h. Items are chosen and sorted as views, and only those of the result are copied.
+#include "zraft/machines/rules/ranges.h"
+
+#include <algorithm>
+#include <compare>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+namespace zraft::machines {
+namespace {
+
+using SortedBy = kv::RangeOperation::SortedBy;
+
+constexpr std::ptrdiff_t sorted_at_least = 100;  // minimum number of items for each intermediate sort
+
+// Why the chosen items are not all items of the range.
+struct Rest {
+  bool has_more = false;  // the limit left out some items
+  bool is_cut = false;    // the page is full
+};
+
+kv::Revision revision_of(const KvStore& store, const kv::RangeOperation& range) {
+  return range.revision <= 0 ? store.revision() : range.revision;
+}
+
+std::size_t limit_of(const kv::RangeOperation& range) {
+  return range.limit > 0 ? static_cast<std::size_t>(range.limit) : SIZE_MAX;
+}
+
+bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
+  const kv::Revision mod_revision = kv::revision_of_number(item.revision);
+  const kv::Revision create_revision = kv::revision_of_number(item.create_revision);
+  return (range.max_mod_revision == 0 || mod_revision <= range.max_mod_revision) &&
+         (range.min_mod_revision == 0 || mod_revision >= range.min_mod_revision) &&
+         (range.max_create_revision == 0 || create_revision <= range.max_create_revision) &&
+         (range.min_create_revision == 0 || create_revision >= range.min_create_revision);
+}
+
+std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by) {
+  switch (by) {
+    case SortedBy::key: return a.key <=> b.key;
+    case SortedBy::writes: return a.writes <=> b.writes;
+    case SortedBy::create_revision: return a.create_revision <=> b.create_revision;
+    case SortedBy::mod_revision: return a.revision <=> b.revision;
+    case SortedBy::value: return a.value <=> b.value;
+  }
+  return std::strong_ordering::equal;
+}
+
+// Calls `take` for the first `limit` wanted items in the order of their keys, as far as the page reaches.
+template <class Take>
+Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& range, std::size_t limit,
+                               std::size_t overhead, Take take) {
+  Rest rest;
+  std::size_t taken = 0;
+  std::size_t bytes = 0;
+  const auto visit = [&](const KvItem& item) {
+    if (!is_wanted(range, item)) return true;
+    bytes += overhead + item.key.size() + item.value.size();
+    rest.has_more = taken == limit;
+    rest.is_cut = !rest.has_more && range.page_bytes != 0 && bytes > range.page_bytes && taken != 0;
+    if (rest.has_more || rest.is_cut) return false;
+    ++taken;
+    return take(item);
+  };
+  if (auto ok = store.visit(range.keys, revision_of(store, range), std::ref(visit)); !ok) return fail(ok);
+  return rest;
+}
+
+// Like take_in_key_order(), but in the order of `is_before`. `has_limit_first`: see RangeOperation.
+template <class IsBefore, class Take>
+Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, bool has_limit_first,
+                         IsBefore is_before, Take take) {
+  std::vector<KvItem> items;
+  const auto keep_first = [&](std::size_t count) {
+    std::ranges::sort(items, is_before);
+    items.resize(std::min(items.size(), count));
+  };
+  const std::size_t limit = limit_of(range);
+  Result<Rest> rest = take_in_key_order(store, range, SIZE_MAX, item_overhead, [&](const KvItem& item) {
+    items.push_back(item);
+    // Prunes the list to save memory when the limit is small. One item more than the limit shows that more exist.
+    if (range.limit > 0 && (std::ssize(items) - sorted_at_least) / 2 > range.limit) keep_first(limit + 1);
+    return !has_limit_first || items.size() <= limit;
+  });
+  if (!rest) return rest;
+  rest->has_more = items.size() > limit;
+  keep_first(limit);
+  std::ranges::for_each(items, take);
+  return rest;
+}
+
+// Equal items stay in the order of their keys.
+template <class Take>
+Result<Rest> take_chosen(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead, Take take) {
+  if (is_in_key_order(range)) return take_in_key_order(store, range, limit_of(range), overhead, take);
+  const auto is_before = [&range](const KvItem& a, const KvItem& b) {
+    const std::strong_ordering order = compare(a, b, range.sorted_by);
+    return std::is_eq(order) ? a.key < b.key : std::is_lt(order) != range.is_descending;
+  };
+  return take_sorted(store, range, range.has_limit_first, is_before, take);
+}
+
+std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
+  return size_of(item) - (range.without_values ? item.value.size() : 0);
+}
+
+// Copies only the chosen items for which `fits` returns true. A key that was found needs no second search to count it.
+template <class Fits>
+Result<kv::RangeResult> read_while(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead,
+                                   Fits fits) {
+  kv::RangeResult result{.revision = store.revision()};
+  if (!range.only_count) {
+    const Result<Rest> rest = take_chosen(store, range, overhead, [&](const KvItem& item) {
+      if (!fits(item)) return false;
+      result.items.push_back(stored_of(item, range.without_values));
+      return true;
+    });
+    if (!rest) return fail(rest);
+    result.has_more = rest->has_more;
+    result.is_cut = rest->is_cut;
+  }
+  if (range.without_count) return result;
+  const bool is_found = range.keys.end.empty() && !result.items.empty();
+  const Result<std::int64_t> count = is_found ? 1 : store.count(range.keys, revision_of(store, range));
+  if (!count) return fail(count);
+  result.count = *count;
+  return result;
+}
+
+}  // namespace
+
+kv::MvccKeyValue stored_of(const KvItem& item, bool without_value) {
+  return {.key = Bytes(item.key),
+          .value = without_value ? Bytes() : Bytes(item.value),
+          .create_revision = kv::revision_of_number(item.create_revision),
+          .mod_revision = kv::revision_of_number(item.revision),
+          .writes = static_cast<std::int64_t>(item.writes),
+          .owner = item.owner};
+}
+
+std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value.size(); }
+
+Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead) {
+  return read_while(store, range, overhead, [](const KvItem&) { return true; });
+}
+
+Result<kv::RangeResult> read_within(const KvStore& store, const kv::RangeOperation& range, std::size_t bytes_max,
+                                    std::size_t& bytes) {
+  return read_while(store, range, item_overhead,
+                    [&](const KvItem& item) { return (bytes += size_in(range, item)) <= bytes_max; });
+}
+
+Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range, std::size_t enough) {
+  std::size_t bytes = 0;
+  const auto add = [&](const KvItem& item) { return (bytes += size_in(range, item)) <= enough; };
+  const auto is_larger = [&range](const KvItem& a, const KvItem& b) { return size_in(range, a) > size_in(range, b); };
+  const Result<Rest> rest = range.limit <= 0 ? take_in_key_order(store, range, SIZE_MAX, item_overhead, add)
+                                             : take_sorted(store, range, false, is_larger, add);
+  if (!rest) return fail(rest);
+  return bytes;
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,318 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One function for each command and query.
+#include "zraft/machines/rules/revision_rules.h"
+
+#include <algorithm>
+#include <iterator>
+#include <optional>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "zraft/base/digest.h"
+#include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
+#include "zraft/machines/rules/account_rules.h"
+#include "zraft/machines/rules/evaluator.h"
+#include "zraft/machines/rules/ranges.h"
+
+namespace zraft::machines {
+
+using namespace kv;  // NOLINT: this file implements these messages
+
+namespace {
+
+constexpr std::size_t freed_at_once = 100'000;  // old items freed by one command; takes some 5 ms
+constexpr std::size_t changes_read = 20'000;    // limit for the changes that one query reads
+constexpr std::uint32_t page_bytes_usual = 1U << 20;
+
+Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
+  return {.why = why, .revision = why == Refusal::Why::compacted ? values.compacted() : values.revision()};
+}
+
+// --- commands ---
+
+// The execution of one log entry.
+struct Entry {
+  MemoryStore& store;
+  const node::Command& command;
+  Evaluator evaluator = Evaluator(store, command.index);
+
+  [[nodiscard]] Renewal renewal() const { return static_cast<Renewal>(command.index.value); }
+  // As in etcd, an alarm refuses every request with a put before any other check, whichever branch would run.
+  [[nodiscard]] bool is_capped() const {
+    return !store.quota().alarms().empty() && store.entry().version >= versions::v11;
+  }
+};
+
+bool has_put(const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const Operation& one : *branch) {
+      const auto* inner = std::get_if<Txn>(&one.what);
+      if (inner != nullptr ? has_put(*inner) : std::holds_alternative<PutOperation>(one.what)) return true;
+    }
+  }
+  return false;
+}
+
+RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
+  if (entry.is_capped() && has_put(operations)) return refusal_of(Refusal::Why::no_space, entry.store.values());
+  auto result = entry.evaluator.run(operations);
+  if (!result) return refusal_of(result.error(), entry.store.values());
+  return std::move(*result);
+}
+
+RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
+  VersionedMap& values = entry.store.values();
+  LeaseTable& leases = entry.store.leases();
+  if (entry.is_capped()) return refusal_of(Refusal::Why::no_space, values);
+  if (leases.size() >= leases_max) return refusal_of(Refusal::Why::too_many_leases, values);
+  std::int64_t lease = grant.lease;
+  if (lease == 0) {
+    lease = static_cast<std::int64_t>(mix(entry.command.index.value, std::uint64_t{1}) >> 1);
+    while (lease == 0 || leases.find(lease)) lease = (lease + 1) & INT64_MAX;
+  }
+  if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
+  if (!entry.store.has_room(lease_bytes) || !entry.store.has_room_in_database(lease_database_bytes)) {
+    return refusal_of(Refusal::Why::no_space, values);
+  }
+  const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
+  leases.grant({.lease = lease, .seconds = seconds, .renewed = entry.renewal()}, entry.store.entry().time);
+  return Granted{.revision = values.revision(), .lease = lease, .seconds = seconds};
+}
+
+// The keys of each lease are deleted in a revision of their own, if revisions are counted.
+bool end(Entry& entry, std::int64_t lease) {
+  if (!entry.store.leases().end(lease)) return false;
+  entry.evaluator.erase_keys_of(entry.store.owners_of(lease, entry.store.entry().version));
+  return true;
+}
+
+RevisionOutcome carry_out(Entry& entry, const RevokeLease& revoke) {
+  if (!end(entry, revoke.lease)) return refusal_of(Refusal::Why::lease_not_found, entry.store.values());
+  return kv::Applied{entry.store.values().revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const RenewLeases& renew) {
+  Renewed renewed{.revision = entry.store.values().revision()};
+  for (const std::int64_t lease : renew.leases) {
+    renewed.seconds.push_back(entry.store.leases().renew(lease, entry.renewal(), entry.store.entry().time));
+  }
+  return renewed;
+}
+
+RevisionOutcome carry_out(Entry& entry, const EndLeases& ends) {
+  for (const EndLeases::Overdue& overdue : ends.leases) {
+    const auto state = entry.store.leases().find(overdue.lease);
+    if (state && state->renewed == overdue.renewed) end(entry, overdue.lease);
+  }
+  return kv::Applied{entry.store.values().revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const Compact& compact) {
+  VersionedMap& values = entry.store.values();
+  if (compact.revision <= values.compacted()) return refusal_of(Refusal::Why::compacted, values);
+  if (compact.revision > values.revision()) return refusal_of(Refusal::Why::future_revision, values);
+  values.compact(compact.revision);
+  // Before version 10, a moment is noted only at the start of a command.
+  if (entry.store.quota().has_begun()) entry.store.forget(entry.command.time, 0);
+  entry.store.free_compacted(freed_at_once);
+  return kv::Applied{values.revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const KeepHistory&) {
+  entry.store.free_compacted(freed_at_once);
+  return kv::Applied{entry.store.values().revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const Configure& wanted) {
+  if (!entry.store.quota().has_begun() || (wanted.is_of_etcd && entry.store.entry().version < versions::v11)) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
+  entry.store.quota().configure(wanted);
+  entry.store.forget(entry.command.time, 0);
+  return kv::Applied{entry.store.revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const SetAlarm& wanted) {
+  if (entry.store.entry().version < versions::v10) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
+  if (!entry.store.quota().set_alarm(wanted)) return refusal_of(Refusal::Why::no_space, entry.store.values());
+  return kv::Applied{entry.store.revision()};
+}
+
+RevisionOutcome carry_out(Entry& entry, const Is<ChangeAccounts, LogIn, RenewTokens> auto& wanted) {
+  if (entry.store.entry().version < versions::v10) {
+    return refusal_of(Refusal::Why::no_revisions, entry.store.values());
+  }
+  return apply_to_accounts(entry.store, wanted);
+}
+
+Bytes encode_outcome(const MemoryStore& store, RevisionOutcome outcome) {
+  auto* refusal = std::get_if<Refusal>(&outcome);
+  if (refusal != nullptr && refusal->why == Refusal::Why::no_space && !store.quota().alarms().empty()) {
+    refusal->why = Refusal::Why::has_alarm;
+  }
+  return encode(outcome);
+}
+
+// Returns the encoded outcome.
+Bytes carry_out(Entry& entry) {
+  const MemoryStore& store = entry.store;
+  if (const auto put = view_put(entry.command.data)) {
+    const auto done = entry.evaluator.put(*put, entry.command.buffer);
+    if (done) return encode_put_outcome(store.revision().value);
+    return encode_outcome(store, refusal_of(done.error(), store.values()));
+  }
+  const auto& decoded = store.command_in(entry.command.data);
+  // admit() keeps invalid commands out of the log. If the log contains one anyway, no member changes anything.
+  if (!decoded) return encode_outcome(store, refusal_of(Refusal::Why::no_revisions, store.values()));
+  return encode_outcome(store, std::visit([&entry](const auto& any) { return carry_out(entry, any); }, *decoded));
+}
+
+// --- queries ---
+
+RevisionAnswer answer(const MemoryStore& store, const Txn& operations) {
+  auto result = Evaluator(store).run(operations);
+  if (!result) return refusal_of(result.error(), store.values());
+  return std::move(*result);
+}
+
+bool is_asked_for(const ReadChanges& query, BytesView key) {
+  if (!query.keys.contains(key)) return false;
+  if (query.among.empty()) return true;
+  const auto after =
+      std::ranges::upper_bound(query.among, key, {}, [](const KeyRange& one) { return BytesView(one.key); });
+  return after != query.among.begin() && std::prev(after)->contains(key);
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
+  const VersionedMap& values = store.values();
+  const Revision oldest = query.wants_compacted ? values.first_unfreed() : values.compacted();
+  if (query.from < oldest) return refusal_of(Refusal::Why::compacted, values);
+  Changes result{.revision = values.revision(), .next = std::max(values.revision() + 1, query.from)};
+  result.account_changes = store.account_changes();
+  const std::size_t bytes_max = query.page_bytes == 0 ? page_bytes_usual : query.page_bytes;
+  std::size_t bytes = 0;
+  std::size_t read = 0;
+  Revision last = query.from;
+  std::uint64_t passed = query.passed.value_or(0);  // changes of the revision `last` read so far
+  const auto take = [&](const ChangeLog::Change& change) {
+    const auto revision = kv::revision_of_number(change.revision);
+    if (std::exchange(last, revision) != revision) passed = 0;
+    if ((passed == 0 || query.passed) && (bytes >= bytes_max || read >= changes_read)) {
+      result.next = revision;
+      result.passed = passed;
+      return false;
+    }
+    ++passed;
+    ++read;
+    if (!is_asked_for(query, change.now->key())) return true;
+    ChangeOfKey& one = result.changes.emplace_back();
+    one.is_deletion = change.now->is_deletion();
+    one.now = stored_of(view_of(*change.now));
+    bytes += size_of(view_of(*change.now));
+    // One entry may delete a key and then put it again. The previous item is the one before the entry.
+    const bool is_creation = change.now->create_revision() == change.revision;
+    const CowMap::Item* before = is_creation ? nullptr : CowMap::Item::at(change.before, change.revision - 1);
+    if (query.wants_previous && before != nullptr && before->owner() != owner_of_stand_in) {
+      one.previous = stored_of(view_of(*before));
+      bytes += size_of(view_of(*before));
+    }
+    return true;
+  };
+  values.visit_changes(query.from, take, passed);
+  return result;
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
+  const VersionedMap& values = store.values();
+  const auto state = store.leases().find(query.lease);
+  if (!state) return refusal_of(Refusal::Why::lease_not_found, values);
+  Leases result{
+      .revision = values.revision(), .count = static_cast<std::int64_t>(store.leases().size()), .leases = {*state}};
+  if (!query.wants_keys) return result;
+  for (const std::uint64_t owner : store.owners_of(query.lease, versions::v10)) {
+    std::vector<Bytes> keys = store.owned_by(owner).value();
+    std::ranges::move(keys, std::back_inserter(result.keys));
+  }
+  return result;
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadLeaseStart& query) {
+  const VersionedMap& values = store.values();
+  if (!store.leases().find(query.lease)) {
+    return refusal_of(Refusal::Why::lease_not_found, values);
+  }
+  return LeaseStart{.revision = values.revision(),
+                    .time = std::max(store.leases().renewed_at(query.lease), store.term_began())};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadLeases& query) {
+  return Leases{.revision = store.revision(),
+                .count = static_cast<std::int64_t>(store.leases().size()),
+                .leases = store.leases().after(query.after, ReadLeases::page_size)};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadOverview&) {
+  const VersionedMap& values = store.values();
+  return Overview{.revision = values.revision(),
+                  .compacted = values.compacted(),
+                  .keys = static_cast<std::int64_t>(values.now().size()),
+                  .changes = static_cast<std::int64_t>(values.changes() - values.compacted_changes()),
+                  .digest = store.contents().digest(),
+                  .has_history = values.has_history()};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadStoreStatus&) {
+  return StoreStatus{.revision = store.revision(),
+                     .compacted = store.compacted(),
+                     .is_counted = store.is_counted(),
+                     .has_settings = store.quota().has_begun(),
+                     .has_history = store.values().has_history(),
+                     .keys = store.values().now().size(),
+                     .data_bytes = store.quota().level(store.contents()).used,
+                     .history_bytes = store.quota().history_bytes(store.values()),
+                     .settings = store.quota().settings()};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadAlarms&) {
+  return Alarms{.revision = store.revision(), .members = store.quota().alarms()};
+}
+
+RevisionAnswer answer(const MemoryStore& store, const ReadAccounts& query) { return read_accounts(store, query); }
+
+// Only HeldStates can answer.
+RevisionAnswer answer(const MemoryStore& store, const Hold&) {
+  return refusal_of(Refusal::Why::no_revisions, store.values());
+}
+
+}  // namespace
+
+node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
+  if (!is_configure(command.data)) store.begin_history(command.index);
+  Entry entry{.store = store, .command = command};
+  return entry.evaluator.finish(carry_out(entry)).value();
+}
+
+Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {
+  const auto& decoded = store.query_in(query);
+  if (!decoded) return fail(decoded);
+  const auto* operations = std::get_if<Txn>(&*decoded);
+  if (operations != nullptr && !is_read_only(*operations)) {
+    return fail(Code::bad_request, "a query must not write: send the operations as a command");
+  }
+  const auto answer_any = [&store, user]<class Query>(const Query& any) -> RevisionAnswer {
+    if constexpr (std::is_same_v<Query, Needs>) {
+      return admitted_as(store, user);
+    } else {
+      return answer(store, any);
+    }
+  };
+  return node::Queried{encode(std::visit(answer_any, *decoded))};
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The messages of kv/revisions.h, on the store of the backend `memory`. The Evaluator runs their operations; leases,
+// compactions, settings and reads of the history are here. As in kv_rules.h, the result of a command depends only on
+// the commands before it.
+#pragma once
+
+#include <cstdint>
+
+#include "zraft/kv/revisions.h"
+#include "zraft/machines/store/memory_store.h"
+#include "zraft/node/state_machine.h"
+
+namespace zraft::machines {
+
+constexpr std::int64_t lease_seconds_min = 2;
+
+[[nodiscard]] node::Applied apply_revision_command(MemoryStore& store, const node::Command& command);
+// `user`: the name of the caller (account_rules.h). Errors: bad_request.
+[[nodiscard]] Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query,
+                                                          BytesView user = {});
+
+}  // namespace zraft::machines

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The changes of a store since its last compaction, in order. The log owns the replaced items, so dropping the oldest
+// changes frees the old items of the keys. A copy for a snapshot costs one pointer per 256 changes. The changes of a
+// copy stay valid, on any thread, until the copy is destroyed.
+#pragma once
+
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <utility>
+
+#include "zraft/machines/store/cow_map.h"
+
+namespace zraft::machines {
+
+class ChangeLog {
+ public:
+  struct Change {
+    std::uint64_t revision = 0;
+    const CowMap::Item* now = nullptr;     // in a map, or the `before` of a later change; valid as long as this change
+    const CowMap::Item* before = nullptr;  // owned; null: the key is new
+
+    // What etcd's database keeps for this change until a compaction: the replaced item, and a deletion.
+    [[nodiscard]] std::uint64_t database_bytes() const {
+      return (before == nullptr || before->is_deletion() ? 0 : before->database_bytes()) +
+             (now->is_deletion() ? now->database_bytes() : 0);
+    }
+  };
+
+  ChangeLog() = default;
+  ChangeLog(ChangeLog& other);  // shares the chunks; each log adds later changes to new chunks
+  // Makes an empty log that keeps the items of `of` alive. The new log reads no chunk, so `of` may fill its last chunk.
+  struct OnlyItems {
+    const ChangeLog& of;
+  };
+  explicit ChangeLog(OnlyItems items);
+  ChangeLog& operator=(const ChangeLog&) = delete;
+  ~ChangeLog();
+
+  void add(const Change& change);
+  [[nodiscard]] std::size_t size() const { return size_; }
+  // Requires: size() is not 0.
+  [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
+  void pop_front();
+  // Calls `visit` for the changes from `revision` on, until it returns false. Leaves out the first `passed` changes of
+  // this revision.
+  template <class Visit>
+  void visit_from(std::uint64_t revision, Visit visit, std::uint64_t passed) const;
+  [[nodiscard]] std::size_t count_before(std::uint64_t revision) const;
+  // Adds up Change::database_bytes() from `revision` on, and reads one chunk for that. Requires: pop_front() has
+  // removed none of these changes.
+  [[nodiscard]] std::uint64_t database_bytes_from(std::uint64_t revision) const;
+  // Returns an upper bound for the number of changes from `revision` on.
+  [[nodiscard]] std::size_t count_from(std::uint64_t revision) const {
+    return (chunks_.size() - chunk_of(revision)) * chunk_changes;
+  }
+
+ private:
+  static constexpr std::uint32_t chunk_changes = 256;
+  struct Chunk {
+    std::atomic<std::uint32_t> holders = 1;
+    std::uint32_t count = 0;
+    std::uint64_t database_bytes = 0;  // of all changes ever added, up to the last one of this chunk
+    Change changes[chunk_changes];
+  };
+  static void drop(Chunk* chunk);
+  // The first chunk with a change from this revision on.
+  [[nodiscard]] std::size_t chunk_of(std::uint64_t revision) const;
+
+  std::deque<Chunk*> chunks_;
+  std::uint32_t first_ = 0;  // index of the oldest change in the first chunk
+  std::size_t size_ = 0;
+  bool is_shared_ = false;  // a copy shares the last chunk, so that chunk must not change
+};
+
+template <class Visit>
+void ChangeLog::visit_from(std::uint64_t revision, Visit visit, std::uint64_t passed) const {
+  for (std::size_t at = chunk_of(revision); at < chunks_.size(); ++at) {
+    const Chunk& chunk = *chunks_[at];
+    std::span changes(chunk.changes + (at == 0 ? first_ : 0), chunk.changes + chunk.count);
+    const auto same = std::ranges::equal_range(changes, revision, {}, &Change::revision);
+    const std::uint64_t skipped = std::min<std::uint64_t>(passed, same.size());
+    passed -= skipped;
+    for (const Change& change : changes.subspan(static_cast<std::size_t>(same.begin() - changes.begin()) + skipped)) {
+      if (!visit(change)) return;
+    }
+  }
+}
+
+}  // namespace zraft::machines

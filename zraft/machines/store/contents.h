@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the clients of a store have put into it: keys with their history, and leases. The quota limits both together.
+#pragma once
+
+#include <cstdint>
+
+#include "zraft/base/digest.h"
+#include "zraft/machines/store/lease_table.h"
+#include "zraft/machines/store/versioned_map.h"
+
+namespace zraft::machines {
+
+struct Contents {
+  VersionedMap values = {};
+  LeaseTable leases = {};  // empty unless `values` has a history
+
+  // The size of the keys and leases, as the quota counts it.
+  [[nodiscard]] std::uint64_t data_bytes() const {
+    return values.now().quota_bytes() + leases.size() * std::uint64_t{lease_bytes};
+  }
+  // The least size of a database of etcd with these contents.
+  [[nodiscard]] std::uint64_t database_bytes() const {
+    return values.database_bytes() + leases.size() * lease_database_bytes;
+  }
+  // A checksum, in constant time. Members with the same entries have the same, whichever snapshots they have restored.
+  [[nodiscard]] std::uint64_t digest() const {
+    const std::uint64_t keys = values.now().digest();
+    if (!values.has_history()) return keys;
+    return mix(mix(mix(keys, kv::number_of(values.revision())), kv::number_of(values.compacted())), leases.digest());
+  }
+};
+
+}  // namespace zraft::machines

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An ordered map from keys to versioned values that can be copied in constant time. Snapshots use such a copy while
+// the store continues. The map is a B-tree with reference-counted nodes and items. A write copies the nodes on its
+// path that another copy of the map shares (path copying), and changes the others in place. Items are immutable.
+// Without copies of the map, nothing is copied.
+//
+// Each map may be used by one thread at a time. Different copies may be used on different threads. The thread that
+// drops the last reference frees the memory, so destroy a large map on a thread that may take its time: move the map
+// there, or a copy of it before clear().
+//
+// A million keys of 16 bytes with values of 256 bytes take 317 bytes each (inserted in random order; 313 in
+// ascending order). std::map takes 416. Reads and writes take about half as long as with std::map. Destroying the
+// last copy takes 0.5 s. Keys with an owner take 8 bytes more.
+//
+// A store that keeps the history of its keys (versioned_map.h) chains the items of each key: an item then takes 40
+// bytes more, and knows the item that it replaced. It does not own that item: whoever gets it from exchange() does.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "zraft/base/piece.h"
+#include "zraft/machines/store/kv_store.h"
+
+namespace zraft::machines {
+
+class CowMap {
+ public:
+  class Item;
+  // What exchange() puts into the map.
+  struct NewItem {
+    BytesView key;
+    std::uint64_t revision = 0;
+    BytesView value;
+    std::uint64_t owner = 0;
+    bool keeps_past = false;
+    bool is_deletion = false;   // the key was deleted in this revision; for maps of deleted keys. Needs keeps_past
+    std::uint64_t create_revision = 0;  // 0: as follows from the item that it replaces
+    std::uint64_t writes = 0;
+    // If not null, it keeps `value` valid and unchanged, and the item holds it instead of a copy.
+    std::shared_ptr<const void> buffer = {};
+    const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
+  };
+
+  // One allocation: the members, the past and the owner if there are any, the key, and the value or a pointer to it.
+  class Item {
+   public:
+    [[nodiscard]] std::uint64_t revision() const { return revision_; }
+    [[nodiscard]] std::uint64_t owner() const;  // 0: none
+    // The revision in which the key was created, and the number of writes since then. Without a past, the item counts
+    // as the first.
+    [[nodiscard]] std::uint64_t create_revision() const { return has_past_ ? past().create_revision : revision_; }
+    [[nodiscard]] std::uint64_t writes() const { return has_past_ ? past().writes : 1; }
+    [[nodiscard]] bool is_deletion() const { return is_deletion_; }
+    // The revision since which the key exists, or is deleted.
+    [[nodiscard]] std::uint64_t entered() const { return is_deletion_ ? revision_ : create_revision(); }
+    // Returns the item of the same key that was valid at `revision`, or null if the key did not exist. Skips up to 64
+    // items at a time. Requires: no item after that revision was dropped.
+    [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
+    [[nodiscard]] BytesView key() const { return {text(), key_size_}; }
+    [[nodiscard]] BytesView value() const {
+      return is_borrowed_ ? borrowed()->bytes : BytesView(text() + key_size_, value_size_);
+    }
+    // Covers the lengths and the first bytes, so the time does not depend on the size.
+    [[nodiscard]] std::uint64_t digest() const;
+    [[nodiscard]] std::uint64_t database_bytes() const { return machines::database_bytes(key_size_, value().size()); }
+
+    [[nodiscard]] static const Item* make(const NewItem& fresh, const Item* before);
+    static void hold(const Item* item);
+    static void drop(const Item* item);
+
+   private:
+    struct Past {
+      std::uint64_t create_revision = 0;
+      std::uint64_t writes = 0;
+      const Item* previous = nullptr;
+      const Item* mark = nullptr;  // the newest older item whose depth is a multiple of 64
+      std::uint64_t mark_revision : 56 = 0;
+      std::uint64_t depth : 8 = 0;  // number of previous items, modulo 256
+    };
+
+    Item(const NewItem& fresh);
+    [[nodiscard]] Past past_after(const NewItem& fresh) const;
+    // The rest begins directly after the last member, because padding would cost four bytes for each key.
+    static constexpr std::size_t members_size = 20;
+    [[nodiscard]] const char* rest() const { return reinterpret_cast<const char*>(this) + members_size; }
+    [[nodiscard]] std::size_t past_size() const { return has_past_ ? sizeof(Past) : 0; }
+    [[nodiscard]] const char* text() const {
+      return rest() + past_size() + (has_owner_ ? sizeof(std::uint64_t) : 0);
+    }
+    [[nodiscard]] Past past() const {  // requires: has_past_
+      Past past;
+      std::memcpy(static_cast<void*>(&past), rest(), sizeof past);
+      return past;
+    }
+    [[nodiscard]] const Piece* borrowed() const {  // owned by this item. Requires: is_borrowed_
+      const Piece* piece = nullptr;
+      std::memcpy(static_cast<void*>(&piece), text() + key_size_, sizeof(void*));
+      return piece;
+    }
+
+    std::uint64_t revision_;
+    mutable std::atomic<std::uint32_t> holders_ = 1;
+    std::uint32_t key_size_ : 28;
+    std::uint32_t is_borrowed_ : 1;
+    std::uint32_t has_owner_ : 1;
+    std::uint32_t has_past_ : 1;
+    std::uint32_t is_deletion_ : 1;
+    std::uint32_t value_size_;
+  };
+
+  CowMap() = default;
+  CowMap(const CowMap& other);  // shares all nodes
+  CowMap(CowMap&& other) noexcept;
+  CowMap& operator=(CowMap other) noexcept;
+  ~CowMap();
+
+  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] std::uint64_t quota_bytes() const { return quota_bytes_; }  // of all items
+  [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
+  // The sum of the digests of all items, so the order of insertion does not matter.
+  [[nodiscard]] std::uint64_t digest() const { return digest_; }
+
+  // Valid until the map is changed. Null if the key does not exist.
+  [[nodiscard]] const Item* find(BytesView key) const;
+
+  // Both return the previous owner of the key, 0 if it had none, or nothing if the key did not exist. Requires: the
+  // key is smaller than 256 MiB, and the value than 4 GiB.
+  std::optional<std::uint64_t> put(BytesView key, std::uint64_t revision, BytesView value, std::uint64_t owner = 0,
+                                   std::shared_ptr<const void> buffer = {});
+  std::optional<std::uint64_t> erase(BytesView key);
+
+  // The same for stores with a history: the caller owns the returned `before`, and drops it when no reader needs it.
+  struct Exchanged {
+    const Item* now;
+    const Item* before;  // null: the key is new
+  };
+  // `below`: what the item continues if the key is not here, because another map has it. May be null.
+  Exchanged exchange(const NewItem& fresh, const Item* below = nullptr);
+  const Item* take(BytesView key);  // removes and returns the item; null if there is none
+  void clear();
+
+ private:
+  struct Node;
+  struct Placed;
+  // Every node, except at the right edge, has at least a quarter of its slots filled. So 12 levels are enough for
+  // any memory.
+  static constexpr std::size_t height_max = 12;
+
+ public:
+  // A position between two items. Valid until the map is changed.
+  class Cursor {
+   public:
+    Cursor(const Node* root, BytesView key, bool after_equal);
+
+    // Returns the next item; null at the end.
+    [[nodiscard]] const Item* item() const;
+    // Requires: item() is not null.
+    void advance();
+
+   private:
+    struct Step {
+      const Node* node = nullptr;
+      std::size_t at = 0;
+    };
+    void leave_full_nodes();
+
+    std::array<Step, height_max> steps_;
+    std::size_t depth_ = 0;  // 0: at the end
+  };
+  [[nodiscard]] Cursor begin() const { return lower_bound({}); }
+  // Returns the position before the first item whose key is not less than `key`.
+  [[nodiscard]] Cursor lower_bound(BytesView key) const { return Cursor(root_, key, false); }
+  // Returns the position before the first item whose key is greater than `key`.
+  [[nodiscard]] Cursor upper_bound(BytesView key) const { return Cursor(root_, key, true); }
+
+  // The number of keys that are less than `key`. Reads one path of the tree.
+  [[nodiscard]] std::uint64_t count_before(BytesView key) const;
+  // Calls `visit` for the items of a range whose entered() is greater than `revision`. Skips the subtrees without any.
+  void visit_entered_after(std::uint64_t revision, Keys keys, const std::function<void(const Item&)>& visit) const;
+
+ private:
+  static Placed place(Node*& slot, const NewItem& fresh, const Item* below, bool is_last);
+  static const Item* remove(Node*& slot, BytesView key);
+
+  Node* root_ = nullptr;  // null: empty
+  std::size_t size_ = 0;
+  std::uint64_t digest_ = 0;
+  std::uint64_t quota_bytes_ = 0;
+  std::uint64_t database_bytes_ = 0;
+};
+
+}  // namespace zraft::machines

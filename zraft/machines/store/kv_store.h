@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The one interface between the rules of the key-value store (evaluator.h) and its backends: an ordered map. A backend
+// without revisions, leases and a quota implements only the functions that have no body here.
+//
+// Errors of all calls: those of the underlying storage. A store in memory has none.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "zraft/kv/revisions.h"
+#include "zraft/raft/numbers.h"
+
+namespace zraft::machines {
+
+// A kv::MvccKeyValue without copies. The views are valid during the call that passes the item. In a store with
+// revisions, they are valid until the store changes.
+struct KvItem {
+  BytesView key;
+  BytesView value;
+  std::uint64_t revision = 0;
+  std::uint64_t owner = 0;  // the session or lease that owns the key; 0: none
+  std::uint64_t create_revision = 0;
+  std::uint64_t writes = 0;
+};
+
+// A kv::KeyRange without copies.
+struct Keys {
+  BytesView key;
+  BytesView end;
+
+  explicit Keys(BytesView only) : key(only) {}
+  Keys(const kv::KeyRange& range) : key(range.key), end(range.end) {}
+  Keys(BytesView first, BytesView after_last) : key(first), end(after_last) {}
+  [[nodiscard]] bool is_one_key() const { return end.empty(); }
+  // Requires: `any` is not less than `key`.
+  [[nodiscard]] bool ends_before(BytesView any) const {
+    return is_one_key() ? any != key : end != kv::no_end && any >= end;
+  }
+};
+
+// The bytes that a key counts for the quota. The constants cover the item, its tree slot, and the owner index.
+[[nodiscard]] constexpr std::int64_t quota_bytes(std::size_t key, std::size_t value, bool has_owner) {
+  return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
+}
+
+// The bytes that an item, or its deletion, takes at least in etcd's database: the element of a leaf page
+// (16), the revision as its key (17), and the fields of the record.
+[[nodiscard]] constexpr std::uint64_t database_bytes(std::size_t key, std::size_t value) { return 36 + key + value; }
+
+class KvStore {
+ public:
+  using Visit = std::function<bool(const KvItem&)>;
+  virtual ~KvStore() = default;
+
+  // Calls `visit` for the items of the range, in order, until it returns false. Requires, for both functions: the
+  // revision is not before compacted().
+  virtual Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const = 0;
+  [[nodiscard]] virtual Result<std::int64_t> count(Keys keys, kv::Revision revision) const = 0;
+  // Returns the keys of a session or lease, in byte order. The cost depends only on the number of these keys.
+  [[nodiscard]] virtual Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const = 0;
+
+  // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so other
+  // stores may delay the change until the end of the entry. `buffer` keeps the value valid, holds little else, and may
+  // be null. The store sets `create_revision` and `writes`.
+  virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
+  virtual Result<bool> erase(BytesView key) = 0;
+
+  // Starts a revision. Returns the revision that the following changes get.
+  virtual std::uint64_t begin_change(raft::Index entry) { return entry.value; }
+  // Returns the revision to report in the answer to a native command.
+  [[nodiscard]] virtual std::uint64_t revision_after(raft::Index entry) const { return entry.value; }
+  [[nodiscard]] virtual kv::Revision revision() const { return 1; }    // the revision of the last change
+  [[nodiscard]] virtual kv::Revision compacted() const { return -1; }  // the oldest readable revision; -1: all
+
+  // Returns the owner number of the lease, or nothing if the lease does not exist.
+  [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
+  // True if the quota allows the data to grow by `growth` bytes. `growth` may be negative.
+  [[nodiscard]] virtual bool has_room(std::int64_t /*growth*/) const { return true; }
+  // True if a quota of etcd allows this many further database_bytes().
+  [[nodiscard]] virtual bool has_room_in_database(std::uint64_t /*bytes*/) const { return true; }
+};
+
+}  // namespace zraft::machines

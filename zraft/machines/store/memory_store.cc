@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See memory_store.h.
+#include "zraft/machines/store/memory_store.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/base/versions.h"
+#include "zraft/raft/record.h"
+
+namespace zraft::machines {
+namespace {
+
+constexpr std::size_t leases_copied_quickly = 10'000;  // or tokens
+constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
+constexpr Duration free_interval = Duration::seconds(1);
+// A snapshot in parts sorts and lists all keys, but it only counts the earlier changes of the history.
+constexpr std::uint64_t history_work_divisor = 32;
+
+}  // namespace
+
+KvItem view_of(const CowMap::Item& item) {
+  return {.key = item.key(),
+          .value = item.value(),
+          .revision = item.revision(),
+          .owner = item.owner(),
+          .create_revision = item.create_revision(),
+          .writes = item.writes()};
+}
+
+MemoryStore::MemoryStore(bool is_counted) : is_counted_(is_counted) {
+  if (!is_counted) return;
+  values().begin_history();
+  quota_.begin(values());
+}
+
+// --- revisions ---
+
+// A restore skips many indexes. Clients may have seen changes of the former group that the backup lacks. So the
+// revisions skip as many, and the earlier ones can no longer be read.
+void MemoryStore::begin_entry(const node::LogEntry& entry) {
+  const std::uint64_t step = entry.index.value - std::min(entry.index, std::exchange(entry_, entry).index).value;
+  if (entry.begins_term) term_began_ = entry.time;
+  if (!quota_.has_begun()) {
+    if (entry.version < versions::v10) return;
+    compact_if_restored(entry.index.value);
+    quota_.begin(values());
+  } else if (step >= raft::indexes_skipped_min && values().has_history()) {
+    values().skip_to(kv::revision_of_number(is_counted_ ? kv::number_of(revision()) + step : entry.index.value));
+  }
+}
+
+// Without the index of the entry before the restore: it skips more indexes than a history of ten minutes can span.
+void MemoryStore::compact_if_restored(std::uint64_t entry) {
+  const std::uint64_t oldest = kv::number_of(std::max<kv::Revision>(compacted(), 0));
+  const bool is_restored = values().has_history() && entry >= oldest + raft::indexes_skipped_min;
+  if (is_restored) values().skip_to(kv::revision_of_number(entry));
+}
+
+// Keys that exist already have no known past. So their revisions before this entry cannot be read.
+void MemoryStore::begin_history(raft::Index entry) {
+  if (values().has_history()) return;
+  values().begin_history();
+  if (values().now().size() != 0) values().skip_to(kv::revision_of_number(entry.value));
+  if (entry_.version >= versions::v10) compact_if_restored(entry.value);
+}
+
+std::uint64_t MemoryStore::begin_change(raft::Index entry) {
+  const std::uint64_t next = is_counted_ ? kv::number_of(revision() + 1) : entry.value;
+  values().begin_change(next, entry_.version < versions::v10);
+  return next;
+}
+
+std::uint64_t MemoryStore::revision_after(raft::Index entry) const {
+  return is_counted_ ? kv::number_of(revision()) : entry.value;
+}
+
+std::uint64_t MemoryStore::spared_bytes() const { return entry_.version < versions::v10 ? 0 : quota_.spared_bytes(); }
+
+// Before that version, what a member has freed changes what it counts (VersionedMap::begin_change).
+void MemoryStore::keep_changes_from(kv::Revision revision) {
+  kept_ = entry_.version < versions::v10 ? kv::Revision(INT64_MAX) : revision;
+}
+
+void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
+  last_command_ = time;
+  tokens_.end_until(time);
+  quota_.forget(contents_, time);
+  free_compacted(changes_max);
+}
+
+node::StateUsage MemoryStore::usage() const {
+  const Quota::Level level = quota_.level(contents_);
+  node::StateUsage usage{.data_bytes = contents_.data_bytes(),
+                         .history_bytes = quota_.history_bytes(values()),
+                         .quota_bytes = level.limit,
+                         .is_slow_to_copy = leases().size() > leases_copied_quickly};
+  usage.keys = values().now().size();
+  usage.puts = puts_;
+  usage.deletions = deletions_;
+  usage.counted_bytes = level.used;
+  if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
+  if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
+  if (is_counted_) usage.revision = kv::number_of(revision());
+  usage.upkeep_at = values().can_free_compacted(spared_bytes()) ? ClusterTime{last_command_.ns + free_interval.ns}
+                                                                : quota_.next_forget(contents_, last_command_);
+  if (const std::optional<ClusterTime> end = tokens_.first_end()) {
+    const ClusterTime due = std::max(*end, ClusterTime{last_command_.ns + free_interval.ns});
+    usage.upkeep_at = std::min(usage.upkeep_at.value_or(due), due);
+  }
+  usage.is_slow_to_copy |= tokens_.size() > leases_copied_quickly || accounts_.bytes() > account_bytes_copied_quickly;
+  usage.lease_due = leases().first_due();
+  usage.has_revisions = true;
+  usage.has_alarm = !quota_.alarms().empty();
+  usage.account_changes = account_changes();
+  return usage;
+}
+
+// --- keys ---
+
+Result<> MemoryStore::visit(Keys keys, kv::Revision revision, const Visit& visit) const {
+  values().visit(keys, revision, [&visit](const CowMap::Item& item) { return visit(view_of(item)); });
+  return {};
+}
+
+Result<std::int64_t> MemoryStore::count(Keys keys, kv::Revision revision) const {
+  return values().count(keys, revision);
+}
+
+Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> buffer) {
+  ++puts_;
+  const auto owner_before = values().put(item.key, item.value, item.owner, std::move(buffer));
+  if (owner_before.value_or(0) != item.owner) {
+    lose(owner_before.value_or(0), item.key);
+    gain(item.owner, item.key);
+  }
+  return owner_before.has_value();
+}
+
+Result<bool> MemoryStore::erase(BytesView key) {
+  const auto owner_before = values().erase(key);
+  if (owner_before) ++deletions_;
+  lose(owner_before.value_or(0), key);
+  return owner_before.has_value();
+}
+
+// --- owners ---
+
+void MemoryStore::gain(std::uint64_t owner, BytesView key) {
+  if (owner != 0) owned_[owner].emplace(key);
+}
+
+void MemoryStore::lose(std::uint64_t owner, BytesView key) {
+  if (owner == 0) return;
+  const auto keys = owned_.find(owner);
+  keys->second.erase(keys->second.find(key));
+  if (keys->second.empty()) owned_.erase(keys);
+}
+
+Result<std::vector<Bytes>> MemoryStore::owned_by(std::uint64_t owner) const {
+  const auto keys = owned_.find(owner);
+  if (keys == owned_.end()) return std::vector<Bytes>();
+  return std::vector<Bytes>(keys->second.begin(), keys->second.end());
+}
+
+std::size_t MemoryStore::count_owned_by(std::uint64_t owner) const {
+  const auto keys = owned_.find(owner);
+  return keys == owned_.end() ? 0 : keys->second.size();
+}
+
+std::optional<BytesView> MemoryStore::first_owned(std::uint64_t owner, BytesView from) const {
+  const auto keys = owned_.find(owner);
+  if (keys == owned_.end()) return std::nullopt;
+  const auto key = keys->second.lower_bound(from);
+  return key == keys->second.end() ? std::nullopt : std::optional<BytesView>(*key);
+}
+
+// The keys that a negative id got before version 10 have the number of its twin. If the twin exists, they stay with it.
+std::vector<std::uint64_t> MemoryStore::owners_of(std::int64_t lease, std::uint16_t version) const {
+  const std::uint64_t own = kv::owner_of_lease(lease, version);
+  const std::uint64_t earlier = kv::owner_of_lease(lease, versions::v5);
+  if (own == earlier || !values().has_history() || leases().find(kv::id_of_owner(earlier))) return {own};
+  return {earlier, own};
+}
+
+std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
+  if (!leases().find(lease)) return std::nullopt;
+  return kv::owner_of_lease(lease, entry_.version);
+}
+
+// --- copies ---
+
+MemoryStore MemoryStore::frozen() {
+  MemoryStore copy;
+  copy.values() = values().frozen();
+  return copy;
+}
+
+MemoryStore MemoryStore::frozen_with_unfreed() {
+  MemoryStore copy;
+  copy.values() = values().frozen_with_unfreed();
+  return copy;
+}
+
+bool MemoryStore::has_parts() const { return is_restored_from_parts_ || entry_.version >= versions::v10; }
+
+void MemoryStore::set_origin(bool is_counted, raft::Index last, bool has_parts) {
+  is_counted_ = is_counted;
+  entry_.index = last;
+  is_restored_from_parts_ = has_parts;
+}
+
+void MemoryStore::set_contents(Contents contents) {
+  contents_ = std::move(contents);
+  for (auto cursor = values().now().begin(); const CowMap::Item* item = cursor.item(); cursor.advance()) {
+    gain(item->owner(), item->key());
+  }
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The store of the backend `memory`: keys and leases (contents.h), the quota (quota.h), the accounts, and the rule that
+// numbers the revisions. An index lists the keys of each owner. It is not part of a snapshot. See docs/store_design.md.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "zraft/kv/account_table.h"
+#include "zraft/machines/store/contents.h"
+#include "zraft/machines/store/kv_store.h"
+#include "zraft/machines/store/last_decoded.h"
+#include "zraft/machines/store/quota.h"
+#include "zraft/machines/store/token_table.h"
+#include "zraft/node/large_state.h"
+
+namespace zraft::machines {
+
+// Of an item that only stands for one that an import did not have (store_import.h). No lease has the id 0.
+constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
+
+[[nodiscard]] KvItem view_of(const CowMap::Item& item);
+
+class MemoryStore final : public KvStore {
+ public:
+  // A store that counts its revisions has a history from its start.
+  explicit MemoryStore(bool is_counted = false);
+
+  Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const override;
+  [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision revision) const override;
+  [[nodiscard]] Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const override;
+  Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) override;
+  Result<bool> erase(BytesView key) override;
+  std::uint64_t begin_change(raft::Index entry) override;
+  [[nodiscard]] std::uint64_t revision_after(raft::Index entry) const override;
+  [[nodiscard]] kv::Revision revision() const override { return values().revision(); }
+  [[nodiscard]] kv::Revision compacted() const override { return values().compacted(); }
+  [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
+  [[nodiscard]] bool has_room(std::int64_t growth) const override { return quota_.has_room(contents_, growth); }
+  [[nodiscard]] bool has_room_in_database(std::uint64_t bytes) const override {
+    return quota_.has_room_in_database(contents_, bytes);
+  }
+
+  // See node::StateMachine::begin_entry().
+  void begin_entry(const node::LogEntry& entry);
+  // Ends old tokens, compacts the history as the retention says, and frees at most so many old items.
+  void forget(ClusterTime time, std::size_t changes_max);
+  void free_compacted(std::size_t changes_max) { values().free_compacted(changes_max, spared_bytes(), kept_); }
+  // Until the next call, no change from this revision on is freed.
+  void keep_changes_from(kv::Revision revision);
+  [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
+  void begin_history(raft::Index entry);                                           // does nothing if there is one
+  [[nodiscard]] const node::LogEntry& entry() const { return entry_; }
+  [[nodiscard]] ClusterTime term_began() const { return term_began_; }  // 0: before the snapshot
+  [[nodiscard]] bool is_counted() const { return is_counted_; }
+  [[nodiscard]] std::size_t count_owned_by(std::uint64_t owner) const;
+  // The first key of this owner that is not before `from`.
+  [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner, BytesView from) const;
+  // The numbers under which a lease owns keys, in a group of this version.
+  [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
+  [[nodiscard]] node::StateUsage usage() const;
+
+  [[nodiscard]] VersionedMap& values() { return contents_.values; }
+  [[nodiscard]] const VersionedMap& values() const { return contents_.values; }
+  [[nodiscard]] LeaseTable& leases() { return contents_.leases; }
+  [[nodiscard]] const LeaseTable& leases() const { return contents_.leases; }
+  [[nodiscard]] const Contents& contents() const { return contents_; }
+  void set_contents(Contents contents);  // requires: the store has no keys
+  [[nodiscard]] Quota& quota() { return quota_; }
+  [[nodiscard]] const Quota& quota() const { return quota_; }
+  [[nodiscard]] kv::AccountTable& accounts() { return accounts_; }
+  [[nodiscard]] const kv::AccountTable& accounts() const { return accounts_; }
+  [[nodiscard]] TokenTable& tokens() { return tokens_; }
+  [[nodiscard]] const TokenTable& tokens() const { return tokens_; }
+  // See kv::Changes::account_changes.
+  [[nodiscard]] std::uint64_t account_changes() const {
+    return accounts_.accounts().is_on ? accounts_.accounts().changes : 0;
+  }
+
+  // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
+  [[nodiscard]] MemoryStore frozen();
+  [[nodiscard]] MemoryStore frozen_with_unfreed();  // see VersionedMap
+  [[nodiscard]] bool has_parts() const;             // in its snapshots
+  // Tells an empty store what its snapshot knows besides contents, quota and accounts. `last`: the snapshot's last
+  // entry.
+  void set_origin(bool is_counted, raft::Index last, bool has_parts);
+
+  // Return the decoded message, which is valid until the next call.
+  [[nodiscard]] const Result<kv::RevisionCommand>& command_in(BytesView bytes) const { return command_.of(bytes); }
+  [[nodiscard]] const Result<kv::RevisionQuery>& query_in(BytesView bytes) const { return query_.of(bytes); }
+
+ private:
+  [[nodiscard]] std::uint64_t spared_bytes() const;
+  void compact_if_restored(std::uint64_t entry);
+  void gain(std::uint64_t owner, BytesView key);
+  void lose(std::uint64_t owner, BytesView key);
+
+  Contents contents_;
+  Quota quota_;
+  kv::AccountTable accounts_;
+  TokenTable tokens_;
+  bool is_counted_;
+  bool is_restored_from_parts_ = false;  // so the group has their version, even before the next entry tells it
+  node::LogEntry entry_;
+  ClusterTime term_began_;
+  ClusterTime last_command_;
+  kv::Revision kept_ = INT64_MAX;
+  std::uint64_t puts_ = 0;  // for metrics; not part of the state
+  std::uint64_t deletions_ = 0;
+  // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
+  std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
+  mutable LastDecoded<kv::RevisionCommand, kv::decode_revision_command> command_;
+  mutable LastDecoded<kv::RevisionQuery, kv::decode_revision_query> query_;
+};
+
+}  // namespace zraft::machines

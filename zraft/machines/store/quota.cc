@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See quota.h.
+#include "zraft/machines/store/quota.h"
+
+#include <algorithm>
+#include <deque>
+
+namespace zraft::machines {
+namespace {
+
+using By = kv::Retention::By;
+using Moment = VersionedMap::Moment;
+
+constexpr std::uint64_t moments_in_limit = 64;
+constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
+constexpr Duration moment_interval = Duration::seconds(1);
+constexpr Duration minute = Duration::seconds(60);
+// etcd applies a retention in revisions at this interval, and an age at intervals of that age, but at least hourly.
+constexpr Duration etcd_revisions_interval = Duration::seconds(300);
+constexpr Duration etcd_age_interval_max = Duration::seconds(3600);
+constexpr std::int64_t etcd_samples_in_interval = 10;  // of the revision, so an age is a tenth of the interval longer
+// Larger settings are clamped to these values, so that no sum overflows.
+constexpr std::uint64_t amount_max = std::uint64_t{1} << 60;
+constexpr std::uint64_t seconds_max = std::uint64_t{100} * 365 * 24 * 3600;
+
+Duration age_of(ClusterTime then, ClusterTime now) { return Duration::nanoseconds(now.ns - then.ns); }
+
+void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
+  std::deque<Moment>& moments = values.moments();
+  const VersionedMap::Numbers& numbers = values.numbers();
+  const bool is_new = moments.empty() || moments.back().revision != numbers.revision;
+  const bool is_due = moments.empty() || age_of(moments.back().time, time) >= moment_interval ||
+                      numbers.bytes - moments.back().bytes >= std::min(limit, history_bytes_max) / moments_in_limit;
+  if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
+}
+
+// Members of earlier builds follow this rule, so it holds until the group has version 10.
+void forget_by_constants(VersionedMap& values, ClusterTime time) {
+  std::deque<Moment>& moments = values.moments();
+  while (!moments.empty() && (age_of(moments.front().time, time) >= history_age ||
+                              values.numbers().bytes - moments.front().bytes > history_bytes_max)) {
+    if (moments.front().revision > values.compacted()) values.compact(moments.front().revision);
+    moments.pop_front();
+  }
+}
+
+}  // namespace
+
+void Quota::begin(const VersionedMap& values) {
+  if (values.has_history()) forgotten_bytes_ = values.numbers().bytes - history_bytes(values);
+  has_begun_ = true;
+}
+
+void Quota::configure(const kv::Configure& wanted) {
+  settings_.chosen_quota = std::min(wanted.chosen_quota.value_or(settings_.chosen_quota), amount_max);
+  settings_.default_quota = std::min(wanted.default_quota.value_or(settings_.default_quota), amount_max);
+  settings_.retention = wanted.retention.value_or(settings_.retention);
+  settings_.retention.amount = std::min(settings_.retention.amount, amount_max);
+  if (wanted.chosen_quota) etcd_rules_.quota = wanted.is_of_etcd;
+  if (wanted.retention) etcd_rules_.retention = wanted.is_of_etcd;
+}
+
+std::uint64_t Quota::memory_quota() const { return etcd_rules_.quota ? settings_.default_quota : settings_.quota(); }
+
+bool Quota::counts_history() const {
+  return settings_.retention.by == By::off && (!etcd_rules_.retention || settings_.chosen_quota != 0);
+}
+
+bool Quota::set_alarm(const kv::SetAlarm& wanted) {
+  std::erase(alarms_, wanted.member);
+  if (!wanted.is_raised) return true;
+  if (alarms_.size() >= alarms_max) return false;
+  alarms_.insert(std::ranges::lower_bound(alarms_, wanted.member), wanted.member);
+  return true;
+}
+
+// With the retention off, even a write that only replaces a value grows the history permanently.
+bool Quota::has_room(const Contents& contents, std::int64_t growth) const {
+  if (!alarms_.empty()) return false;
+  if (memory_quota() == 0) return true;
+  const std::uint64_t counted = counted_bytes(contents);
+  const bool adds = growth > 0 || counted > contents.data_bytes();
+  return !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= memory_quota();
+}
+
+bool Quota::has_room_in_database(const Contents& contents, std::uint64_t bytes) const {
+  return !etcd_rules_.quota || settings_.chosen_quota == 0 ||
+         contents.database_bytes() + bytes <= settings_.chosen_quota;
+}
+
+Quota::Level Quota::level(const Contents& contents) const {
+  const std::uint64_t counted = counted_bytes(contents);
+  if (!etcd_rules_.quota) return {.used = counted, .limit = memory_quota()};
+  const std::uint64_t used = contents.database_bytes();
+  if (memory_quota() == 0) return {.used = used, .limit = settings_.chosen_quota};
+  const std::uint64_t by_memory = used + memory_quota() - std::min(counted, memory_quota());
+  return {.used = used, .limit = settings_.chosen_quota == 0 ? by_memory : std::min(settings_.chosen_quota, by_memory)};
+}
+
+std::uint64_t Quota::counted_bytes(const Contents& contents) const {
+  if (!counts_history()) return contents.data_bytes();
+  const std::uint64_t history = history_bytes(contents.values) - compacted_bytes(contents.values);
+  return contents.data_bytes() + history - std::min(history, share());
+}
+
+std::uint64_t Quota::compacted_bytes(const VersionedMap& values) const {
+  if (!values.has_history() || values.moments().empty()) return 0;
+  const Moment& first = values.moments().front();
+  return first.revision == values.compacted() ? first.bytes - forgotten_bytes_ : 0;
+}
+
+std::uint64_t Quota::history_bytes(const VersionedMap& values) const {
+  if (!values.has_history()) return 0;
+  if (has_begun_) return values.numbers().bytes - forgotten_bytes_;
+  return values.moments().empty() ? 0 : values.numbers().bytes - values.moments().front().bytes;
+}
+
+std::uint64_t Quota::share() const {
+  return memory_quota() == 0 ? history_bytes_max : memory_quota() / kv::history_share;
+}
+
+std::uint64_t Quota::retained_share() const {
+  return settings_.retention.by == By::size ? std::min(settings_.retention.amount, share()) : share();
+}
+
+std::uint64_t Quota::spared_bytes() const { return std::min(spared_bytes_max, retained_share()); }
+
+std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const {
+  const kv::Retention& retention = settings_.retention;
+  const std::uint64_t room = share() + std::max(peak, retention.by == By::quota ? 0 : memory_quota()) - data;
+  if (retention.by != By::size) return room;
+  return std::min(retention.amount + peak - data, memory_quota() == 0 ? UINT64_MAX : room);
+}
+
+// The moments at which etcd compacts depend on its start. So its rules here keep a revision until the latest of them.
+std::optional<Duration> Quota::age_limit() const {
+  if (!has_begun_) return history_age;
+  if (settings_.retention.by == By::revisions && etcd_rules_.retention) return etcd_revisions_interval;
+  if (settings_.retention.by != By::age) return std::nullopt;
+  const Duration age = Duration::seconds(static_cast<std::int64_t>(std::min(settings_.retention.amount, seconds_max)));
+  const Duration interval = etcd_rules_.retention ? std::min(age, etcd_age_interval_max) : Duration{};
+  return age + interval + interval / etcd_samples_in_interval;
+}
+
+std::int64_t Quota::revisions_beyond_age() const {
+  return settings_.retention.by == By::revisions ? static_cast<std::int64_t>(settings_.retention.amount) : 0;
+}
+
+// The data changes only with commands, so its size has been `bytes` ever since the last command.
+void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
+  data_peak_ = std::max(data_peak_, bytes);
+  const Duration age = age_of(minute_began_, time);
+  if (age < minute) return;
+  data_peak_before_ = age < minute * 2 ? data_peak_ : bytes;
+  data_peak_ = bytes;
+  minute_began_ = time;
+}
+
+// The changes of the compacted revision itself stay, and so does the moment that counts them.
+void Quota::compact(VersionedMap& values, kv::Revision revision) {
+  if (revision > values.compacted()) values.compact(revision);
+  std::deque<Moment>& moments = values.moments();
+  for (; !moments.empty() && moments.front().revision < values.compacted(); moments.pop_front()) {
+    forgotten_bytes_ = moments.front().bytes;
+  }
+}
+
+void Quota::forget(Contents& contents, ClusterTime time) {
+  VersionedMap& values = contents.values;
+  if (!values.has_history()) return;
+  const kv::Retention& retention = settings_.retention;
+  add_moment(values, time, retained_share());
+  if (!has_begun_) return forget_by_constants(values, time);
+  note_data(contents.data_bytes(), time);
+  compact(values, values.compacted());
+  if (retention.by == By::revisions && !etcd_rules_.retention && retention.amount < kv::number_of(values.revision())) {
+    compact(values, values.revision() - static_cast<std::int64_t>(retention.amount));
+  }
+  const std::deque<Moment>& moments = values.moments();
+  if (const std::optional<Duration> age = age_limit()) {
+    const auto is_old = [&](const Moment& moment) { return age_of(moment.time, time) >= *age; };
+    // With a number of revisions, old moments stay, so a linear search could be long.
+    const auto young = retention.by == By::revisions ? std::ranges::partition_point(moments, is_old)
+                                                     : std::ranges::find_if_not(moments, is_old);
+    const kv::Revision oldest = young == moments.begin() ? 0 : std::prev(young)->revision - revisions_beyond_age();
+    if (oldest > 0) compact(values, oldest);
+  }
+  const std::uint64_t limit = history_limit(contents.data_bytes(), std::max(data_peak_, data_peak_before_));
+  while (history_bytes(values) > limit && !moments.empty() && moments.front().revision < values.revision()) {
+    // With the retention off, only the history that a client's compaction has left behind may be dropped.
+    if (counts_history() && compacted_bytes(values) <= share()) return;
+    compact(values, moments.front().revision + 1);
+  }
+}
+
+// A busy store gets a command before these times. An idle store gets one each minute until nothing is left to drop.
+std::optional<ClusterTime> Quota::next_forget(const Contents& contents, ClusterTime last) const {
+  const VersionedMap& values = contents.values;
+  if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;
+  const ClusterTime soon{last.ns + minute.ns};
+  const std::deque<Moment>& moments = values.moments();
+  const std::uint64_t data = contents.data_bytes();
+  const bool is_too_large = !counts_history() && history_bytes(values) > history_limit(data, data);
+  if (is_too_large && !moments.empty() && moments.front().revision < values.revision()) return soon;
+  const std::optional<Duration> age = age_limit();
+  if (!age) return std::nullopt;
+  const kv::Revision kept = std::max<kv::Revision>(values.compacted(), 0) + revisions_beyond_age();
+  if (values.revision() <= kept) return std::nullopt;
+  const auto next = std::ranges::upper_bound(moments, kept, {}, &Moment::revision);
+  return next == moments.end() ? soon : std::max(soon, ClusterTime{next->time.ns + age->ns});
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Keeps a store within its memory: refuses writes above the quota, and compacts the history as the retention says
+// (kv/store_settings.h). Both follow from the entries of the log, so all members decide alike.
+//
+// Keys, values and leases may fill the quota, and the history may take another quarter of the quota. A deletion only
+// moves bytes from the data to the history. So the history may also use the bytes that the data lost in the last
+// minute, which gives watchers time to read a large deletion. If an operator has chosen the retention, the history may
+// use all of the quota that the data leaves free.
+//
+// A quota of etcd (kv::EtcdRules) is a second limit beside that of the memory. It counts what etcd's database would
+// need at least, so whatever fits there fits here.
+//
+// The history is measured at its moments (VersionedMap::Moment), and compacted from one moment to the next.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "zraft/kv/store_settings.h"
+#include "zraft/machines/store/contents.h"
+
+namespace zraft::machines {
+
+// Age and size limits of the history before group version 10. The size limit also applies to a store without a quota.
+constexpr Duration history_age = Duration::seconds(600);
+constexpr std::uint64_t history_bytes_max = std::uint64_t{256} << 20;
+// A member that lags applies writes and their compaction together, before its watches have read the changes. So the
+// newest changes stay in memory after a compaction, up to this size.
+constexpr std::uint64_t spared_bytes_max = std::uint64_t{8} << 20;
+
+class Quota {
+ public:
+  // Called when the group reaches version 10. The settings apply from then on.
+  void begin(const VersionedMap& values);
+  [[nodiscard]] bool has_begun() const { return has_begun_; }
+  [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
+  void configure(const kv::Configure& wanted);
+  [[nodiscard]] kv::EtcdRules& etcd_rules() { return etcd_rules_; }
+  [[nodiscard]] const kv::EtcdRules& etcd_rules() const { return etcd_rules_; }
+  // The size limit for keys, values and leases in memory. 0: none.
+  [[nodiscard]] std::uint64_t memory_quota() const;
+  // Returns false if there are too many alarms.
+  [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
+  [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
+
+  [[nodiscard]] bool has_room(const Contents& contents, std::int64_t growth) const;
+  [[nodiscard]] bool has_room_in_database(const Contents& contents, std::uint64_t bytes) const;
+  // What operators see. The store refuses writes when `used` reaches `limit`, whichever limit is the nearer one.
+  struct Level {
+    std::uint64_t used = 0;
+    std::uint64_t limit = 0;  // 0: none
+  };
+  [[nodiscard]] Level level(const Contents& contents) const;
+  // Returns the size of the history. It overestimates by at most the changes between two moments.
+  [[nodiscard]] std::uint64_t history_bytes(const VersionedMap& values) const;
+  // Returns `spared_bytes_max`, or less if the settings allow only a smaller history.
+  [[nodiscard]] std::uint64_t spared_bytes() const;
+  // Compacts the history that is too old or too large. Call forget() before each command and after a compaction.
+  void forget(Contents& contents, ClusterTime time);
+  // When forget() should be called if no command comes. `last`: the time of the last command.
+  [[nodiscard]] std::optional<ClusterTime> next_forget(const Contents& contents, ClusterTime last) const;
+
+  // The fields that a snapshot stores, besides etcd_rules().
+  static void list(auto& self, auto& fields) {
+    fields(self.has_begun_, self.settings_, self.forgotten_bytes_, self.minute_began_, self.data_peak_,
+           self.data_peak_before_);
+    fields.ending(self.alarms_, [](const auto& alarms) { return !alarms.empty(); });
+  }
+
+ private:
+  [[nodiscard]] bool counts_history() const;  // a full store refuses writes, and does not compact
+  // What memory_quota() limits: the data, and with counts_history() also the history beyond its share.
+  [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
+  [[nodiscard]] std::uint64_t share() const;           // the bytes that the history may take in addition to the quota
+  [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
+  // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
+  [[nodiscard]] std::uint64_t history_limit(std::uint64_t data, std::uint64_t peak) const;
+  // Returns the history bytes that a compaction kept only because watches may start at the compacted revision.
+  [[nodiscard]] std::uint64_t compacted_bytes(const VersionedMap& values) const;
+  // A moment of this age is compacted, except for its last revisions_beyond_age().
+  [[nodiscard]] std::optional<Duration> age_limit() const;
+  [[nodiscard]] std::int64_t revisions_beyond_age() const;
+  void note_data(std::uint64_t bytes, ClusterTime time);
+  void compact(VersionedMap& values, kv::Revision revision);
+
+  bool has_begun_ = false;
+  kv::StoreSettings settings_;
+  kv::EtcdRules etcd_rules_;
+  std::uint64_t forgotten_bytes_ = 0;  // size of all changes that compactions have dropped
+  ClusterTime minute_began_;
+  std::uint64_t data_peak_ = 0;         // largest size of the data in the current minute
+  std::uint64_t data_peak_before_ = 0;  // largest size of the data in the previous minute
+  std::vector<std::uint64_t> alarms_;   // the members for which an alarm is raised
+};
+
+}  // namespace zraft::machines

@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See versioned_map.h.
+#include "zraft/machines/store/versioned_map.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace zraft::machines {
+namespace {
+
+std::uint64_t count_in(const CowMap& map, Keys keys) {
+  const std::uint64_t before_end = keys.end == kv::no_end ? map.size() : map.count_before(keys.end);
+  return before_end - std::min(before_end, map.count_before(keys.key));
+}
+
+std::uint64_t bytes_of(const ChangeLog::Change& change) {
+  return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value().size());
+}
+
+}  // namespace
+
+VersionedMap VersionedMap::copy() {
+  VersionedMap copy(now_);
+  if (history_ == nullptr) return copy;
+  copy.history_.reset(new History{.deleted = history_->deleted,
+                                  .log = ChangeLog(history_->log),
+                                  .numbers = history_->numbers,
+                                  .moments = history_->moments,
+                                  .first_unfreed = history_->first_unfreed,
+                                  .unfreed_bytes = history_->unfreed_bytes,
+                                  .database_bytes = history_->database_bytes});
+  return copy;
+}
+
+VersionedMap VersionedMap::frozen() {
+  VersionedMap copy(now_);
+  if (history_ == nullptr) return copy;
+  copy.history_.reset(new History{.deleted = history_->deleted,
+                                  .log = ChangeLog(ChangeLog::OnlyItems{history_->log}),
+                                  .numbers = history_->numbers,
+                                  .moments = {}});
+  return copy;
+}
+
+VersionedMap VersionedMap::frozen_with_unfreed() {
+  VersionedMap copy = frozen();
+  if (history_ != nullptr) copy.history_->numbers.compacted = history_->first_unfreed;
+  return copy;
+}
+
+void VersionedMap::begin_history() {
+  if (history_ == nullptr) history_ = std::make_unique<History>();
+}
+
+// --- changes ---
+
+std::optional<std::uint64_t> VersionedMap::put(BytesView key, BytesView value, std::uint64_t owner,
+                                               std::shared_ptr<const void> buffer) {
+  if (history_ == nullptr) return now_.put(key, changing_, value, owner, std::move(buffer));
+  CowMap& deleted = history_->deleted;
+  const Item* below = deleted.size() == 0 ? nullptr : deleted.find(key);
+  const auto [now, before] = now_.exchange({.key = key,
+                                            .revision = changing_,
+                                            .value = value,
+                                            .owner = owner,
+                                            .keeps_past = true,
+                                            .buffer = std::move(buffer)},
+                                           below);
+  add_change(now, below == nullptr ? before : deleted.take(key));
+  if (before == nullptr) return std::nullopt;
+  return before->owner();
+}
+
+std::optional<std::uint64_t> VersionedMap::erase(BytesView key) {
+  if (history_ == nullptr) return now_.erase(key);
+  const Item* before = now_.take(key);
+  if (before == nullptr) return std::nullopt;
+  const Item* gone =
+      history_->deleted.exchange({.key = key, .revision = changing_, .keeps_past = true, .is_deletion = true}, before)
+          .now;
+  add_change(gone, before);
+  return before->owner();
+}
+
+void VersionedMap::add_change(const Item* now, const Item* before) {
+  const ChangeLog::Change change{.revision = changing_, .now = now, .before = before};
+  history_->log.add(change);
+  history_->numbers.revision = kv::revision_of_number(changing_);
+  // Another member may have freed a compacted deletion, and all members must count the same bytes.
+  const bool may_be_freed =
+      before != nullptr && before->is_deletion() && kv::revision_of_number(before->revision()) < compacted();
+  history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
+  history_->unfreed_bytes += bytes_of(change);
+  if (history_->numbers.revision > compacted()) history_->database_bytes += change.database_bytes();
+}
+
+// The change at the compacted revision itself stays, because a watch may begin there.
+void VersionedMap::compact(kv::Revision revision) {
+  history_->numbers.compacted = revision;
+  const std::uint64_t last_dropped = kv::number_of(std::max<kv::Revision>(revision, 0));
+  history_->database_bytes = history_->log.database_bytes_from(last_dropped + 1);
+}
+
+void VersionedMap::skip_to(kv::Revision revision) {
+  history_->numbers.revision = history_->first_unfreed = revision;
+  compact(revision);
+}
+
+std::size_t VersionedMap::compacted_changes() const {
+  return compacted() <= 0 ? 0 : history_->log.count_before(kv::number_of(compacted()));
+}
+
+bool VersionedMap::can_free_compacted(std::uint64_t spared_bytes) const {
+  return changes() != 0 && history_->unfreed_bytes > spared_bytes &&
+         kv::revision_of_number(history_->log.front().revision) < compacted();
+}
+
+void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_bytes, kv::Revision kept) {
+  for (; changes_max > 0 && can_free_compacted(spared_bytes); --changes_max) {
+    const ChangeLog::Change change = history_->log.front();
+    if (kv::revision_of_number(change.revision) >= kept) return;
+    history_->freed_bytes += bytes_of(change);
+    history_->unfreed_bytes -= bytes_of(change);
+    history_->first_unfreed = std::max(history_->first_unfreed, kv::revision_of_number(change.revision) + 1);
+    if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
+      Item::drop(history_->deleted.take(change.now->key()));
+    }
+    history_->log.pop_front();
+  }
+}
+
+void VersionedMap::add_first(const CowMap::NewItem& item) {
+  if (const Item* before = now_.exchange(item).before) Item::drop(before);
+}
+
+void VersionedMap::set_numbers(const Numbers& numbers, std::deque<Moment> moments) {
+  history_->numbers = numbers;
+  history_->first_unfreed = numbers.compacted;
+  history_->moments = std::move(moments);
+  compact(numbers.compacted);
+}
+
+// --- reading ---
+
+kv::Revision VersionedMap::revision() const { return history_ == nullptr ? 1 : history_->numbers.revision; }
+kv::Revision VersionedMap::compacted() const { return history_ == nullptr ? -1 : history_->numbers.compacted; }
+
+const CowMap::Item* VersionedMap::find(BytesView key, kv::Revision revision) const {
+  const Item* item = now_.find(key);
+  if (history_ == nullptr || revision >= this->revision()) return item;
+  if (item == nullptr) item = history_->deleted.find(key);
+  return Item::at(item, kv::number_of(revision));
+}
+
+std::uint64_t VersionedMap::database_bytes() const {
+  return now_.database_bytes() + (history_ == nullptr ? 0 : history_->database_bytes);
+}
+
+// Counts the current keys, minus those created after the revision, plus those deleted after it.
+std::int64_t VersionedMap::count(Keys keys, kv::Revision revision) const {
+  if (keys.is_one_key()) return find(keys.key, revision) == nullptr ? 0 : 1;
+  auto count = static_cast<std::int64_t>(count_in(now_, keys));
+  if (history_ == nullptr || revision >= this->revision()) return count;
+  const std::uint64_t then = kv::number_of(revision);
+  now_.visit_entered_after(then, keys, [&](const Item& item) { count -= Item::at(&item, then) ? 0 : 1; });
+  history_->deleted.visit_entered_after(then, keys, [&](const Item& item) { count += Item::at(&item, then) ? 1 : 0; });
+  return count;
+}
+
+std::uint64_t VersionedMap::detours(Keys keys, kv::Revision revision) const {
+  if (history_ == nullptr || keys.is_one_key() || revision >= this->revision()) return 0;
+  const std::uint64_t changed = history_->log.count_from(kv::number_of(revision));
+  return count_in(history_->deleted, keys) + std::min(count_in(now_, keys), changed);
+}
+
+}  // namespace zraft::machines

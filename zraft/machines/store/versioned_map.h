@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The keys of the backend `memory`, and since begin_history() also their earlier items. Each write makes a revision:
+//
+//   revision  write     find("a", revision)                               the items of "a", newest first
+//   2         put a=x   x, create_revision 2, mod_revision 2, writes 1    x@2
+//   3         put b=y   the same                                          x@2
+//   4         put a=z   z, create_revision 2, mod_revision 4, writes 2    z@4 -> x@2
+//   5         delete a  nothing                                           deleted@5 -> z@4 -> x@2
+//   6         put a=w   w, create_revision 6, mod_revision 6, writes 1    w@6 -> deleted@5 -> z@4 -> x@2
+//
+// A read at revision 3 follows the chain from w@6 to the first item that is not newer, x@2. A watch from revision 4
+// gets the changes 4, 5 and 6 from the log of changes (change_log.h), which also owns the old items. compact(4) frees
+// x@2 and ends reads before revision 4; z@4 stays, because it is the value at that revision. Between 5 and 6, "a" is in
+// a second map, of deleted keys. So a write costs about the same with and without a history.
+//
+// After a compaction, memory is freed in small steps with the next entries. The law: revisions from compacted() on
+// can be read. No command, digest or snapshot depends on older revisions, or on how many of them are freed already.
+// Only watches and held states read older ones, from first_unfreed() on.
+//
+// A copy shares the keys and their history, and can be read on another thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "zraft/base/time.h"
+#include "zraft/machines/store/change_log.h"
+#include "zraft/machines/store/cow_map.h"
+#include "zraft/machines/store/kv_store.h"
+
+namespace zraft::machines {
+
+constexpr std::uint64_t change_bytes = 128;  // bytes that a change counts besides the replaced key and value
+
+class VersionedMap {
+ public:
+  using Item = CowMap::Item;
+  // The store had this revision at this time.
+  struct Moment {
+    ClusterTime time;
+    kv::Revision revision = 0;
+    std::uint64_t bytes = 0;  // total size of all earlier changes
+  };
+
+  VersionedMap() = default;
+  explicit VersionedMap(CowMap now) : now_(std::move(now)) {}
+  VersionedMap(VersionedMap&&) = default;
+  VersionedMap& operator=(VersionedMap&&) = default;
+  [[nodiscard]] VersionedMap copy();
+  // Returns a copy that serves only range reads: it has no moments, and its changes() is 0.
+  [[nodiscard]] VersionedMap frozen();
+  // Like frozen(), but the copy can read all revisions from first_unfreed() on.
+  [[nodiscard]] VersionedMap frozen_with_unfreed();
+
+  // All changes until the next call have this revision. With `counts_unfreed`, a put adds the key of a compacted
+  // deletion to Numbers::bytes until that deletion is freed. This breaks the law, but members before group version 10
+  // count so.
+  void begin_change(std::uint64_t revision, bool counts_unfreed = false) {
+    changing_ = revision;
+    counts_unfreed_ = counts_unfreed;
+  }
+  void begin_history();  // does nothing if the map already has a history
+  [[nodiscard]] bool has_history() const { return history_ != nullptr; }
+
+  // put() and erase() return the previous owner of the key (0: no owner), or nothing if the key did not exist.
+  // `buffer`: see CowMap::NewItem.
+  std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner,
+                                   std::shared_ptr<const void> buffer = {});
+  std::optional<std::uint64_t> erase(BytesView key);
+
+  [[nodiscard]] const CowMap& now() const { return now_; }
+  // Returns the least size of a database of etcd with these keys, and the history since compacted().
+  [[nodiscard]] std::uint64_t database_bytes() const;
+
+  // --- revisions; without a history, everything was written in the first one ---
+
+  [[nodiscard]] kv::Revision revision() const;   // the revision of the last change; at least 1
+  [[nodiscard]] kv::Revision compacted() const;  // the oldest readable revision; -1: all
+  // Requires, here and below: the revision can be read.
+  [[nodiscard]] const Item* find(BytesView key, kv::Revision revision) const;
+  // Calls `visit` for the items of a range, in order, until it returns false.
+  template <class Visit>
+  void visit(Keys keys, kv::Revision revision, Visit visit) const;
+  // Counts the keys of the range. The cost grows only with the range's keys created or deleted since the revision.
+  [[nodiscard]] std::int64_t count(Keys keys, kv::Revision revision) const;
+  // See ChangeLog::visit_from().
+  template <class Visit>
+  void visit_changes(kv::Revision from, Visit visit, std::uint64_t passed = 0) const {
+    if (history_ != nullptr) history_->log.visit_from(kv::number_of(std::max<kv::Revision>(from, 0)), visit, passed);
+  }
+  // The oldest revision whose changes are all in memory. It is not after compacted(), and differs between members.
+  [[nodiscard]] kv::Revision first_unfreed() const { return history_ == nullptr ? -1 : history_->first_unfreed; }
+  // The number of changes in memory, and how many of them are before compacted().
+  [[nodiscard]] std::size_t changes() const { return history_ == nullptr ? 0 : history_->log.size(); }
+  [[nodiscard]] std::size_t compacted_changes() const;
+  // Requires: compacted() < revision <= revision().
+  void compact(kv::Revision revision);
+  // Jumps to a later revision, which becomes both the current and the oldest readable revision.
+  void skip_to(kv::Revision revision);
+  // Returns an upper bound for the items that a read of the range at this revision visits but does not return.
+  [[nodiscard]] std::uint64_t detours(Keys keys, kv::Revision revision) const;
+  // Frees at most `changes_max` compacted changes, but none among the newest `spared_bytes` of the history, and
+  // none from the revision `kept` on.
+  void free_compacted(std::size_t changes_max, std::uint64_t spared_bytes = 0, kv::Revision kept = INT64_MAX);
+  // The sizes of the changes that are in memory, and of those that were freed since the start or restore.
+  [[nodiscard]] std::uint64_t unfreed_bytes() const { return history_ == nullptr ? 0 : history_->unfreed_bytes; }
+  [[nodiscard]] std::uint64_t freed_bytes() const { return history_ == nullptr ? 0 : history_->freed_bytes; }
+  [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
+
+  // --- for snapshots (history_file.h) ---
+
+  struct Numbers {
+    kv::Revision revision = 1;
+    kv::Revision compacted = -1;
+    std::uint64_t bytes = 0;  // total size of all changes since the history began
+  };
+  [[nodiscard]] const Numbers& numbers() const { return history_->numbers; }
+  [[nodiscard]] const std::deque<Moment>& moments() const { return history_->moments; }
+  [[nodiscard]] std::deque<Moment>& moments() { return history_->moments; }
+  // Visits the items as they were before the oldest change that is kept.
+  template <class Visit>
+  void visit_first_state(Visit visit) const {
+    this->visit({{}, kv::no_end}, first_state(), visit);
+  }
+  // To restore a map, call add_first() for each item of the first state, then put() or erase() for each change.
+  void add_first(const CowMap::NewItem& item);
+  void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
+
+ private:
+  struct History {
+    CowMap deleted;  // the last item of each key whose deletion is kept
+    ChangeLog log;
+    Numbers numbers;
+    std::deque<Moment> moments;
+    kv::Revision first_unfreed = -1;
+    std::uint64_t unfreed_bytes = 0;   // total size of the changes in `log`
+    std::uint64_t freed_bytes = 0;     // and of those that have left it
+    std::uint64_t database_bytes = 0;  // of the changes after the compacted revision
+  };
+
+  void add_change(const Item* now, const Item* before);
+  [[nodiscard]] kv::Revision first_state() const { return std::max<kv::Revision>(numbers().compacted, 1) - 1; }
+
+  CowMap now_;
+  std::unique_ptr<History> history_;
+  std::uint64_t changing_ = 0;  // the revision of begin_change()
+  bool counts_unfreed_ = false;
+};
+
+template <class Visit>
+void VersionedMap::visit(Keys keys, kv::Revision revision, Visit visit) const {
+  if (keys.is_one_key()) {
+    if (const Item* item = find(keys.key, revision)) visit(*item);
+    return;
+  }
+  const auto is_over = [&keys](const Item* item) { return item == nullptr || keys.ends_before(item->key()); };
+  CowMap::Cursor now = now_.lower_bound(keys.key);
+  if (history_ == nullptr || revision >= this->revision()) {
+    for (; !is_over(now.item()); now.advance()) {
+      if (!visit(*now.item())) return;
+    }
+    return;
+  }
+  CowMap::Cursor deleted = history_->deleted.lower_bound(keys.key);
+  while (true) {
+    const Item* here = is_over(now.item()) ? nullptr : now.item();
+    const Item* gone = is_over(deleted.item()) ? nullptr : deleted.item();
+    if (here == nullptr && gone == nullptr) return;
+    const bool is_gone = here == nullptr || (gone != nullptr && gone->key() < here->key());
+    const Item* then = Item::at(is_gone ? gone : here, kv::number_of(revision));
+    if (then != nullptr && !visit(*then)) return;
+    is_gone ? deleted.advance() : now.advance();
+  }
+}
+
+}  // namespace zraft::machines
