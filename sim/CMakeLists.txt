@@ -15,7 +15,7 @@ target_link_libraries(zraft_simhistory PUBLIC zraft_simworld)
 
 add_library(zraft_simcluster STATIC kv_machines.cc kv_client.cc kv_model.cc revision_messages.cc session_checker.cc
                                session_client.cc session_clients.cc watch_client.cc revision_checker.cc follower.cc
-                               lease_holder.cc locker.cc front_end.cc restorer.cc scenario.cc
+                               lease_holder.cc locker.cc front_end.cc users.cc restorer.cc scenario.cc
                                cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc)
 target_link_libraries(zraft_simcluster PUBLIC zraft_simhistory zraft_backup zraft_machines zraft_etcd_group)
 

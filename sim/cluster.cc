@@ -9,6 +9,7 @@
 #include "sim/linearizability.h"
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
+#include "zraft/base/versions.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::sim {
@@ -53,7 +54,9 @@ Cluster::Cluster(const Scenario& scenario, World::Narrator narrator)
     groups_.push_back(std::make_unique<Group>());
     groups_.back()->name = i == 0 ? "kv" : "kv" + std::to_string(i + 1);
   }
-  operator_ = std::make_unique<Operator>(world_, fabric_, world_.add_host("operator"), addresses());
+  const HostId admin = world_.add_host("operator");
+  if (scenario_.has_users) fabric_.set_principal(admin, {.common_name = "root"});
+  operator_ = std::make_unique<Operator>(world_, fabric_, admin, addresses());
   nemesis_ = std::make_unique<Nemesis>(world_, fabric_, hosts_, scenario_.faults);
   churn_ = std::make_unique<Churn>(world_, *operator_, *nemesis_, hosts_, scenario_.churn);
   world_.set_onlooker([this](HostId host) { on_event(host); });
@@ -77,6 +80,7 @@ Cluster::~Cluster() {
     group->clients.clear();
     group->session_clients.reset();
     group->front_ends.clear();
+    group->users.reset();
   }
   operator_.reset();
   restorer_.reset();
@@ -110,6 +114,9 @@ void Cluster::gather_of_clients() {
     }
     for (const auto& front_end : group->front_ends) {
       for (std::string& law : front_end->take_broken()) broken_.push_back(std::move(law) + " (" + group->name + ")");
+    }
+    for (std::string& law : group->users == nullptr ? std::vector<std::string>() : group->users->take_broken()) {
+      broken_.push_back(std::move(law) + " (" + group->name + ")");
     }
     if (group->session_clients == nullptr) continue;
     for (std::string& law : group->session_clients->take_broken())
@@ -167,8 +174,12 @@ void Cluster::create_groups() {
 
 void Cluster::create(Group& group) {
   std::optional<Result<>> created;
-  operator_->create(group.name, first_peers(), Duration::seconds(10),
-                    [&created](const Result<>& result) { created = result; });
+  const auto done = [&created](const Result<>& result) { created = result; };
+  if (scenario_.version == versions::newest || scenario_.host.host.version != 0) {
+    operator_->create(group.name, first_peers(), Duration::seconds(10), done);
+  } else {
+    operator_->create_with_version(group.name, first_peers(), scenario_.version, done);
+  }
   run_until(Duration::seconds(20), [&] { return created.has_value(); });
   if (!broken_.empty()) return;
   if (!created) return expect(false, "creation", "it does not complete");
@@ -176,6 +187,12 @@ void Cluster::create(Group& group) {
   if (!has_peer_of(*hosts_.front()->host(), group.name, &group.id)) {
     expect(false, "creation", "the group " + group.name + " was created but does not exist");
   }
+}
+
+// The faults may make the upgrade fail, and the group then keeps its version.
+void Cluster::upgrade_later() {
+  if (scenario_.version == versions::newest || scenario_.host.host.version != 0) return;
+  for (const auto& group : groups_) operator_->upgrade_after(scenario_.upgrade_at, group->name, addresses());
 }
 
 // Replaces the group by one that is restored from its backup. The history goes on, because nobody writes after the
@@ -287,6 +304,11 @@ void Cluster::add_clients(Group& group) {
     group.clients.back()->start();
   }
   add_front_ends(group, options.hosts);
+  if (scenario_.has_users) {
+    const HostId id = world_.add_host("users of " + group.name);
+    nemesis_->add_client(id);
+    group.users = std::make_unique<Users>(world_, fabric_, id, group.name, options.hosts);
+  }
   if (scenario_.sessions.clients == 0) return;
   SessionPlan plan = scenario_.sessions;
   plan.client.group = options.group;
@@ -324,6 +346,7 @@ RunResult Cluster::run() {
     fabric_.set_settings(scenario_.network);
     for (const auto& host : hosts_) host->disk().set_settings(scenario_.host.disk);
     nemesis_->begin();
+    upgrade_later();
     std::vector<Churn::Target> targets;
     for (const auto& group : groups_) targets.push_back({group->name, group->id});
     churn_->begin(std::move(targets));
@@ -385,6 +408,7 @@ void Cluster::count(RunResult& result) const {
   auto& counts = result.counts;
   counts = nemesis_->counts();
   counts.insert(churn_->counts().begin(), churn_->counts().end());
+  counts.insert(counts_of_users_.begin(), counts_of_users_.end());
   for (const auto& group : groups_) {
     counts["operations"] += group->history.all().size();
     for (const auto& client : group->clients) {
@@ -435,6 +459,7 @@ void Cluster::count(RunResult& result) const {
     counts["sectors kept"] += disk.kept_sectors;
     counts["names lost"] += disk.lost_names;
   }
+  counts["groups upgraded"] = operator_->upgrades();
   counts["histories undecided"] = undecided_;
   if (created_under_faults_)
     counts[*created_under_faults_ ? "groups created under faults" : "creations that failed"] = 1;

@@ -25,6 +25,7 @@
 #include "sim/scenario.h"
 #include "sim/session_clients.h"
 #include "sim/sim_host.h"
+#include "sim/users.h"
 
 namespace zraft::sim {
 
@@ -55,12 +56,14 @@ class Cluster {
     std::vector<std::unique_ptr<KvClient>> clients;
     std::unique_ptr<SessionClients> session_clients;  // null: no sessions in this run
     std::vector<std::unique_ptr<FrontEnd>> front_ends;
+    std::unique_ptr<Users> users;  // null: there are none
   };
 
   [[nodiscard]] std::vector<std::string> addresses() const;  // of all hosts
   [[nodiscard]] std::vector<std::string> first_peers() const;
   void create_groups();
   void create(Group& group);
+  void upgrade_later();
   void restore(Group& group);
   void write_before_backup(Group& group);
   void destroy(const Group& group);
@@ -84,6 +87,7 @@ class Cluster {
   void end_session_clients();
   void serve_front_ends();
   void end_front_ends();
+  void await_end_of_sessions();
   // The leases of the group are exactly those that its users renew.
   [[nodiscard]] bool has_known_leases(const Group& group) const;
   void live();
@@ -116,6 +120,7 @@ class Cluster {
   std::optional<Result<>> created_under_faults_;
   std::vector<std::string> broken_;
   Instant slow_writes_end_;  // of those that began before the faults were healed; no limit begins earlier
+  std::map<std::string, std::uint64_t> counts_of_users_;
   std::uint64_t undecided_ = 0;
 };
 

@@ -76,12 +76,17 @@ void Cluster::live() {
   });
   if (broken_.empty()) expect(is_idle, "I50", "an operation does not complete");
   if (broken_.empty()) end_sessions();
+  if (broken_.empty() && scenario_.has_users) {
+    for (const auto& group : groups_) std::exchange(group->users, nullptr)->count(counts_of_users_);
+    await_end_of_sessions();
+  }
   if (broken_.empty()) end_calm(healed);
 }
 
 bool Cluster::serves_everybody(Duration limit) {
-  std::map<const KvClient*, std::uint64_t> before;
+  std::map<const void*, std::uint64_t> before;
   for (const auto& group : groups_) {
+    if (group->users) before[group->users.get()] = group->users->steps();
     if (group->session_clients) group->session_clients->calm();
     for (const auto& client : group->clients) {
       client->calm();
@@ -91,6 +96,7 @@ bool Cluster::serves_everybody(Duration limit) {
   return run_until(limit, [&] {
     return all_groups([&](const Group& group) {
       if (group.session_clients && !group.session_clients->is_served()) return false;
+      if (group.users && group.users->steps() <= before[group.users.get()] + 1) return false;
       return std::all_of(group.clients.begin(), group.clients.end(),
                          [&](const auto& client) { return client->counts().done > before[client.get()] + 1; });
     });
@@ -242,6 +248,10 @@ void Cluster::end_front_ends() {
     for (const auto& front_end : group->front_ends) front_end->leave();
     for (const auto& client : group->clients) client->leave();
   }
+  await_end_of_sessions();
+}
+
+void Cluster::await_end_of_sessions() {
   const bool is_over = run_until(client::SessionOptions{}.timeout + expiry_takes + links_mend, [this] {
     return all_groups([this](const Group& group) {
       return has_converged(group) && std::ranges::all_of(members_of(group), [](const auto* peer) {

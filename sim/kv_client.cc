@@ -206,7 +206,8 @@ void KvClient::look_for_own(const Bytes& key, std::uint64_t version, std::uint64
                    if (outcome.error.code != Code::ok) return;
                    const auto answer = kv::decode_answer(outcome.data);
                    const auto* found = answer ? std::get_if<kv::Found>(&*answer) : nullptr;
-                   if (outcome.index >= index && (found == nullptr || found->version >= version)) return;
+                   const bool has_seen = outcome.index >= index || outcome.index == 0;  // version 4 tells no index
+                   if (has_seen && (found == nullptr || found->version >= version)) return;
                    broken_.push_back("I58: a read after index " + std::to_string(index) + " does not see it");
                  });
 }

@@ -27,6 +27,40 @@ void Operator::create(const std::string& group, std::vector<std::string> peers, 
                        loop_.now() + patience, random_.fork(), std::move(done));
 }
 
+// As an earlier release would have done it, but without faults.
+void Operator::create_with_version(const std::string& group, const std::vector<std::string>& peers,
+                                   raft::Version version, std::function<void(Result<>)> done) {
+  std::vector<raft::Member> members;
+  for (const std::string& peer : peers) members.push_back({{random_.next() | 1}, peer});
+  net::StartPeer start{.group = group,
+                       .group_id = {random_.next() | 1},
+                       .backend = "memory",
+                       .self = {},
+                       .peer = {},
+                       .membership = raft::membership_of(members),
+                       .version = version};
+  const auto missing = std::make_shared<std::size_t>(members.size());
+  for (const raft::Member& member : members) {
+    start.self = member.id;
+    start.peer = member.peer;
+    session_.ask(member.peer.substr(member.peer.find('@') + 1), start, loop_.now() + Duration::seconds(10),
+                 [missing, done](const net::Reply& reply) {
+                   if (reply.error.code != Code::ok) return done(std::unexpected(reply.error));
+                   if (--*missing == 0) done({});
+                 });
+  }
+}
+
+// Only the leader accepts it.
+void Operator::upgrade_after(Duration pause, const std::string& group, const std::vector<std::string>& hosts) {
+  loop_.wake_at(loop_.now() + pause, [this, group, hosts] {
+    for (const std::string& host : hosts) {
+      session_.ask(host, net::UpgradeGroup{group}, loop_.now() + Duration::seconds(1),
+                   [this](const net::Reply& reply) { upgrades_ += reply.error.code == Code::ok ? 1 : 0; });
+    }
+  });
+}
+
 void Operator::change(client::MemberChange change, Duration patience, std::function<void(Result<>)> done) {
   client::change_members(loop_, session_, std::move(change), loop_.now() + patience, random_.fork(), {},
                          std::move(done));

@@ -26,6 +26,10 @@ class Operator {
   void create(const std::string& group, std::vector<std::string> peers, Duration patience,
               std::function<void(Result<>)> done, const std::string& backend = "memory");
   // Calls `done` at latest shortly after `patience`.
+  void create_with_version(const std::string& group, const std::vector<std::string>& peers, raft::Version version,
+                           std::function<void(Result<>)> done);
+  void upgrade_after(Duration pause, const std::string& group, const std::vector<std::string>& hosts);
+  [[nodiscard]] std::uint64_t upgrades() const { return upgrades_; }  // that have succeeded
   void change(client::MemberChange change, Duration patience, std::function<void(Result<>)> done);
   void transfer(const std::string& group, const std::string& peer, Duration patience,
                 std::function<void(Result<std::string>)> done);
@@ -40,6 +44,7 @@ class Operator {
   SimLoop loop_;
   SimNetwork network_;
   client::AsyncClient session_;
+  std::uint64_t upgrades_ = 0;
 };
 
 }  // namespace zraft::sim

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "sim/distributions.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::sim {
 
@@ -274,11 +275,36 @@ void draw_store(Dice dice, Scenario& s) {
   if (user.has_default_quota) s.host.host.quota_bytes = 8 * s.groups * user.quota_max;
 }
 
-// Stores are small here, so the parts of their snapshots must be small too. Version 9 has snapshots without parts.
+// Stores are small here, so the parts of their snapshots must be small too.
 void draw_parts(Dice dice, Scenario& s) {
   s.store.limits.snapshot_part_bytes = (64 + s.client.value_bytes_max) << dice.up_to(5);
   if (s.revisions.front_ends != 0 || s.client.is_counted) s.store.limits.snapshot_part_bytes *= 16;
-  if (dice.one_in(8)) s.host.host.version = 9;
+}
+
+// A third of the runs have an earlier released version: either with the hosts of that release, or with an upgrade.
+void draw_version(Dice dice, Scenario& s) {
+  constexpr raft::Version earlier[] = {versions::v3, versions::v4,  versions::v5,
+                                       versions::v5, versions::v10, versions::v10};
+  if (!dice.one_in(3)) return;
+  s.version = earlier[dice.up_to(5)];
+  if (s.version != versions::v3 && dice.even()) s.host.host.version = s.version;
+  s.upgrade_at = dice.ms(0, s.safety_phase.to_milliseconds());
+  if (s.version >= versions::v10) return;
+  s.client.is_counted = false;
+  s.store.revisions = machines::Revisions::index;
+  s.has_restored_groups = s.has_restored_groups && s.revisions.front_ends == 0;  // the checker expects a compaction
+  if (s.version < versions::v5) s.revisions = {};
+}
+
+// The other clients have no users, so the store would deny all their requests.
+void draw_users(Dice dice, Scenario& s) {
+  s.has_users = dice.one_in(8) && s.version >= versions::v10 && s.sessions.clients == 0;
+  if (!s.has_users) return;
+  s.host.host.requests_per_link_max = host::Options{}.requests_per_link_max;
+  allow_for_history(s);
+  s.clients = 0;
+  s.revisions = {};
+  s.host.host.quota_bytes = 0;
 }
 
 void draw_churn(Dice dice, Scenario& s) {
@@ -386,6 +412,12 @@ Scenario draw_session_scenario(std::uint64_t seed) {
   return s;
 }
 
+Scenario with_version_and_users(Scenario s) {
+  draw_version(Dice(Random(s.seed ^ 0x7e251)), s);
+  draw_users(Dice(Random(s.seed ^ 0x05e25)), s);
+  return s;
+}
+
 std::string describe(const Scenario& s) {
   std::string text = std::to_string(s.members) + " members, " +
                      (s.spares == 0 ? "" : std::to_string(s.spares) + " spare hosts, ") + std::to_string(s.groups) +
@@ -400,6 +432,10 @@ std::string describe(const Scenario& s) {
   if (s.revisions.front_ends > 0) text += ", " + std::to_string(s.revisions.front_ends) + " front ends with revisions";
   if (s.host.shards > 1 || s.has_uneven_shards) {
     text += ", " + std::to_string(s.host.shards) + (s.has_uneven_shards ? " or one more shards" : " shards");
+  }
+  if (s.has_users) text += ", users";
+  if (s.version != versions::newest) {
+    text += ", version " + std::to_string(s.version) + (s.host.host.version == 0 ? " with an upgrade" : "");
   }
   if (s.client.is_counted) text += ", counted revisions";
   if (s.revisions.front_end.configure_ppm > 0) text += ", changes of quota and retention";

@@ -18,6 +18,7 @@
 #include "sim/nemesis.h"
 #include "sim/session_clients.h"
 #include "sim/sim_host.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::sim {
 
@@ -42,6 +43,10 @@ struct Scenario {
   KvClientOptions client;
   SessionPlan sessions;
   RevisionPlan revisions;
+  bool has_users = false;  // of etcd, instead of all other clients
+  // Of the groups at their creation. If the hosts support a later one, it is raised during the safety phase.
+  raft::Version version = versions::newest;
+  Duration upgrade_at;
   // Every other client only reads, and the rest only write. A client that also writes notices a new leader soon. A
   // client that only reads stays with the old leader for as long as that one answers.
   bool has_readers = false;
@@ -60,6 +65,9 @@ struct Scenario {
 [[nodiscard]] Scenario draw_membership_scenario(std::uint64_t seed);
 // The same with clients that have sessions, and with watchers.
 [[nodiscard]] Scenario draw_session_scenario(std::uint64_t seed);
+
+// Gives some scenarios an earlier version, and some etcd's users. Both leave out the clients that they cannot serve.
+[[nodiscard]] Scenario with_version_and_users(Scenario scenario);
 
 // The scenario as one line of text.
 [[nodiscard]] std::string describe(const Scenario& scenario);

@@ -8,6 +8,7 @@
 
 #include "sim/cluster.h"
 #include "sim/revision_messages.h"
+#include "zraft/base/versions.h"
 
 namespace zraft::sim {
 namespace {
@@ -38,6 +39,30 @@ TEST_P(Revisions, KeepTheirLawsUnderFaults) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, Revisions, testing::Values(1, 4, 9));
+
+TEST(Version5, IsUpgradedWhileFrontEndsRun) {
+  Scenario scenario = scenario_with_revisions(1);
+  scenario.faults = {};
+  scenario.network = {};
+  scenario.client.is_counted = scenario.has_restored_groups = false;
+  scenario.store.revisions = machines::Revisions::index;
+  scenario.version = versions::v5;
+  scenario.upgrade_at = Duration::milliseconds(500);
+  RunResult result = Cluster(scenario, {}).run();
+  EXPECT_EQ(result.broken, std::vector<std::string>{});
+  EXPECT_EQ(result.counts["groups upgraded"], scenario.groups);
+}
+
+TEST(UsersOfEtcd, AreAllowedAndDeniedUnderFaults) {
+  Scenario scenario = scenario_with_revisions(1);
+  scenario.has_users = true;
+  scenario.clients = 0;
+  scenario.revisions = {};
+  RunResult result = Cluster(scenario, {}).run();
+  EXPECT_EQ(result.broken, std::vector<std::string>{});
+  EXPECT_GT(result.counts["requests of users allowed"], 0U);
+  EXPECT_GT(result.counts["requests of users denied"], 0U);
+}
 
 // The front ends are healthy, but their hosts are not. A renewal is late only as long as the group does not answer.
 TEST(Leases, SurviveALeaderThatStallsOrChanges) {

@@ -32,7 +32,6 @@ TEST_P(Sessions, AreResumedWithTheirSecretsAndKeepTheirOrder) {
 TEST_P(Sessions, KeepTheOrderOfManyWritesInFlight) {
   Scenario scenario = draw_session_scenario(GetParam());
   scenario.safety_phase = Duration::seconds(3);
-  scenario.host.host.version = 0;
   scenario.sessions.client.keeps_order = true;
   scenario.sessions.client.writes_max = 6;
   scenario.sessions.client.think_mean = Duration::milliseconds(3);
