@@ -34,6 +34,8 @@ zraft_fuzzer(record DEPENDS zraft_raft)
 zraft_fuzzer(kv_wire DEPENDS zraft_machines)
 zraft_fuzzer(revisions DEPENDS zraft_machines)
 zraft_fuzzer(etcd_connection SOURCES ../test/etcd/transport/fake_methods.cc DEPENDS zraft_etcd)
+zraft_fuzzer(jwt DEPENDS zraft_etcd crypto)
+zraft_fuzzer(admin_json DEPENDS zraft_http)
 
 # Data from the disk.
 zraft_fuzzer(session_entry DEPENDS zraft_session)
@@ -55,3 +57,4 @@ zraft_fuzzer(etcd_wal DEPENDS zraft_etcd)
 
 # Input of users.
 zraft_fuzzer(settings DEPENDS zraft_server)
+zraft_fuzzer(etcd_yaml DEPENDS zraft_server)

@@ -9,6 +9,7 @@
 
 #include "zraft/base/result.h"
 #include "zraft/client/json.h"
+#include "zraft/kv/messages.h"
 
 namespace zraft::http {
 
@@ -18,5 +19,7 @@ namespace zraft::http {
 [[nodiscard]] Result<client::Json> parse(const std::string& text);
 // Refuses a JSON object with a field that is not in `known`, because a handler would ignore it. Errors: bad_request.
 [[nodiscard]] Result<> check_fields(const client::Json& object, const std::vector<std::string_view>& known);
+// Reads the body of POST /v1/txn. Errors: those of parse().
+[[nodiscard]] Result<kv::Transaction> transaction_of(const std::string& text);
 
 }  // namespace zraft::http

@@ -21,64 +21,6 @@ Result<net::ReadChoice> consistency_of(const Request& request) {
   return fail(Code::bad_request, "consistency must be linearizable or stale, and not \"" + name + "\"");
 }
 
-std::unexpected<Error> wrong(const std::string& why) { return fail(Code::bad_request, "transaction: " + why); }
-
-Result<> add_condition(kv::Transaction& transaction, const Json& one) {
-  const auto key = client::bytes_in(one, "key");
-  if (!key) return wrong("a condition needs a \"key\"");
-  const Result<> known = check_fields(one, {"key", "key_base64", "value", "value_base64", "version", "exists"});
-  if (!known) return wrong(known.error().text);
-  const auto value = client::bytes_in(one, "value");
-  const bool has_version = one.contains("version") && one["version"].is_number_unsigned();
-  const bool has_exists = one.contains("exists") && one["exists"].is_boolean();
-  if (one.size() != 2 || (!value && !has_version && !has_exists)) {
-    return wrong("the condition on \"" + *key +
-                 "\" needs one of \"value\": TEXT, \"version\": NUMBER without quotes, or " +
-                 "\"exists\": true or false");
-  }
-  if (value) {
-    transaction.if_value(*key, *value);
-  } else if (has_version) {
-    transaction.if_version(*key, one["version"].get<std::uint64_t>());
-  } else if (one["exists"].get<bool>()) {
-    transaction.if_exists(*key);
-  } else {
-    transaction.if_absent(*key);
-  }
-  return {};
-}
-
-Result<> add_write(kv::Transaction& transaction, const Json& one) {
-  const auto put = client::bytes_in(one, "put");
-  const auto value = client::bytes_in(one, "value");
-  const auto removed = client::bytes_in(one, "delete");
-  if (put && value && one.size() == 2) {
-    transaction.put(*put, *value);
-  } else if (removed && one.size() == 1) {
-    transaction.remove(*removed);
-  } else {
-    return wrong("a write is {\"put\": KEY, \"value\": VALUE} or {\"delete\": KEY}, without other fields");
-  }
-  return {};
-}
-
-Result<kv::Transaction> transaction_of(const std::string& text) {
-  const Result<Json> json = parse(text);
-  if (!json) return fail(json.error().code, "transaction: " + json.error().text);
-  if (!json->is_object()) return wrong("the body must be a JSON object with the lists \"if\" and \"then\"");
-  if (const Result<> known = check_fields(*json, {"if", "then"}); !known) return wrong(known.error().text);
-  kv::Transaction transaction;
-  for (const auto& [name, list] : json->items()) {
-    if (!list.is_array()) return wrong("\"" + name + "\" must be a list");
-    for (std::size_t at = 0; at < list.size(); ++at) {
-      const Result<> added = name == "if" ? add_condition(transaction, list[at]) : add_write(transaction, list[at]);
-      if (added) continue;
-      return fail(added.error().code, added.error().text + " (at " + name + "[" + std::to_string(at) + "])");
-    }
-  }
-  return transaction;
-}
-
 Json json_of(const client::KeyEvent& event) {
   using What = client::KeyEvent::What;
   if (event.what == What::begun) return Json{{"event", "begun"}};
