@@ -25,6 +25,7 @@ if(ZRAFT_TESTS OR ZRAFT_FUZZ)
   set(ZRAFT_SERVER ON)
 endif()
 option(ZRAFT_WERROR "treat compiler warnings as errors, as the presets do" OFF)
+option(ZRAFT_QUICK "hardly optimise: the build takes half the time, and the programs are slower" OFF)
 set(ZRAFT_SANITIZE "" CACHE STRING "sanitizers to build with, as in -fsanitize=")
 
 find_program(CCACHE ccache)
@@ -44,10 +45,14 @@ endif()
 # A unity build compiles several files as one. Names of one file can then shadow those of another, and GCC treats the
 # types of a source file like those of a header.
 if(CMAKE_UNITY_BUILD)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 20)  # reading the headers takes as long as compiling a few files
   add_compile_options(-Wno-shadow)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
   endif()
+endif()
+if(ZRAFT_QUICK)
+  add_compile_options(-Og)
 endif()
 if(ZRAFT_SANITIZE)
   add_compile_options(-fsanitize=${ZRAFT_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)

@@ -37,11 +37,16 @@ help:
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
 	@echo "make clean         remove build/"
 
-# The demo does not need the test library, so a first configuration excludes the tests. An existing configuration is not
-# changed. zraft_c is built too, so that the result can be installed.
+# A first configuration excludes the tests. An existing one stays, unless it is the demo's.
+CACHE = build/release/CMakeCache.txt
+CONFIGURE = if [ ! -f $(CACHE) ]; then cmake --preset release -DZRAFT_TESTS=OFF; \
+	elif grep -q '^ZRAFT_QUICK:BOOL=ON' $(CACHE); then cmake --preset release; fi >/dev/null
+
+# Without a release, the demo makes a quick build, which all other targets replace. zraft_c is built too, so that the
+# result can be installed.
 demo:
 	@tools/install_deps.sh build
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@test -f $(CACHE) || cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON -DZRAFT_WERROR=OFF >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@ONCE=$(ONCE) tools/demo.sh
 
@@ -59,7 +64,7 @@ docs:
 
 packages:
 	@tools/install_deps.sh build packages
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@$(CONFIGURE)
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@rm -rf build/packages && cd build/release && cpack
 	@tools/etcd_package.sh build/packages
@@ -73,17 +78,18 @@ test-library:
 	@tools/install_deps.sh package_test
 	@test/library_test.sh
 
-# The other commit is built in a clone, build/upgrade.
+# The other commit is built in a clone, build/upgrade, with little optimisation.
 test-upgrade:
 	@test -n "$(FROM)" || { echo "test-upgrade: name another commit: make test-upgrade FROM=COMMIT" >&2; exit 2; }
 	@tools/install_deps.sh build test
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@$(CONFIGURE)
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@test/released_test.py build/release
 	@test -d build/upgrade || git clone --quiet --shared . build/upgrade
 	@git -C build/upgrade checkout --quiet $$(git rev-parse $(FROM))
 	@build/upgrade/tools/install_deps.sh build
-	@cd build/upgrade && cmake --preset release -DZRAFT_TESTS=OFF >/dev/null && \
+	@cd build/upgrade && cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_WERROR=OFF \
+		-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-Og >/dev/null && \
 		cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 	@test/upgrade_test.py build/upgrade/build/release/bin build/release/bin
 
@@ -94,7 +100,7 @@ WITH_GO = PATH=$$(tools/install_go.sh):$$PATH
 test-etcd: export TEST_PATTERN := $(value RUN)
 test-etcd:
 	@tools/install_deps.sh build test etcd_test
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@$(CONFIGURE)
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli
 ifeq ($(SUITE)$(value RUN),)
 	@$(WITH_GO) go -C tools/harness/load test .
@@ -129,10 +135,9 @@ fuzz:
 	@cmake --build --preset fuzz -j $(JOBS)
 	@fuzz/run.sh $(SECONDS_EACH)
 
-# The benchmarks need no tests, so a first configuration excludes them.
 bench-build:
 	@tools/install_deps.sh build bench
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@$(CONFIGURE)
 	@cmake build/release >/dev/null  # finds SQLite if it was installed after the first configuration
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded example_sqlite
 
@@ -144,7 +149,7 @@ bench-peers: bench-build
 
 bench-micro:
 	@tools/install_deps.sh build micro
-	@test -f build/release/CMakeCache.txt || cmake --preset release -DZRAFT_TESTS=OFF >/dev/null
+	@$(CONFIGURE)
 	@cmake build/release >/dev/null  # finds the library if it was installed after the first configuration
 	@cmake --build --preset release -j $(JOBS) --target micro
 	@build/release/bin/micro

@@ -41,15 +41,15 @@ std::string name_of(SnapshotReport::State state) {
 }
 
 // A group in the log, with its name from the catalogue.
-struct Group {
+struct GroupRow {
   std::string name;  // empty: it is not in the catalogue
   std::string peer;
   raft::GroupId log;
   const raft::Recovered* state;
 };
 
-std::vector<Group> groups_of(const LogReport& found, const std::string& wanted) {
-  std::vector<Group> groups;
+std::vector<GroupRow> groups_of(const LogReport& found, const std::string& wanted) {
+  std::vector<GroupRow> groups;
   for (const auto& [log, state] : found.log.groups) {
     const auto entry = std::ranges::find(found.catalogue, log, &directories::CatalogueEntry::log);
     const bool is_named = entry != found.catalogue.end();
@@ -57,7 +57,7 @@ std::vector<Group> groups_of(const LogReport& found, const std::string& wanted) 
     groups.push_back({is_named ? entry->group : "", is_named ? entry->peer : "", log, &state});
   }
   // Sorted by log id as well, because clang cannot compile stable_sort of this standard library.
-  std::ranges::sort(groups, {}, [](const Group& group) { return std::tie(group.name, group.log); });
+  std::ranges::sort(groups, {}, [](const GroupRow& group) { return std::tie(group.name, group.log); });
   return groups;
 }
 
@@ -94,7 +94,7 @@ std::string log_text(const LogReport& found, const DumpOptions& options) {
   Rows groups{{"GROUP", "PEER", "LOG", "TERM", "VOTE", "BASE", "LAST", "ENTRIES"}};
   Rows entries{{"GROUP", "INDEX", "TERM", "TYPE", "BYTES", "TIME"}};
   if (options.with_payloads) entries.back().emplace_back("PAYLOAD");
-  for (const Group& group : groups_of(found, options.group)) {
+  for (const GroupRow& group : groups_of(found, options.group)) {
     const raft::HardState& hard = group.state->hard_state;
     groups.push_back({group.name, group.peer, storage::hex(group.log.value), std::to_string(hard.term.value),
                       hard.vote ? std::to_string(hard.vote->value) : "", text_of(group.state->base.last),
@@ -110,7 +110,7 @@ std::string log_text(const LogReport& found, const DumpOptions& options) {
   return text;
 }
 
-Json json_of(const LogReport& found, const Group& group) {
+Json json_of(const LogReport& found, const GroupRow& group) {
   const raft::HardState& hard = group.state->hard_state;
   const raft::Position last = last_of(*group.state);
   return {{"kind", "group"},
@@ -127,7 +127,7 @@ Json json_of(const LogReport& found, const Group& group) {
           {"entries", group.state->entries.size()}};
 }
 
-Json json_of(const Group& group, const raft::Record& entry) {
+Json json_of(const GroupRow& group, const raft::Record& entry) {
   return {{"kind", "entry"},
           {"group", group.name},
           {"log", storage::hex(group.log.value)},
@@ -148,7 +148,7 @@ std::string json_of(const LogReport& found, const DumpOptions& options) {
                      {"end", segment.end},
                      {"last_batch", segment.sequence}});
   }
-  for (const Group& group : groups_of(found, options.group)) {
+  for (const GroupRow& group : groups_of(found, options.group)) {
     text += line_of(json_of(found, group));
     for (const raft::Record& entry : group.state->entries) {
       Json json = json_of(group, entry);

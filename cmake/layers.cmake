@@ -39,6 +39,17 @@ function(zraft_layer name)
   endif()
 endfunction()
 
+# zraft_compile_quickly(target...) is for code that no request runs. Less optimisation halves its time to compile.
+function(zraft_compile_quickly)
+  if(ZRAFT_QUICK)
+    return()
+  endif()
+  foreach(target ${ARGN})
+    target_compile_options(${target} PRIVATE $<$<CONFIG:RelWithDebInfo,Release>:-O1>
+      $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=40>)
+  endforeach()
+endfunction()
+
 # zraft_use_tcmalloc(target) links the allocator of gperftools. With it, a cluster handles about a fifth more writes. It
 # needs 36 MB of memory from the start, so it is not for short commands. Sanitizers need their own allocator.
 # jemalloc and mimalloc are slower. Huge pages for all memory make new nodes faster, but writes to a million keys 40 %

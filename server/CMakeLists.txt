@@ -18,3 +18,4 @@ target_link_libraries(zraftd PRIVATE zraft_server zraft_etcd zraft_http zraft_ro
 # Debug builds, including those with sanitizers, check the invariants after every step.
 target_compile_definitions(zraftd PRIVATE
   ZRAFT_VERSION="${PROJECT_VERSION}" ZRAFT_CHECK_LAWS=$<IF:$<CONFIG:Debug>,true,false>)
+zraft_compile_quickly(zraft_server zraftd)

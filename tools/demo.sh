@@ -190,6 +190,9 @@ echo "$chief has applied all entries of the leader"
 
 say "Write many keys: the members write snapshots and truncate their logs"
 run bench --op mixed --seconds 1 --clients 16 --keys 1000 || fail "the bench did not succeed"
+if grep -qs '^ZRAFT_QUICK:BOOL=ON' "$bin/../CMakeCache.txt"; then
+  echo "These programs were built quickly, and are slow. make build makes the fast ones."
+fi
 for node in "${nodes[@]}"; do until_true "$node has no snapshot" has_snapshot "$node"; done
 run snapshot take kv || fail "no snapshot was taken"
 run status || fail "no status"

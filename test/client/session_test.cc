@@ -10,7 +10,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-const Error not_leader{Code::not_leader, "ask the leader"};
+const Error no_longer_leads{Code::not_leader, "ask the leader"};
 
 class SessionTest : public LongBench {};
 
@@ -128,7 +128,7 @@ TEST_F(SessionTest, KeepsSequenceNumbersAfterAChangeOfTheLeader) {
   const Ask after = only();
   EXPECT_EQ(after.host(), second);
   EXPECT_EQ(after.body<net::SessionWrite>().sequence, before.body<net::SessionWrite>().sequence);
-  reply(after, not_leader, "n@c:1");
+  reply(after, no_longer_leads, "n@c:1");
   const Ask third = only();
   EXPECT_EQ(third.host(), "c:1");
   EXPECT_EQ(third.body<net::SessionWrite>().sequence, 1U);
@@ -181,9 +181,9 @@ TEST_F(SessionTest, ASentWriteWithoutAnAnswerIsUnknownAndThenAbandoned) {
 TEST_F(SessionTest, AWriteThatEveryHostRefusedWasNotApplied) {
   open();
   write("x", 200);
-  reply(only(), not_leader);
+  reply(only(), no_longer_leads);
   for (int i = 0; i < 30; ++i) {
-    for (const Ask& ask : fresh()) reply(ask, not_leader);
+    for (const Ask& ask : fresh()) reply(ask, no_longer_leads);
     wait_ms(10);
   }
   EXPECT_EQ(told(0), "x: timeout");
@@ -315,7 +315,7 @@ TEST_F(Session_Pitfall, P80_EveryAttemptToOpenHasTheSameNonce) {
   const Ask first = only();
   first.link->close("gone");
   const Ask second = next_within(1500);
-  reply(second, not_leader);
+  reply(second, no_longer_leads);
   wait_ms(100);
   const Ask third = only();
   EXPECT_TRUE(std::ranges::equal(first.body<net::OpenSession>().nonce, second.body<net::OpenSession>().nonce));
@@ -357,7 +357,7 @@ TEST_F(Session_WeakPoint, W16_ALostOpeningIsRetriedAndAnswered) {
 
 TEST_F(Session_WeakPoint, W17_AnOpeningFollowsARedirectToTheLeader) {
   start();
-  reply(only(), not_leader, "n@z:9");
+  reply(only(), no_longer_leads, "n@z:9");
   const Ask second = only();
   EXPECT_EQ(second.host(), "z:9");
   reply(second, net::SessionOpened{{9}});

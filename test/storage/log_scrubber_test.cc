@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration soon = Duration::seconds(30);
 
-std::string path_of(std::uint64_t segment) { return "log/" + storage::segment_name(segment); }
+std::string segment_path(std::uint64_t segment) { return "log/" + storage::segment_name(segment); }
 
 // A log of at least five segments that one group needs.
 class LogScrubberTest : public ::testing::Test {
@@ -34,13 +34,13 @@ class LogScrubberTest : public ::testing::Test {
     }
   }
   void flip(std::uint64_t segment, std::size_t offset) {
-    disk_.bytes(path_of(segment)).at(offset) ^= 1;
-    disk_.touched(path_of(segment));
+    disk_.bytes(segment_path(segment)).at(offset) ^= 1;
+    disk_.touched(segment_path(segment));
   }
   // The last segment, which was created in advance.
   std::uint64_t newest() {
     std::uint64_t number = 1;
-    while (!disk_.has(path_of(number)) || disk_.has(path_of(number + 1))) ++number;
+    while (!disk_.has(segment_path(number)) || disk_.has(segment_path(number + 1))) ++number;
     return number;
   }
   void free() {
@@ -69,7 +69,7 @@ TEST_F(LogScrubberTest, DetectsDamageInHeadersAndEntriesAndTheSegmentIsRemoved) 
     pinned_.clear();
     life_.loop.advance(Duration::seconds(13 * 3600));
     ASSERT_EQ(life_.told.size(), 1U) << "reported once";
-    const std::string place = path_of(segment) + " at byte " + std::to_string(offset / 4096 * 4096);
+    const std::string place = segment_path(segment) + " at byte " + std::to_string(offset / 4096 * 4096);
     EXPECT_NE(life_.told[0].find(place), std::string::npos) << life_.told[0];
     ASSERT_TRUE(life_.wal->damage());
     EXPECT_FALSE(reopen(*std::make_unique<MemoryDisk>(disk_))) << "the only copy is in memory";
@@ -80,8 +80,8 @@ TEST_F(LogScrubberTest, DetectsDamageInHeadersAndEntriesAndTheSegmentIsRemoved) 
     EXPECT_LT(last, entries_) << "not beyond the existing entries";
     life_.release(group_a, 1, last);
     life_.run();
-    EXPECT_FALSE(disk_.has(path_of(segment)));
-    EXPECT_TRUE(disk_.has(path_of(segment + 1)));
+    EXPECT_FALSE(disk_.has(segment_path(segment)));
+    EXPECT_TRUE(disk_.has(segment_path(segment + 1)));
     life_.loop.advance(soon);
     EXPECT_FALSE(life_.wal->damage());
     fill(2);
@@ -138,7 +138,7 @@ TEST_F(LogScrubberTest, ASegmentThatIsRemovedDuringTheCheckIsNotDamaged) {
   fill(2);
   life_.loop.advance(Duration::seconds(100));
   EXPECT_TRUE(life_.told.empty()) << life_.told[0];
-  EXPECT_FALSE(disk_.has(path_of(2)));
+  EXPECT_FALSE(disk_.has(segment_path(2)));
 }
 
 // 1. A segment is damaged.
@@ -151,8 +151,8 @@ TEST_F(LogScrubberTest, AnUnneededSegmentNeverPreventsAStart) {
   for (std::uint64_t damaged = 1; damaged + 1 < newest(); ++damaged) {
     for (const std::size_t offset : {20, 4096 + 30, 4096 + 3000, 40'000}) {
       MemoryDisk after(disk_);
-      after.bytes(path_of(damaged)).at(offset) ^= 1;
-      after.bytes(path_of(1)).at(offset) ^= 2;
+      after.bytes(segment_path(damaged)).at(offset) ^= 1;
+      after.bytes(segment_path(1)).at(offset) ^= 2;
       std::vector<std::string> story;
       const auto found = reopen(after, &story);
       ASSERT_TRUE(found) << found.error().text;
@@ -162,7 +162,7 @@ TEST_F(LogScrubberTest, AnUnneededSegmentNeverPreventsAStart) {
       EXPECT_EQ(story[0].find("Nothing was changed"), std::string::npos) << story[0];
       LogLife next(after);
       next.run();
-      EXPECT_FALSE(after.has(path_of(damaged)));
+      EXPECT_FALSE(after.has(segment_path(damaged)));
     }
   }
 }
@@ -177,8 +177,8 @@ TEST_F(LogScrubberTest, ANeededSegmentPreventsAStartAndOlderOnesDoNot) {
   for (std::uint64_t one = 1; one + 1 < newest(); ++one) {
     for (std::uint64_t other = 1; other <= one; ++other) {
       MemoryDisk after(disk_);
-      after.bytes(path_of(one)).at(4096 + 3000) ^= 1;
-      after.bytes(path_of(other)).at(20) ^= 1;
+      after.bytes(segment_path(one)).at(4096 + 3000) ^= 1;
+      after.bytes(segment_path(other)).at(20) ^= 1;
       const auto found = reopen(after);
       if (!found) {
         EXPECT_NE(found.error().text.find("Nothing was changed"), std::string::npos) << found.error().text;

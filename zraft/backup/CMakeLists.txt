@@ -2,3 +2,4 @@
 #
 # Only backup_format.cc includes zstd (Debian's libzstd-dev).
 zraft_layer(backup DEPENDS zraft_client zraft_session zraft_snapshots PRIVATE zstd)
+zraft_compile_quickly(zraft_backup)
