@@ -185,6 +185,11 @@ TEST_F(ThreadsOfAHost, ASignalEndsAStartThatWaitsForAStateMachine) {
 }
 
 TEST_F(ThreadsOfAHost, SignalsAndCallsOfAChildProcessAreItsOwn) {
+#if defined(__has_feature)
+#if __has_feature(thread_sanitizer)
+  GTEST_SKIP() << "ThreadSanitizer delivers no signal in the child of a process with threads";
+#endif
+#endif
   EmbedOptions wanted = options();
   wanted.catch_signals = true;
   start(wanted);

@@ -84,7 +84,7 @@ class HttpServerTest : public testing::Test {
 
   std::promise<std::string> logged_;
   bool has_logged_ = false;
-  std::size_t expected_ = 1;
+  std::atomic<std::size_t> expected_ = 1;
   std::promise<void> are_there_;
   std::vector<CallPtr> waiting_;  // on the loop
   std::promise<void> has_ended_;
