@@ -103,6 +103,19 @@ TEST(Thesis_6_4_1, AServerDoesNotVoteForAnElectionTimeoutAfterItsStartBecauseItM
   EXPECT_EQ(bench->hard_state(), (HardState{{5}, NodeId{2}}));
 }
 
+// Member 2 will be the only voter. If it restarts, it waits for nobody's vote, and so keeps no promise.
+TEST(Thesis_6_4_1, ALeaderThatIsLeavingTheVotersHasNoLease) {
+  OneCore bench = leading(with_leases());
+  Membership alone = voters_up_to(3);
+  alone.voters = {NodeId{2}};
+  bench.give(Reconfigure{{1}, {1}, alone});
+  bench.receive(2, 2, Appended{bench->log().last().index});
+  ASSERT_TRUE(bench->is_leader() && !bench->membership().is_voter({1}));
+  bench.tick();
+  bench.receive(2, 2, HeartbeatReply{{0}, bench.now()});
+  EXPECT_FALSE(bench->has_lease(bench.now()));
+}
+
 TEST(Thesis_6_4_1, LeadershipTransferEndsTheLease) {
   OneCore bench = leading(with_leases());
   bench.tick();

@@ -15,10 +15,11 @@ namespace zraft::raft {
 
 // When a member answers a heartbeat, it promises not to elect another leader for an election timeout. A lease needs
 // this promise from a quorum (P41). There is none before the first commit of the term (P36), or after a successor was
-// asked to campaign (P40).
+// asked to campaign (P40). Nor for a leader that is leaving the voters: an only voter leads at once when it restarts.
 bool Core::has_lease(Instant now) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr || !config_.lease_reads || role->lease_is_void || commit_ < role->term_start) return false;
+  if (!membership().is_voter(config_.self)) return false;
   const Instant from = quorum_value(membership(), [&](NodeId id) {
     if (id == config_.self) return now;
     const Progress* progress = role->progresses.find(id);
