@@ -164,7 +164,7 @@ Outcome run_store(const Command& command, const ConfigureStore& store, client::C
   }
   if (!status) return failed(command, status.error());
   std::uint64_t quota = status->settings.quota();
-  if (quota == 0) {
+  if (status->settings.chosen_quota == 0) {
     const std::vector<client::MemberStatus> rows = client.status(command.timeout);
     if (const client::MemberStatus* leader = client::leader_of(rows)) quota = leader->status.quota_bytes;
   }

@@ -45,7 +45,23 @@ class Reader final : public node::SnapshotReader {
 
   Result<std::string> directory() override { return fail(Code::unsupported, "a backup is a single file"); }
 
+  // Otherwise a store would load all its values into the memory.
+  Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& name) override {
+    return std::make_shared<const Part>(backup_, name);
+  }
+
  private:
+  class Part final : public node::OpenPart {
+   public:
+    Part(const BackupReader& backup, std::string name) : backup_(backup), name_(std::move(name)) {}
+    [[nodiscard]] Result<Bytes> read(std::uint64_t offset, std::size_t length) const override {
+      return Reader(backup_).read(name_, offset, length);
+    }
+
+   private:
+    const BackupReader& backup_;
+    const std::string name_;
+  };
   using Place = std::pair<std::size_t, std::uint64_t>;  // file and number of a chunk
 
   // State machines read files from start to end, so one chunk in memory is enough.

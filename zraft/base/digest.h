@@ -18,12 +18,20 @@ namespace zraft {
   return mix(hash, (std::uint64_t{bytes.size()} << 32) ^ crc32c(bytes));
 }
 
-// Uses only the length and the first 256 bytes, so the time does not depend on the length. `rest` follows `bytes`.
-[[nodiscard]] inline std::uint64_t mix_some(std::uint64_t hash, BytesView bytes, BytesView rest = {}) {
+// Uses only the first 256 bytes, so the time does not depend on the length. `rest` follows `bytes`.
+[[nodiscard]] inline std::uint32_t checksum_of_some(BytesView bytes, BytesView rest = {}) {
   constexpr std::size_t looked_at = 256;
-  std::uint32_t checksum = crc32c(bytes.substr(0, looked_at));
-  if (!rest.empty() && bytes.size() < looked_at) checksum = crc32c(rest.substr(0, looked_at - bytes.size()), checksum);
-  return mix(hash, (std::uint64_t{bytes.size() + rest.size()} << 32) ^ checksum);
+  const std::uint32_t checksum = crc32c(bytes.substr(0, looked_at));
+  if (rest.empty() || bytes.size() >= looked_at) return checksum;
+  return crc32c(rest.substr(0, looked_at - bytes.size()), checksum);
+}
+
+[[nodiscard]] constexpr std::uint64_t mix_some(std::uint64_t hash, std::uint64_t length, std::uint32_t checksum) {
+  return mix(hash, (length << 32) ^ checksum);
+}
+
+[[nodiscard]] inline std::uint64_t mix_some(std::uint64_t hash, BytesView bytes, BytesView rest = {}) {
+  return mix_some(hash, bytes.size() + rest.size(), checksum_of_some(bytes, rest));
 }
 
 }  // namespace zraft

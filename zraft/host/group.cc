@@ -327,6 +327,7 @@ void Group::on_event(const raft::Event& event) {
   }
   if (!leads_ || told_term_ != node_.core().term()) end_leadership();
   if (!is_of_traces(event.kind)) on_members_may_differ();
+  if (event.kind == raft::Event::Kind::saves_snapshot) store_keeper_.on_applied();  // it may want another one
   if (watcher_ != nullptr) watcher_->on_event(entry_, event);
   if (is_of_traces(event.kind)) return;
   const std::string peer = peer_of(event.peer);

@@ -49,7 +49,8 @@ class MachineStart {
                const Options& options, const storage::Cancelled& is_cancelled, PreparedPeer& peer)
       : files_(files), entry_(entry), factory_(factory), options_(options), is_cancelled_(is_cancelled), peer_(peer) {}
 
-  Result<> run() {
+  Result<> run(bool doubts_values) {
+    doubts_values_ = doubts_values;
     if (Result<> made = renew(); !made) return made;
     if (peer_.machine->can_sync() && continues_from_disk()) return mark(snapshots::MachineMark::whole);
     if (mark_ == snapshots::MachineMark::whole) {
@@ -157,6 +158,12 @@ class MachineStart {
 
   Result<> restore(const storage::SnapshotManifest& manifest) {
     if (doubt_) peer_.story.push_back(*doubt_ + ". It is restored from " + name_of(manifest));
+    if (doubts_values_ && peer_.machine->large_state() != nullptr) {
+      const auto go_on = [this](std::size_t) { return !is_cancelled_(); };
+      if (Result<> intact = storage::verify_snapshot(files_.snapshots, directory_, manifest, go_on); !intact) {
+        return intact;
+      }
+    }
     auto reader = storage::open_snapshot(files_.snapshots, directory_, manifest.meta.last, is_cancelled_);
     if (!reader) return fail(reader);
     return node::restore_machine(*peer_.machine, **reader, manifest.meta.last.index);
@@ -225,6 +232,7 @@ class MachineStart {
   PreparedPeer& peer_;
   const std::string directory_ = snapshots::snapshot_directory_of(entry_.log);
   snapshots::MachineMark mark_ = snapshots::MachineMark::none;
+  bool doubts_values_ = false;
   raft::Index held_;                  // the last entry that the machine has on its disk
   std::optional<std::string> doubt_;  // why that state must be replaced
 };
@@ -260,7 +268,8 @@ Result<> remove_others(storage::Files& files, const std::string& directory, cons
 }
 
 Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
-                    const Options& options, const storage::Cancelled& is_cancelled, PreparedPeer& peer) {
+                    const Options& options, const storage::Cancelled& is_cancelled, bool doubts_values,
+                    PreparedPeer& peer) {
   for (const raft::Record& record : peer.recovered.entries) {
     if (record.type() != raft::EntryType::version) continue;
     const raft::Version version = raft::decode_version(record.payload());
@@ -270,8 +279,8 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
     if (Result<> known = session::check_program_version(of_program, options.program_version); !known) return known;
   }
   if (Result<> found = find(files.snapshots, snapshots::snapshot_directory_of(entry.log), peer); !found) return found;
-  if (Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(); !started)
-    return started;
+  Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(doubts_values);
+  if (!started) return started;
   if (Result<> good = raft::check(peer.recovered); !good) {
     return fail(good.error().code, "the group " + entry.group + ": " + good.error().text);
   }
@@ -281,11 +290,13 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
 }  // namespace
 
 PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
-                          const Options& options, raft::Recovered recovered, const storage::Cancelled& is_cancelled) {
+                          const Options& options, raft::Recovered recovered, const storage::Cancelled& is_cancelled,
+                          bool doubts_values) {
   PreparedPeer peer;
   peer.recovered = std::move(recovered);
   // Calls the user's factory, and functions of the state machine.
-  const Result<> ready = node::guarded([&] { return make_ready(files, entry, factory, options, is_cancelled, peer); });
+  const Result<> ready =
+      node::guarded([&] { return make_ready(files, entry, factory, options, is_cancelled, doubts_values, peer); });
   if (!ready) {
     peer.problem = ready.error();
     peer.machine.reset();

@@ -190,9 +190,10 @@ void Shard::prepare(const directories::CatalogueEntry& entry, raft::Recovered re
   const PeerFiles files{.data = seams_.files, .snapshots = seams_.snapshot_files};
   seams_.worker.run(
       [files, entry, &factory = around_.backends.at(entry.backend), &options = options_,
-       recovered = std::move(recovered), is_over = is_over_, prepared]() mutable {
+       recovered = std::move(recovered), is_over = is_over_, prepared,
+       doubts_values = failures_.contains({entry.group_id, entry.self})]() mutable {
         *prepared = prepare_peer(files, entry, factory, options, std::move(recovered),
-                                 [&is_over] { return is_over->load(); });
+                                 [&is_over] { return is_over->load(); }, doubts_values);
       },
       [life = lifetime_.watch(), prepared, then = std::move(then)]() mutable {
         if (!life.is_over()) then(std::move(*prepared));

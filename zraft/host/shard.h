@@ -196,7 +196,7 @@ class Shard {
   void on(net::ChangeMembers&& body, Instant deadline, Answer answer);
   void on(net::TransferLeadership&& body, Instant deadline, Answer answer);
   void on(net::SaveSnapshot&& body, Instant deadline, Answer answer);
-  void save_snapshot(const std::string& group, Answer answer);
+  void save_snapshot(const std::string& group, bool tidies, Answer answer);
   [[nodiscard]] static bool lacks_state(const Group& group);
   void on(net::UpgradeGroup&& body, Instant deadline, Answer answer);
   void upgrade_program(Group& group, Instant deadline, Answer answer);

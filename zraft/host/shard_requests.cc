@@ -265,10 +265,10 @@ void Shard::on(net::TransferLeadership&& body, Instant deadline, Answer answer) 
 // a leader soon.
 void Shard::on(net::SaveSnapshot&& body, Instant, Answer answer) {
   const Group* group = find(body.group);
-  if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, std::move(answer));
+  if (group == nullptr || !lacks_state(*group)) return save_snapshot(body.group, body.tidies, std::move(answer));
   seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout * 4,
-                      [this, life = lifetime_.watch(), name = body.group, answer = std::move(answer)]() mutable {
-                        if (!life.is_over()) save_snapshot(name, std::move(answer));
+                      [this, life = lifetime_.watch(), body, answer = std::move(answer)]() mutable {
+                        if (!life.is_over()) save_snapshot(body.group, body.tidies, std::move(answer));
                       });
 }
 
@@ -277,17 +277,24 @@ bool Shard::lacks_state(const Group& group) {
   return core.applied() == raft::Index{} && !core.leader();
 }
 
-void Shard::save_snapshot(const std::string& name, Answer answer) {
+void Shard::save_snapshot(const std::string& name, bool tidies, Answer answer) {
   Group* group = find(name);
   if (group == nullptr) return answer(refusal(name));
   if (lacks_state(*group)) {
     return answer(reply_of({Code::loading, group->entry().peer + " has no state yet, because there is no leader: a " +
                                                "majority of the members must run and reach each other"}));
   }
-  group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
-  group->node().save_snapshot([answer = std::move(answer)](Result<raft::SnapshotMeta> saved) mutable {
-    answer(reply_of(saved ? Error{} : saved.error()));
-  });
+  if (!tidies) group->snapshots().doubt_all_parts();  // the operator may be about to rely on this snapshot
+  // The answer waits in the queue of the directory, until the older snapshot is removed.
+  auto done = [answer = std::move(answer), tasks = group->snapshots().tasks(),
+               life = lifetime_.watch()](Result<raft::SnapshotMeta> saved) mutable {
+    if (!saved || life.is_over()) return answer(reply_of(saved ? Error{} : saved.error()));
+    tasks->run([] {},
+               [answer = std::move(answer), tasks, life]() mutable {
+                 if (!life.is_over()) answer(reply_of(Error{}));
+               });
+  };
+  group->node().save_snapshot(std::move(done), tidies);
 }
 
 std::optional<raft::Version> Shard::version_of(const Group& group, const raft::Member& member) const {

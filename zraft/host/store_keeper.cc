@@ -42,7 +42,7 @@ StoreKeeper::~StoreKeeper() {
 
 void StoreKeeper::on_applied() {
   const node::StateUsage& usage = node_.runner().usage();
-  const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
+  const std::uint64_t bytes = usage.memory_bytes;
   if (bytes < bytes_ && (bytes_ >= peak_bytes_ || peak_until_ <= loop_.now())) {
     peak_bytes_ = bytes_;
     peak_until_ = loop_.now() + time_to_hear_of_shrinking;
@@ -96,7 +96,7 @@ void StoreKeeper::warn(const node::StateUsage& usage) {
   if (!is_nearly_full) return say_(LogLevel::info, "the store has room again");
   say_(LogLevel::warning, used +
                               ". At 100 % it refuses writes that add data: delete keys and compact the history, or "
-                              "raise the quota as far as a quarter of the memory of each node allows");
+                              "raise the quota, or give each node more memory if the quota is the default");
 }
 
 void StoreKeeper::tend() {
@@ -105,7 +105,8 @@ void StoreKeeper::tend() {
   const node::StateUsage& usage = node_.runner().usage();
   if (const std::optional<std::uint64_t> wanted = default_quota()) {
     const std::uint64_t named = usage.default_quota.value_or(0);
-    const bool matters = named != 0 || bytes_ > std::min(*wanted / quota_steps, small_store_bytes);
+    const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
+    const bool matters = named != 0 || bytes > std::min(*wanted / quota_steps, small_store_bytes);
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }

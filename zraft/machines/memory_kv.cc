@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The key-value store in memory. The commands are implemented in kv_rules.cc and revision_rules.cc. Nothing here can
-// fail.
+// See memory_kv.h. The commands are implemented in kv_rules.cc and revision_rules.cc. Only a read of a value can fail.
+// The state may be wrong from then on, so all later calls fail too.
 #include "zraft/machines/memory_kv.h"
 
 #include <utility>
@@ -26,11 +26,16 @@ constexpr std::size_t bytes_of_freed_change = 64;
 
 }  // namespace
 
-MemoryKv::MemoryKv(KvLimits limits, Revisions revisions)
+std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes) { return std::make_shared<ValueCache>(bytes); }
+
+MemoryKv::MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCache> cache)
     : limits_(limits),
-      store_(std::make_unique<MemoryStore>(revisions == Revisions::counted)),
+      store_(std::make_unique<MemoryStore>(revisions == Revisions::counted,
+                                           std::make_shared<ValueDisk>(std::move(cache)))),
       holds_(std::make_unique<HeldStates>(*store_)),
-      work_(std::make_unique<LongWork>(*store_, *holds_, limits.steps_on_loop_max)) {}
+      values_(std::make_unique<ValueReader>()),
+      work_(std::make_unique<LongWork>(*store_, *holds_, *values_, limits.steps_on_loop_max)) {}
+
 MemoryKv::~MemoryKv() = default;
 
 KeyFinder MemoryKv::key_finder() const noexcept { return kv::key_finder(); }
@@ -40,14 +45,21 @@ Result<> MemoryKv::admit(BytesView command) const { return admit_command(kv::spl
 void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
 
 node::Applied MemoryKv::apply(const node::Command& command) {
+  node::Applied applied = apply_checked(command);
+  values_->unpin();
+  if (std::optional<Error> failure = store_->disk()->failure()) applied = {.result = {}, .failure = std::move(failure)};
+  return applied;
+}
+
+node::Applied MemoryKv::apply_checked(const node::Command& command) {
   holds_->on_command(command.time);
   store_->forget(command.time, freed_by_command + command.data.size() / bytes_of_freed_change);
   const kv::Signed parts = kv::split_signed(command.data);
   const Admission may = check_command(*store_, parts);
   if (!may) return denied_command(*store_, parts.message, may.error());
   const auto run = [this](const node::Command& bare) {
-    return kv::is_revision_command(bare.data) ? apply_revision_command(*store_, bare)
-                                              : apply_command(*store_, bare).value();
+    return kv::is_revision_command(bare.data) ? apply_revision_command(*store_, *values_, bare)
+                                              : apply_command(*store_, *values_, bare).value();
   };
   if (!kv::is_signed(command.data)) return run(command);
   node::Command bare = command;
@@ -61,22 +73,28 @@ node::Applied MemoryKv::expire(raft::Index index, node::SessionId session) {
 }
 
 Result<node::Queried> MemoryKv::query(BytesView query) const {
+  Result<node::Queried> answered = answer(query);
+  if (const std::optional<Error> failure = store_->disk()->failure()) answered = fail(Code::stopped, failure->text);
+  return answered;
+}
+
+Result<node::Queried> MemoryKv::answer(BytesView query) const {
   const kv::Signed parts = kv::split_signed(query);
   const Admission user = check_query(*store_, parts);
   if (!user) return denied_query(*store_, parts.message, user.error());
   if (kv::is_hold(parts.message)) {
     const auto& hold = store_->query_in(parts.message);
     if (!hold) return fail(hold);
-    return node::Queried{encode(holds_->answer(std::get<kv::Hold>(*hold)))};
+    return node::Queried{encode(holds_->answer(std::get<kv::Hold>(*hold), *values_))};
   }
-  return kv::is_revision_query(parts.message) ? answer_revision_query(*store_, parts.message, *user)
-                                              : answer_query(*store_, parts.message, limits_);
+  return kv::is_revision_query(parts.message) ? answer_revision_query(*store_, *values_, parts.message, *user)
+                                              : answer_query(*store_, *values_, parts.message, limits_);
 }
 
 Result<node::SnapshotTask> MemoryKv::snapshot() { return snapshot_of_store(*store_, limits_.snapshot_part_bytes); }
 
 Result<> MemoryKv::restore(node::SnapshotReader& reader) {
-  Result<MemoryStore> store = restore_store(reader);
+  Result<MemoryStore> store = restore_store(reader, store_->disk());
   if (!store) return fail(store);
   *store_ = std::move(*store);
   holds_->on_restored();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The built-in backend `memory`: a key-value store in an ordered map, without a copy on disk. A snapshot shares the
-// map and writes it on another thread. It understands the commands and queries of kv/messages.h, and those of
-// kv/revisions.h, the first of which begins the history of the keys.
+// The built-in backend `memory`: a key-value store in an ordered map. A snapshot shares the map and writes it on another
+// thread. Since version 11 of the group, values of more than 256 bytes then leave the memory, and are read from the
+// snapshot. The store understands the commands and queries of kv/messages.h, and those of kv/revisions.h, the first of
+// which begins the history of the keys.
 //
 // An index lists the keys that each session owns. It is not part of snapshots. It takes about 100 bytes plus the key
 // for each key with an owner.
@@ -19,6 +20,12 @@ namespace zraft::machines {
 
 class HeldStates;
 class MemoryStore;
+class ValueCache;
+class ValueReader;
+
+// Memory for values on the disk that are read often. Several stores can share it, on any threads.
+constexpr std::size_t value_cache_bytes_default = std::size_t{64} << 20;
+[[nodiscard]] std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes = value_cache_bytes_default);
 
 // How a store numbers the versions of its keys. All members of a group must do it alike.
 enum class Revisions : std::uint8_t {
@@ -28,8 +35,9 @@ enum class Revisions : std::uint8_t {
 
 class MemoryKv : public node::StateMachine {
  public:
-  // Creates an empty store.
-  explicit MemoryKv(KvLimits limits = {}, Revisions revisions = Revisions::index);
+  // Creates an empty store. Requires: `cache` is not null.
+  explicit MemoryKv(KvLimits limits = {}, Revisions revisions = Revisions::index,
+                    std::shared_ptr<ValueCache> cache = make_value_cache());
   ~MemoryKv() override;
 
   [[nodiscard]] Result<> admit(BytesView command) const override;
@@ -54,9 +62,13 @@ class MemoryKv : public node::StateMachine {
   [[nodiscard]] std::size_t size() const;  // number of keys
 
  private:
+  [[nodiscard]] node::Applied apply_checked(const node::Command& command);
+  [[nodiscard]] Result<node::Queried> answer(BytesView query) const;
+
   const KvLimits limits_;
   const std::unique_ptr<MemoryStore> store_;
   const std::unique_ptr<HeldStates> holds_;
+  const std::unique_ptr<ValueReader> values_;
   const std::unique_ptr<node::LargeState> work_;
 };
 

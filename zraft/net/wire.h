@@ -162,6 +162,7 @@ struct UpgradeGroup {
 // The member on this host writes a snapshot. Answered when the snapshot is durable.
 struct SaveSnapshot {
   std::string group;
+  bool tidies = false;  // frees as much disk space as possible. Builds before group version 11 refuse it
 };
 
 // Starts the first peer of a new group from a snapshot that the caller has. The snapshot must contain the id and

@@ -59,7 +59,11 @@ struct ServiceFields {
     fields.check(self.staleness_max_ms == 0 || self.consistency == Consistency::bounded);
     if (self.consistency == Consistency::after) fields(self.after);
   }
-  static void list(Is<GetStatus, SaveSnapshot, UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
+  static void list(Is<GetStatus, UpgradeGroup> auto& self, auto& fields) { fields(self.group); }
+  static void list(Is<SaveSnapshot> auto& self, auto& fields) {
+    fields(self.group);
+    fields.ending(self.tidies, [](bool tidies) { return tidies; });
+  }
   static void list(Is<CheckPeer> auto& self, auto& fields) { fields(self.group, self.peer, self.backend); }
   static void list(Is<StartPeer, RestorePeer> auto& self, auto& fields) {
     fields(self.group, self.group_id, self.backend, self.self, self.peer, self.membership);

@@ -69,6 +69,11 @@ class Machine {
   // See large_state.h.
   [[nodiscard]] virtual LargeState* large_state() { return nullptr; }
   [[nodiscard]] virtual bool is_long(const raft::Record& /*record*/) const { return false; }
+  // Thread-safe like admit(), and with the same arguments.
+  [[nodiscard]] virtual bool adds_data(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
+    return false;
+  }
+
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };
 

@@ -22,6 +22,12 @@ constexpr Duration batch_time_on_worker = Duration::milliseconds(50);
 constexpr std::uint64_t small_snapshot = std::uint64_t{16} << 20;
 constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::size_t questions_max = 64;  // smaller, because answers may be large
+// Limits for the values of queries. A query that needs more is a long one. So is one that keeps missing values because
+// the state changes.
+constexpr std::size_t fetches_max = 2;
+constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
+constexpr std::uint8_t trials_max = 3;
+constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // on the disk
 constexpr Duration restore_pause = Duration::milliseconds(100);  // before a snapshot is opened again
 
 // Calls a function after whose error or exception the machine cannot continue.
@@ -85,6 +91,7 @@ MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raf
       retry_after_(rules.retry_min) {
   read_usage();
   snapshot_work_ = usage_.snapshot_work;
+  stored_bytes_ = usage_.stored_bytes.value_or(0);
 }
 
 MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
@@ -140,11 +147,12 @@ void MachineRunner::install(const raft::SnapshotMeta& meta) {
   pump();
 }
 
-void MachineRunner::save_now(Saved done) {
+void MachineRunner::save_now(Saved done, bool tidies) {
   if (state_ == State::stopped) {
     return seams_.loop.post([done = std::move(done), why = why_stopped_]() mutable { done(fail(Code::stopped, why)); });
   }
   waiting_.push_back(std::move(done));
+  tidies_ |= tidies && large_state_ != nullptr;
   want_one();
 }
 
@@ -179,7 +187,10 @@ void MachineRunner::stop(const std::string& why) {
   looks_.clear();
   to_install_.reset();
   if (frozen_answer_ != nullptr) std::exchange(frozen_answer_, nullptr)(fail(Code::stopped, why), applied_);
-  for (auto* all : {&long_questions_, &questions_}) {
+  for (std::vector<Question>& job : std::exchange(fetching_, {})) {
+    for (Question& one : job) one.answer(fail(Code::stopped, why), applied_);
+  }
+  for (auto* all : {&unfetched_, &long_questions_, &questions_}) {
     for (Question& one : std::exchange(*all, {})) one.answer(fail(Code::stopped, why), applied_);
   }
   for (auto* all : {&served_, &waiting_}) {
@@ -189,6 +200,18 @@ void MachineRunner::stop(const std::string& why) {
 
 void MachineRunner::broken(const Error& why) {
   if (state_ != State::stopped) owner_.on_broken(why);
+}
+
+bool MachineRunner::is_sound() {
+  const std::optional<Error> failure = large_state_ == nullptr ? std::nullopt : large_state_->failure();
+  if (failure) broken(*failure);
+  return !failure;
+}
+
+std::size_t MachineRunner::questions() const {
+  std::size_t count = questions_.size() + long_questions_.size() + unfetched_.size();
+  for (const std::vector<Question>& job : fetching_) count += job.size();
+  return count;
 }
 
 // --- the next task ---
@@ -205,6 +228,8 @@ void MachineRunner::pump() {
     if (end < seams_.loop.now()) return rest();
     pump_once();
   }
+  if (life.is_over() || large_state_ == nullptr) return;
+  if (Task chore = large_state_->take_chore()) seams_.worker.run(std::move(chore), [] {});
 }
 
 // Lets the loop read its sockets and run its timers first. A posted task could still run before them.
@@ -318,7 +343,7 @@ void MachineRunner::end_batch(Batch batch) {
   if (!batch.outcomes.empty()) owner_.on_applied_to(applied_);
   if (life.is_over() || state_ == State::stopped) return;
   if (batch.failure) return broken(*batch.failure);
-  is_wanted_ |= may_take() && is_due(applied_);
+  is_wanted_ |= may_take() && (is_due(applied_) || wastes_disk());
 }
 
 void MachineRunner::look() {
@@ -344,10 +369,64 @@ void MachineRunner::answer_on_loop() {
       continue;
     }
     state_ = State::busy;
+    if (large_state_ != nullptr) large_state_->begin_trial(std::move(question.fetch));
     Result<Queried> result = guarded([&] { return seams_.machine->query(question.query); });
+    std::shared_ptr<Fetch> fetch = large_state_ == nullptr ? nullptr : large_state_->end_trial();
     if (state_ == State::busy) state_ = State::idle;
-    question.answer(std::move(result), applied_);
+    if (fetch != nullptr && result) {
+      await_values(std::move(question), std::move(fetch));
+      continue;
+    }
+    const raft::Index seen = applied_;
+    if (!result) static_cast<void>(is_sound());
+    question.answer(std::move(result), seen);
   } while (!life.is_over() && state_ == State::idle && !questions_.empty() && seams_.loop.now() <= end);
+  if (!life.is_over()) fetch_values();
+}
+
+void MachineRunner::await_values(Question question, std::shared_ptr<Fetch> fetch) {
+  if (fetch->bytes() > fetch_bytes_max || ++question.trials == trials_max) {
+    return long_questions_.push_back(std::move(question));
+  }
+  question.fetch = std::move(fetch);
+  unfetched_.push_back(std::move(question));
+}
+
+// One job takes all queries that wait, so that the disk gets their reads at once. Values that were fetched count for
+// the limit until their queries have run again.
+void MachineRunner::fetch_values() {
+  const bool has_unused = !questions_.empty() && questions_.back().fetch != nullptr;
+  if (unfetched_.empty() || fetching_.size() >= fetches_max || has_unused) return;
+  const auto job = fetching_.emplace(fetching_.end());
+  std::vector<std::shared_ptr<Fetch>> fetches;
+  for (std::uint64_t bytes = 0; !unfetched_.empty() && job->size() < questions_max; unfetched_.pop_front()) {
+    Question& one = unfetched_.front();
+    if (!is_unwanted(one.deadline, one.is_abandoned, seams_.loop.now())) {
+      if ((bytes += one.fetch->bytes()) > fetch_bytes_max) break;
+      fetches.push_back(one.fetch);
+    }
+    job->push_back(std::move(one));
+  }
+  seams_.worker.run(
+      [fetches = std::move(fetches)] {
+        for (const std::shared_ptr<Fetch>& fetch : fetches) {
+          if (fetches.size() > 1 || fetch->values() > 1) fetch->announce();
+        }
+        for (const std::shared_ptr<Fetch>& fetch : fetches) fetch->run();
+      },
+      [this, job, life = lifetime_.watch()] {
+        if (life.is_over() || state_ == State::stopped || !is_sound()) return;
+        std::vector<Answer> dropped;
+        for (Question& one : *job) {
+          const bool is_dropped = is_unwanted(one.deadline, one.is_abandoned, seams_.loop.now());
+          is_dropped ? dropped.push_back(std::move(one.answer)) : questions_.push_back(std::move(one));
+        }
+        fetching_.erase(job);
+        const raft::Index seen = applied_;
+        for (Answer& answer : dropped) answer(waited_too_long(), seen);
+        if (!life.is_over()) pump();
+        if (!life.is_over()) fetch_values();
+      });
 }
 
 void MachineRunner::answer_long() {
@@ -362,7 +441,7 @@ void MachineRunner::answer_long() {
   auto result = std::make_shared<Result<Queried>>();
   seams_.worker.run([frozen = std::move(frozen), result]() mutable { *result = guarded([&] { return frozen(); }); },
                     [this, result, seen = applied_, life = lifetime_.watch()] {
-                      if (life.is_over() || state_ == State::stopped) return;
+                      if (life.is_over() || state_ == State::stopped || !is_sound()) return;
                       std::exchange(frozen_answer_, nullptr)(std::move(*result), seen);
                       if (!life.is_over()) pump();
                     });
@@ -389,6 +468,7 @@ void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t cou
         return std::move(asked);
       },
       [this, &questions](Asked done) {
+        if (!is_sound()) return;
         std::vector<Answer> answers;
         for (; answers.size() < done.results.size(); questions.pop_front()) {
           answers.push_back(std::move(questions.front().answer));
@@ -417,11 +497,21 @@ bool MachineRunner::is_due(raft::Index index) const {
   if (no_snapshots_ || index <= snapshot_) return false;
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, index);
   if (rules_.bytes > 0 && log_bytes >= rules_.bytes) return true;
+  if (rules_.bytes > 0 && log_bytes >= usage_.snapshot_after.value_or(UINT64_MAX)) return true;
   const std::uint64_t entries = rules_.entries;
   if (entries == 0 || (index.value + group_.value % entries) % entries != 0) return false;
   // A snapshot passes the whole state. So the log must grow with the state, or most of the work would be snapshots.
   const std::uint64_t state_bytes = snapshot_work();
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;
+}
+
+// A snapshot may be half as large again as its state. The state must have shrunk too, or each snapshot of a state that
+// needs more than it says would cause the next one.
+bool MachineRunner::wastes_disk() const {
+  if (usage_.has_waste) return applied_ > snapshot_;
+  if (!usage_.stored_bytes || (rules_.entries == 0 && rules_.bytes == 0)) return false;
+  const std::uint64_t needed = *usage_.stored_bytes + small_waste;
+  return needed <= stored_bytes_ && needed + *usage_.stored_bytes / 2 <= seams_.snapshots.newest_bytes();
 }
 
 // While nobody waits for the disk, a shorter log is worth a snapshot than in is_due().
@@ -441,6 +531,7 @@ bool MachineRunner::must_take() const { return is_wanted_ && may_take() && appli
 
 void MachineRunner::take() {
   is_wanted_ = false;
+  const bool tidies = std::exchange(tidies_, false);
   std::vector<Saved> waiting = std::exchange(waiting_, {});
   if (no_snapshots_) {
     for (Saved& saved : waiting) saved(std::unexpected(*no_snapshots_));
@@ -454,10 +545,15 @@ void MachineRunner::take() {
   }
   is_saving_ = true;
   snapshot_work_ = usage_.snapshot_work;
+  stored_bytes_ = usage_.stored_bytes.value_or(0);
   served_ = std::move(waiting);
-  on_machine<Result<SnapshotTask>>("snapshot()", usage_.is_slow_to_copy,
-                                   [](Machine& machine) { return guarded([&] { return machine.snapshot(); }); },
-                                   [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
+  on_machine<Result<SnapshotTask>>(
+      "snapshot()", usage_.is_slow_to_copy || tidies,
+      [tidies](Machine& machine) {
+        if (tidies) machine.large_state()->tidy();
+        return guarded([&] { return machine.snapshot(); });
+      },
+      [this, meta](Result<SnapshotTask> task) { write(meta, std::move(task)); });
 }
 
 // Takes the place of a snapshot.
@@ -491,7 +587,7 @@ void MachineRunner::write(const raft::SnapshotMeta& meta, Result<SnapshotTask> t
 
 void MachineRunner::end_save(const raft::SnapshotMeta& meta, Result<> written) {
   is_saving_ = false;
-  if (state_ == State::stopped) return;
+  if (state_ == State::stopped || !is_sound()) return;
   const auto life = lifetime_.watch();
   std::vector<Saved> served = std::exchange(served_, {});
   if (written) {
@@ -500,6 +596,8 @@ void MachineRunner::end_save(const raft::SnapshotMeta& meta, Result<> written) {
     unreplaced_.reset();
     written_ = meta.last.index;
     snapshot_ = std::max(snapshot_, meta.last.index);
+    if (state_ == State::idle) read_usage();
+    is_wanted_ |= wastes_disk();
     owner_.on_saved(meta);
   } else if (!no_snapshots_) {
     retry(written.error());
@@ -537,6 +635,7 @@ void MachineRunner::restore() {
   auto is_begun = std::make_shared<bool>(false);
   auto use = [machine = seams_.machine, is_begun, index = meta.last.index](SnapshotReader& reader) {
     *is_begun = true;
+    if (LargeState* const state = machine->large_state()) state->discard();
     return restore_machine(*machine, reader, index);
   };
   seams_.snapshots.read(meta.last, std::move(use), [this, meta, is_begun, life = lifetime_.watch()](Result<> restored) {
@@ -559,6 +658,7 @@ void MachineRunner::restore() {
     state_ = State::idle;
     read_usage();
     snapshot_work_ = usage_.snapshot_work;
+    stored_bytes_ = usage_.stored_bytes.value_or(0);
     owner_.on_restored(meta);
     if (!life.is_over()) pump();
   });

@@ -4,7 +4,8 @@
 // restores the machine from snapshots of other members, one task at a time. A machine that may block runs on the
 // Worker, in batches, so the loop never waits for it. Any other machine runs on the loop, except for the tasks that it
 // calls long (large_state.h). Long queries run one at a time, on a copy if possible, so that entries and other queries
-// pass them. Exceptions of user code are handled only here (W-29).
+// pass them. A query that needs values from the disk waits for the Worker to fetch them, and others pass it too.
+// Exceptions of user code are handled only here (W-29).
 //
 //   committed --> [queue] --> apply --> applied
 //                               '-- a snapshot is due: captured between two commands, written by the Worker meanwhile
@@ -12,7 +13,7 @@
 //
 // A snapshot is due when the log has grown by SnapshotRules::bytes, and at every multiple of SnapshotRules::entries,
 // shifted by an offset that depends on the group. All members of a group therefore write the same snapshots, and
-// different groups write at different times. After an error, the snapshot is retried after a pause. A machine
+// different groups write at different times. A LargeState can ask for it sooner, to free memory or disk space. After an error, the snapshot is retried after a pause. A machine
 // that can sync does so instead, and writes a snapshot only if somebody asks for one.
 //
 // Everything runs on the loop. Thesis 5.1.1, 5.1.2.
@@ -20,6 +21,7 @@
 
 #include <atomic>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -84,6 +86,10 @@ class MachineRunner {
   void ask(Bytes query, Answer answer, Instant deadline = Instant::never(), Abandoned is_abandoned = nullptr);
   // Checks an entry before it is proposed. Errors: those of the machine.
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const;
+  // See LargeState::adds_data().
+  [[nodiscard]] bool adds_data(raft::EntryType type, BytesView data, BytesView command) const {
+    return seams_.machine->adds_data(type, data, command);
+  }
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
   // called if the runner stops first.
   void look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then);
@@ -91,7 +97,8 @@ class MachineRunner {
   void look_at_leases(ClusterTime now, ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then);
 
   // Writes a snapshot, now or after more entries. ok: it is durable. Errors: those of the machine or the disk.
-  void save_now(Saved done);
+  // With `tidies`, it frees as much disk space as possible (LargeState::tidy).
+  void save_now(Saved done, bool tidies = false);
   // Writes a snapshot or syncs the machine, now or after more entries, so that the log can be dropped.
   void shorten_log();
   // The group is idle. Writes a snapshot if the log is long, because this releases memory and shortens the next start.
@@ -127,7 +134,7 @@ class MachineRunner {
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
   // The number of queries without an answer.
-  [[nodiscard]] std::size_t questions() const { return questions_.size() + long_questions_.size(); }
+  [[nodiscard]] std::size_t questions() const;
   // Stops for good. Everyone who waits for an answer gets the error `stopped` with this reason.
   void stop(const std::string& why);
 
@@ -141,6 +148,8 @@ class MachineRunner {
     Answer answer;
     Instant deadline;
     Abandoned is_abandoned;
+    std::shared_ptr<Fetch> fetch = {};  // of its last trial
+    std::uint8_t trials = 0;
   };
   struct Asked;
 
@@ -159,10 +168,15 @@ class MachineRunner {
   void answer_on_worker(Queue<Question>& questions, std::size_t count_max);
   [[nodiscard]] bool may_answer_long() const { return !long_questions_.empty() && frozen_answer_ == nullptr; }
   void answer_long();
+  void await_values(Question question, std::shared_ptr<Fetch> fetch);
+  void fetch_values();
+  // Stops the member if its state has failed. Returns false then, and this object may be gone.
+  [[nodiscard]] bool is_sound();
   void read_usage();
   void restore();
   [[nodiscard]] std::uint64_t snapshot_work() const;
   [[nodiscard]] bool is_due(raft::Index index) const;
+  [[nodiscard]] bool wastes_disk() const;
   [[nodiscard]] bool may_take() const;
   [[nodiscard]] bool must_take() const;
   [[nodiscard]] bool must_sync() const { return is_sync_wanted_ && !is_saving_; }
@@ -191,15 +205,19 @@ class MachineRunner {
   raft::Index snapshot_;  // the end of the newest one, or the last entry before the newest sync
   raft::Index written_;   // the end of the newest snapshot that this runner has written
   std::optional<std::uint64_t> snapshot_work_;  // StateUsage::snapshot_work when the newest one was taken or restored
+  std::uint64_t stored_bytes_ = 0;              // StateUsage::stored_bytes at the same time
   Queue<raft::Record> queue_;
   Queue<Question> questions_;  // with those that the worker is answering; the same for the next one
   Queue<Question> long_questions_;
+  Queue<Question> unfetched_;                    // need values from the disk
+  std::list<std::vector<Question>> fetching_;  // for each job on the worker
   Answer frozen_answer_;  // for the query that the worker answers from a copy; null: none
   Queue<Task> looks_;  // at sessions and leases
   bool answered_last_ = false;  // the next turn processes `queue_`
   std::optional<raft::SnapshotMeta> to_install_;
   bool is_saving_ = false;
   bool is_wanted_ = false;             // write a snapshot as soon as possible
+  bool tidies_ = false;                // see save_now()
   bool is_sync_wanted_ = false;        // sync as soon as possible, although a failed snapshot waits for its retry
   bool is_lost_ = false;               // the newest snapshot is lost: write another one, even at the same index
   std::optional<Error> unreplaced_;

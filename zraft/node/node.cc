@@ -19,6 +19,7 @@ constexpr Duration reads_in_turn = Duration::milliseconds(2);
 // How long a leader without room in its log waits before it asks another member again to lead, in election timeouts.
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
+constexpr std::size_t small_log = std::size_t{1} << 20;  // is not worth a second snapshot on a full disk
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
@@ -59,9 +60,14 @@ void Node::wake() {
 }
 
 void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
-  if (Result<> admitted = runner_.admit(type, data, command.bytes); !admitted) {
+  Result<> admitted = runner_.admit(type, data, command.bytes);
+  const bool is_of_machine = !admitted && is_the_same_elsewhere(admitted.error().code);
+  if (admitted && !may_grow(data.size() + command.bytes.size()) && runner_.adds_data(type, data, command.bytes)) {
+    admitted = refuse_growth();
+  }
+  if (!admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
-    reply.is_of_machine = is_the_same_elsewhere(reply.error.code);
+    reply.is_of_machine = is_of_machine;
     seams_.loop.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
     return;
   }
@@ -218,6 +224,30 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
   return true;
 }
 
+// The next snapshot of a store writes the values of the log once more, so they need room twice.
+bool Node::may_grow(std::size_t bytes) const {
+  if (stopped_ || !core_.is_leader() || !runner_.usage().has_revisions) return true;
+  return seams_.log.has_room_to_grow(2 * bytes + core_.log().bytes_after(core_.snapshot().last.index));
+}
+
+// The client tries again as long as a snapshot or another leader may help.
+std::unexpected<Error> Node::refuse_growth() {
+  const Instant now = seams_.loop.now();
+  const raft::Index snapshot = core_.snapshot().last.index;
+  const bool has_grown = snapshot != full_.snapshot && core_.log().bytes_after(snapshot) >= small_log;
+  if (has_grown || full_.last + core_.config().election_timeout * yield_pause_min < now) {
+    full_.since = now;
+    full_.snapshot = snapshot;
+    runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
+  }
+  full_.last = now;
+  let_another_lead();
+  const bool may_pass = runner_.is_saving() || now - full_.since < core_.config().election_timeout;
+  return fail(may_pass ? Code::busy : Code::no_space,
+              "the disk of the leader is nearly full, and nothing was written: delete keys and compact the history, "
+              "or free space there");
+}
+
 // Another member may have room. The pause grows with each attempt, because every election uses some space too.
 void Node::let_another_lead() {
   const Instant now = seams_.loop.now();
@@ -351,12 +381,12 @@ void Node::fetch(const raft::Fetch& wanted) {
   });
 }
 
-void Node::save_snapshot(MachineRunner::Saved done) {
+void Node::save_snapshot(MachineRunner::Saved done, bool tidies) {
   if (stopped_) {
     seams_.loop.post([done = std::move(done), why = *stopped_]() mutable { done(std::unexpected(why)); });
     return;
   }
-  runner_.save_now(std::move(done));
+  runner_.save_now(std::move(done), tidies);
 }
 
 void Node::need_snapshot(raft::Index index) {

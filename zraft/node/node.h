@@ -126,7 +126,7 @@ class Node final : private MachineRunner::Owner {
   void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done);
 
   // Writes a snapshot, now or after more entries. ok: it is durable.
-  void save_snapshot(MachineRunner::Saved done);
+  void save_snapshot(MachineRunner::Saved done, bool tidies = false);
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since.
   void replace_snapshot();
   // Another member needs a snapshot that reaches `index`. Writes one if there is none, and if that is possible now.
@@ -188,6 +188,8 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input&& input);
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
+  [[nodiscard]] bool may_grow(std::size_t bytes) const;
+  [[nodiscard]] std::unexpected<Error> refuse_growth();
   void let_another_lead();
   void want_turn();
   void turn();
@@ -252,6 +254,11 @@ class Node final : private MachineRunner::Owner {
     Instant next;    // earliest time of the next handover because of a full log
     Duration pause;  // the pause after that attempt
   } yielding_;
+  struct {
+    Instant since;         // when the present series of refusals began
+    Instant last;          // the last refusal because the disk is nearly full
+    raft::Index snapshot;  // the newest one at `since`
+  } full_;
   bool was_warned_ = false;        // the observer knows that the log is nearly full for good
   std::optional<raft::Term> led_;  // the term in which this member leads
   bool is_awaited_ = false;

@@ -103,6 +103,18 @@ struct SnapshotPart {
   std::uint64_t size = 0;  // in bytes
 };
 
+// A part that a state machine reads while it runs. It stays readable when its snapshot is removed. Any thread may call
+// the functions, which block. Nothing verifies the data, so the state machine needs its own checksums.
+class OpenPart {
+ public:
+  virtual ~OpenPart() = default;  // may block
+
+  // Returns less than `length` only at the end of the file. Errors: io.
+  [[nodiscard]] virtual Result<Bytes> read(std::uint64_t offset, std::size_t length) const = 0;
+  // Says that a read will follow, so that the disk can work on several at once.
+  virtual void announce(std::uint64_t /*offset*/, std::size_t /*length*/) const {}
+};
+
 // The files of a snapshot that is being written. Used by one thread, off the loop. A file name has 1 to 64 of the
 // characters a-z A-Z 0-9 . _ -, does not start with a dot, and is not `meta`. Folders with such names may precede it:
 // "tables/a.db". Apart from parts, names that start with "zraft." are reserved. Errors of every function: bad_request
@@ -127,6 +139,12 @@ class SnapshotWriter {
     static_cast<void>(part);
     return false;
   }
+  // Once the snapshot is durable and verified, `opened` gets this part, on the thread of the task. `opened` is not
+  // called after an error, or if the part cannot be opened.
+  using PartOpened = std::move_only_function<void(std::shared_ptr<const OpenPart>)>;
+  virtual void open_part_later(const std::string& /*part*/, PartOpened /*opened*/) {}
+  // The free space on the disk, in bytes.
+  [[nodiscard]] virtual std::uint64_t free_disk_space() { return UINT64_MAX; }
 };
 
 // The files of a snapshot, with verified checksums. Used by one thread, off the loop.
@@ -147,6 +165,11 @@ class SnapshotReader {
   using Job = std::function<void(std::size_t number, SnapshotReader& reader)>;
   virtual void in_parallel(std::size_t count, const Job& job) {
     for (std::size_t number = 0; number < count; ++number) job(number, *this);
+  }
+
+  // Opens a part for reading after the restoration. Errors: unsupported (use read()), not_found, corrupt, io.
+  virtual Result<std::shared_ptr<const OpenPart>> open_part(const std::string& /*part*/) {
+    return fail(Code::unsupported, "this snapshot can be read only during the restoration");
   }
 };
 

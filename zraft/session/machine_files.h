@@ -29,6 +29,9 @@ class MachineFiles final : public node::SnapshotReader {
     return all_.read(file, offset, length);
   }
   Result<std::string> directory() override { return all_.directory(); }
+  Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& part) override {
+    return all_.open_part(part);
+  }
   void in_parallel(std::size_t count, const Job& job) override;
 
  private:

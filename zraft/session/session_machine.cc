@@ -156,6 +156,14 @@ bool SessionMachine::is_long(const raft::Record& record) const {
   return expire != nullptr && large_state_->is_long_expiry(expire->session);
 }
 
+bool SessionMachine::adds_data(raft::EntryType type, BytesView data, BytesView command) const {
+  if (large_state_ == nullptr) return false;
+  if (type != raft::EntryType::session) return type == raft::EntryType::command && large_state_->adds_data(data);
+  const auto entry = decode_entry(split(data).entry);
+  const auto* write = entry ? std::get_if<Write>(&*entry) : nullptr;
+  return write != nullptr && large_state_->adds_data(command.empty() ? write->command : command);
+}
+
 Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
   if (record.type() == raft::EntryType::version) {
     if (Result<> supported = raise_versions(record.payload()); !supported) return fail(supported);

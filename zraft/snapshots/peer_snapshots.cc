@@ -61,7 +61,7 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
   const bool may_share = std::ranges::any_of(earlier.files, storage::is_shareable);
   const auto damage = std::make_shared<std::optional<Error>>();
   storage::PartChecks checks{.on_damaged = [damage](const Error& why) { *damage = why; }};
-  if (std::exchange(doubts_all_parts_, false)) checks.verified_bytes = UINT64_MAX;
+  if (std::exchange(doubts_all_parts_, false) || damages_healed_ != damages_) checks.verified_bytes = UINT64_MAX;
   on_disk<Written>(
       [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
        earlier = std::move(earlier), checks = std::move(checks)]() mutable -> Written {
@@ -88,8 +88,8 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
 
 // Returns the snapshot whose parts a new one may share, or one without files.
 storage::SnapshotManifest PeerSnapshots::earlier_than(raft::Index index) const {
-  if (damages_healed_ != damages_ || complete_.empty()) return {};
-  const storage::SnapshotManifest& newest = complete_.back();
+  if (!newest_damaged_ && complete_.empty()) return {};
+  const storage::SnapshotManifest& newest = newest_damaged_ ? *newest_damaged_ : complete_.back();
   const bool is_own = newest.group == peer_.group && newest.backend == peer_.backend;
   return is_own && newest.meta.last.index < index ? newest : storage::SnapshotManifest{};
 }
@@ -207,6 +207,7 @@ void PeerSnapshots::add(storage::SnapshotManifest manifest) {
                                               [](const auto& one) { return one.meta.last.index; });
   const raft::Position added = manifest.meta.last;
   is_wanted_ = false;
+  newest_damaged_.reset();
   complete_.insert(place, std::move(manifest));
   remove_damaged(added);
   prune();
@@ -233,6 +234,7 @@ void PeerSnapshots::on_damaged(raft::Position position, const Error& why) {
   if (found == complete_.end()) return;
   const bool is_newest = std::next(found) == complete_.end();
   const bool has_parts = std::ranges::any_of(found->files, storage::is_shareable);
+  if (is_newest && !newest_damaged_) newest_damaged_ = std::move(*found);
   complete_.erase(found);
   ++damages_;
   tell_(LogLevel::error,

@@ -134,9 +134,10 @@ class PeerSnapshots final : public node::Snapshots {
   std::unique_ptr<SnapshotFetcher> fetcher_;
   std::map<raft::Position, std::size_t> pins_;
   std::vector<raft::Position> damaged_;  // not in complete_; each is removed when a newer one replaces it
-  // A damaged part may be in several snapshots. So after any damage, the next snapshot shares no parts.
+  std::optional<storage::SnapshotManifest> newest_damaged_;  // the next snapshot may share its intact parts
+  // A damaged part may be in several snapshots. So after any damage, the next snapshot verifies all that it shares.
   std::uint64_t damages_;          // found so far
-  std::uint64_t damages_healed_ = 0;  // found before the newest snapshot without shared parts began
+  std::uint64_t damages_healed_ = 0;  // found before the newest snapshot that has verified all began
   bool doubts_all_parts_ = false;
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet

@@ -31,10 +31,12 @@ class File {
                      std::move_only_function<void(Result<>)> done) = 0;
 
   // --- blocking ---
-  // Returns fewer bytes than requested only at the end of the file.
+  // Returns fewer bytes than requested only at the end of the file. Several threads may read at the same time.
   virtual Result<Bytes> read(std::uint64_t offset, std::size_t length) = 0;
   // The same, for data that nobody needs again soon: it should not take memory of the system's cache.
   virtual Result<Bytes> read_once(std::uint64_t offset, std::size_t length) { return read(offset, length); }
+  // Says that a read will follow, so that the disk can begin with it.
+  virtual void announce(std::uint64_t /*offset*/, std::size_t /*length*/) {}
   virtual Result<std::uint64_t> size() = 0;
   virtual Result<> write_now(std::uint64_t offset, BytesView bytes) = 0;
   // Allocates [0, size), durably. Ranges that were not written are read as zeros.

@@ -16,6 +16,7 @@ namespace {
 using Kind = LogWriter::Unit::Kind;
 
 constexpr std::uint64_t reserved_part = 4;  // a quarter of a segment
+constexpr std::uint64_t segments_for_deletions = 2;
 
 void must(const Result<>& result) { CHECK(result.has_value(), result.error().text); }
 
@@ -90,6 +91,10 @@ bool LogWriter::has_room(std::size_t bytes) const {
   const bool fits = queued_bytes_ + bytes + current_.size / reserved_part <= room() + ahead;
   if (!fits) pool_->measure();
   return fits;
+}
+
+bool LogWriter::has_room_to_grow(std::size_t bytes) const {
+  return has_room(bytes + segments_for_deletions * pool_->segment_size());
 }
 
 // Runs at the end of the current turn of the loop, so that the writes of all groups in one turn form one batch.

@@ -72,6 +72,7 @@ class LogWriter {
   // Whether there is space for commands of this size. Keeps a part of the last segment free for terms, votes and
   // snapshot marks.
   [[nodiscard]] bool has_room(std::size_t bytes) const;
+  [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const;
 
   // The closed segments that are still needed, oldest first.
   [[nodiscard]] const std::deque<ClosedSegment>& closed() const { return closed_; }

@@ -149,6 +149,10 @@ class RealFile final : public File {
     return read_all(file_->get(), path_, offset, length);
   }
 
+  void announce(std::uint64_t offset, std::size_t length) override {
+    (void)::posix_fadvise(file_->get(), static_cast<off_t>(offset), static_cast<off_t>(length), POSIX_FADV_WILLNEED);
+  }
+
   Result<Bytes> read_once(std::uint64_t offset, std::size_t length) override {
     const Descriptor direct(is_aligned(offset, length) ? open_direct() : -1);
     if (direct.get() < 0) return read(offset, length);

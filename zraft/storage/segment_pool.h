@@ -53,6 +53,7 @@ class SegmentPool {
 
   // Returns the number of bytes in segments after the current one that exist or can be created. `unlimited`: unknown.
   [[nodiscard]] std::uint64_t room() const;
+  [[nodiscard]] std::uint64_t segment_size() const { return options_.segment_size; }
   // Updates room() soon. Otherwise free space is checked only when a segment is created.
   void measure();
   // True if old segments should be freed early.

@@ -37,6 +37,19 @@ Result<> remove_with_content(Files& files, const std::string& path) {
   return files.remove(path);
 }
 
+class PartInFile final : public node::OpenPart {
+ public:
+  explicit PartInFile(std::unique_ptr<File> file) : file_(std::move(file)) {}
+
+  [[nodiscard]] Result<Bytes> read(std::uint64_t offset, std::size_t length) const override {
+    return file_->read(offset, length);
+  }
+  void announce(std::uint64_t offset, std::size_t length) const override { file_->announce(offset, length); }
+
+ private:
+  const std::unique_ptr<File> file_;
+};
+
 }  // namespace
 
 std::string snapshot_name(const std::string& prefix, raft::Position position) {
@@ -109,6 +122,13 @@ Result<std::unique_ptr<File>> open_file_of_snapshot(Files& files, const std::str
                 path + ": it has " + std::to_string(*found) + " bytes instead of " + std::to_string(size));
   }
   return file;
+}
+
+Result<std::shared_ptr<const node::OpenPart>> open_part_of_snapshot(Files& files, const std::string& path,
+                                                                    std::uint64_t size) {
+  auto file = open_file_of_snapshot(files, path, size);
+  if (!file) return fail(file);
+  return std::make_shared<const PartInFile>(std::move(*file));
 }
 
 Result<Bytes> read_chunk(File& from, const std::string& path, const SnapshotFile& file, std::uint64_t chunk,

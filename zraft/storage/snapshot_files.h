@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "zraft/node/state_machine.h"
 #include "zraft/storage/file.h"
 #include "zraft/storage/snapshot_format.h"
 
@@ -37,6 +38,10 @@ constexpr const char* temporary_prefix = "tmp-";
 // Opens a file of a snapshot. Errors: corrupt (it is missing or has another size), io.
 [[nodiscard]] Result<std::unique_ptr<File>> open_file_of_snapshot(Files& files, const std::string& path,
                                                                   std::uint64_t size);
+// The same for a state machine that reads the file while it runs.
+[[nodiscard]] Result<std::shared_ptr<const node::OpenPart>> open_part_of_snapshot(Files& files, const std::string& path,
+                                                                                  std::uint64_t size);
+
 // Whether the data is read again soon, so that the system's cache should keep it.
 enum class Reading : std::uint8_t { again, once };
 // Reads a chunk and checks it. Requires: the chunk exists. Errors: corrupt, with file and offset; io.

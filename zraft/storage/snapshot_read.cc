@@ -92,6 +92,12 @@ class Reader final : public node::SnapshotReader {
     return files_.system_path(tree_);
   }
 
+  Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& name) override {
+    auto file = find(name);
+    if (!file) return fail(file);
+    return open_part_of_snapshot(files_, join(path_, (*file)->name), (*file)->size);
+  }
+
   void in_parallel(std::size_t count, const Job& job) override {
     files_.in_parallel(count, [&](std::size_t number) {
       Reader own(files_, path_, manifest_, is_cancelled_, paths_);

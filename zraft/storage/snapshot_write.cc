@@ -7,6 +7,7 @@
 //
 // Pauses between the chunks only spread the load: the group completes as many puts in all as without them.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -48,10 +49,17 @@ EarlierParts parts_of(const std::string& directory, const SnapshotManifest& earl
   return parts;
 }
 
+// The parts that the task wants to read when the snapshot is complete, by name.
+using WantedParts = std::map<std::string, node::SnapshotWriter::PartOpened>;
+
 class Writer final : public node::SnapshotWriter {
  public:
-  Writer(Files& files, std::string path, const Cancelled& is_cancelled, EarlierParts earlier)
-      : files_(files), path_(std::move(path)), is_cancelled_(is_cancelled), earlier_(std::move(earlier)) {}
+  Writer(Files& files, std::string path, const Cancelled& is_cancelled, EarlierParts earlier, WantedParts& wanted)
+      : files_(files),
+        path_(std::move(path)),
+        is_cancelled_(is_cancelled),
+        earlier_(std::move(earlier)),
+        wanted_(wanted) {}
 
   Result<> begin(const std::string& name) override {
     return keep([&]() -> Result<> {
@@ -90,6 +98,13 @@ class Writer final : public node::SnapshotWriter {
     done_.push_back(*file);
     shared_.insert(name);
     return true;
+  }
+
+  void open_part_later(const std::string& part, PartOpened opened) override { wanted_[part] = std::move(opened); }
+
+  [[nodiscard]] std::uint64_t free_disk_space() override {
+    const auto space = files_.space();
+    return space ? space->free : UINT64_MAX;
   }
 
   [[nodiscard]] bool has_shared(const std::string& name) const { return shared_.contains(name); }
@@ -241,6 +256,7 @@ class Writer final : public node::SnapshotWriter {
   const std::string path_;
   const Cancelled& is_cancelled_;
   const EarlierParts earlier_;
+  WantedParts& wanted_;
   std::set<std::string> shared_;
   std::set<std::string> taken_;     // the paths of all other files
   std::vector<std::string> paths_;  // see snapshot_paths.h
@@ -253,9 +269,10 @@ class Writer final : public node::SnapshotWriter {
 };
 
 Result<SnapshotManifest> write_into(Files& files, const std::string& path, SnapshotManifest manifest,
-                                    node::SnapshotTask task, const Cancelled& is_cancelled, EarlierParts earlier) {
+                                    node::SnapshotTask task, const Cancelled& is_cancelled, EarlierParts earlier,
+                                    WantedParts& wanted) {
   if (auto made = files.make_directory(path); !made) return fail(made);
-  Writer writer(files, path, is_cancelled, std::move(earlier));
+  Writer writer(files, path, is_cancelled, std::move(earlier), wanted);
   const auto ran = task(writer);
   if (writer.failed()) return std::unexpected(*writer.failed());  // even if the task ignored the error
   if (!ran) return fail(ran);
@@ -273,6 +290,14 @@ Result<SnapshotManifest> write_into(Files& files, const std::string& path, Snaps
     if (auto right = verify_file(files, path, file, go_on, Reading::once); !right) return fail(right);
   }
   return manifest;
+}
+
+void open_wanted(Files& files, const std::string& path, const SnapshotManifest& manifest, WantedParts wanted) {
+  for (const SnapshotFile& file : manifest.files) {
+    auto part = wanted.extract(file.name);
+    if (part.empty()) continue;
+    if (auto opened = open_part_of_snapshot(files, join(path, file.name), file.size)) part.mapped()(std::move(*opened));
+  }
 }
 
 }  // namespace
@@ -297,10 +322,13 @@ Result<SnapshotManifest> write_snapshot(Files& files, const std::string& directo
   const std::string path = join(directory, snapshot_name(temporary_prefix, meta.last));
   if (auto removed = remove_tree(files, path); !removed) return fail(removed);
   const SnapshotManifest about{.group = group, .backend = backend, .meta = meta, .files = {}};
-  auto manifest = write_into(files, path, about, std::move(task), is_cancelled, parts_of(directory, earlier, checks));
+  WantedParts wanted;
+  auto manifest =
+      write_into(files, path, about, std::move(task), is_cancelled, parts_of(directory, earlier, checks), wanted);
   if (manifest) {
     std::optional<SnapshotManifest> stayed;  // a snapshot that could not be read above may prove intact
     auto named = give_name(files, directory, path, meta.last, &stayed);
+    if (named && stayed.value_or(*manifest) == *manifest) open_wanted(files, complete, *manifest, std::move(wanted));
     if (named) return stayed.value_or(*manifest);
     manifest = fail(named);
   }

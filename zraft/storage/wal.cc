@@ -29,6 +29,7 @@ class LogOfGroup final : public node::GroupLog {
                     .done = std::move(done)});
   }
   [[nodiscard]] bool has_room(std::size_t bytes) const override { return writer_.has_room(bytes); }
+  [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const override { return writer_.has_room_to_grow(bytes); }
 
  private:
   LogWriter& writer_;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "zraft/base/checksum.h"
+#include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/calls/unary_call.h"
@@ -24,6 +25,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr Duration transfer_time = Duration::seconds(10);
+constexpr Duration defragment_time = Duration::seconds(3600);
 
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
@@ -148,6 +150,26 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
                         });
 }
 
+void tidy(GroupClient& group, const Reply<pb::DefragmentResponse>& reply) {
+  group.client().ask(group.options().own_address, net::SaveSnapshot{.group = group.options().name, .tidies = true},
+                     group.loop().now() + defragment_time, [reply](const net::Reply& saved) {
+                       saved.error.code == Code::ok ? reply({}) : reply.refuse(status_of(saved.error));
+                     });
+}
+
+// This member writes a snapshot without the waste. A snapshot needs an entry after the last one, which the write adds
+// and the read awaits. As in etcd, a member without a leader does what it can alone.
+void defragment(GroupClient& group, const pb::DefragmentRequest& /*request*/,
+                const Reply<pb::DefragmentResponse>& reply) {
+  const net::PeerStatus& member = group.status().member();
+  if (!member.has_revisions || member.version < versions::v11) return reply({});
+  if (member.leader.empty()) return tidy(group, reply);
+  group.write(nullptr, kv::KeepHistory{}, [&group, reply](auto&& written) {
+    if (!written) return tidy(group, reply);
+    group.read(nullptr, kv::ReadOverview{}, [&group, reply](auto&& /*read*/) { tidy(group, reply); });
+  });
+}
+
 template <class Answer>
 void hash_held(GroupClient& group, PagedReads& reads, std::shared_ptr<HeldState> held, const kv::Overview& overview,
                kv::Revision revision, const Reply<Answer>& reply) {
@@ -212,9 +234,8 @@ void add_cluster_calls(Methods& methods, ServedGroups groups) {
       methods, "/etcdserverpb.Maintenance/Downgrade", [](const auto& request, const auto& reply) {
         reply.refuse(request.action() == pb::DowngradeRequest::CANCEL ? no_downgrade : no_target_version);
       });
-  // Defragment does nothing, because the store frees the memory of old revisions by itself.
-  add<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
-                                                     [](const auto&, const auto& reply) { reply({}); });
+  add_with_new_member<pb::DefragmentRequest, pb::DefragmentResponse>(methods, "/etcdserverpb.Maintenance/Defragment",
+                                                                     groups, defragment);
   add_with_new_member<pb::MoveLeaderRequest, pb::MoveLeaderResponse>(methods, "/etcdserverpb.Maintenance/MoveLeader",
                                                                      groups, move_leader);
   add<pb::HashRequest, pb::HashResponse>(methods, "/etcdserverpb.Maintenance/Hash",

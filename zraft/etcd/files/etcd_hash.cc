@@ -11,6 +11,7 @@
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/messages/kv.pb.h"
 #include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/machines/store/value_reader.h"
 
 namespace zraft::etcd {
 namespace {
@@ -22,7 +23,7 @@ Bytes record_in_database(const machines::CowMap::Item& item) {
   record.set_create_revision(kv::revision_of_number(item.create_revision()).value);
   record.set_mod_revision(kv::revision_of_number(item.revision()).value);
   record.set_version(static_cast<std::int64_t>(item.writes()));
-  record.set_value(Bytes(item.value()));
+  record.set_value(Bytes(machines::ValueReader().read(item.view()).bytes));
   record.set_lease(kv::id_of_owner(item.owner()));
   return record.SerializeAsString();
 }

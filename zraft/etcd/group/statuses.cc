@@ -67,6 +67,7 @@ Status status_of(const Error& error) {
     // A request that is too large for etcd never reaches the group. So this is a limit of zraft, which the text names.
     case Code::too_large: return {Status::Code::invalid_argument, error.text};
     case Code::busy: return {Status::Code::resource_exhausted, statuses::too_many_requests.text + ": " + error.text};
+    case Code::no_space: return statuses::no_space;
     case Code::denied: return {Status::Code::permission_denied, "etcdserver: permission denied"};
     case Code::bad_request: return {Status::Code::invalid_argument, error.text};
     case Code::unsupported: return {Status::Code::unimplemented, error.text};

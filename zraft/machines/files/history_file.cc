@@ -204,7 +204,7 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
       to.u64(item.writes());
       to.u64(item.owner());
       to.bytes(item.key());
-      to.bytes(item.value());
+      to.bytes(item.value_in_memory().bytes);
     });
   });
   values.visit_changes(numbers.compacted, [&](const ChangeLog::Change& change) {
@@ -212,7 +212,7 @@ Result<> write_history_file(const VersionedMap& values, std::span<const kv::Leas
       to.u64(change.revision);
       if (!change.now->is_deletion()) to.u64(change.now->owner());
       to.bytes(change.now->key());
-      if (!change.now->is_deletion()) to.bytes(change.now->value());
+      if (!change.now->is_deletion()) to.bytes(change.now->value_in_memory().bytes);
     });
   });
   return out.end();

@@ -61,7 +61,7 @@ Result<> write_kv_file(const CowMap& values, node::SnapshotWriter& writer) {
     encoder.u64(item->revision());
     encoder.u64(item->owner());
     encoder.bytes(item->key());
-    encoder.bytes(item->value());
+    encoder.bytes(item->value_in_memory().bytes);
     if (items.size() < kv_block_bytes) continue;
     if (auto ok = out.append_block(items); !ok) return ok;
     items.clear();

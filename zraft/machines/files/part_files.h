@@ -20,6 +20,15 @@
 //           number of records, then 0 if all count, or else 1 plus the number of those that count; for each of these,
 //           by revision and key: revision minus the one before (as above), text key
 //
+// Since version 11 of the group, the table has the format's version 2, and so has each part with large values:
+//
+//   table   a listed key is the number of its first bytes that equal the key listed before it in this part, and the
+//           rest as text. The items that the compacted revision has replaced do not count
+//   part    the size of all large values, the records, and after the last block these values, in the same order. In
+//           place of a large value, its record has u32 LargeValue::head() and u32 CRC32C of the value
+//
+// So a restore reads no large values. They stay in their parts, and a store reads them there (value_disk.h).
+//
 // Numbers in records have 7 bits in each byte, lowest first; the high bit says that a byte follows. `text` is a length
 // and that many bytes. The checksum precedes its block, because the CRC of data followed by its own CRC is a constant,
 // and a manifest could then not tell two parts apart.
@@ -27,7 +36,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <optional>
 
+#include "zraft/machines/files/part_plan.h"
 #include "zraft/machines/store/versioned_map.h"
 #include "zraft/node/state_machine.h"
 
@@ -36,12 +48,23 @@ namespace zraft::machines {
 constexpr const char* table_file_name = "table";
 constexpr BytesView part_file_magic = "zraft-kp";
 constexpr std::uint16_t part_file_version = 1;
+constexpr std::uint16_t part_file_version_with_values = 2;
+
+// The lowest revision that is a change of the history. Empty: the store has no history.
+[[nodiscard]] std::optional<std::uint64_t> first_change_of(const VersionedMap& values);
 
 // Writes the table, and then the parts in the order of their names. Destroys `values` before it writes the parts, so
-// that the store can free the items that it replaces meanwhile. Errors: those of the writer.
-[[nodiscard]] Result<> write_part_files(VersionedMap values, std::size_t part_bytes, node::SnapshotWriter& writer);
+// that the store can free the items that it replaces meanwhile. Errors: those of the writer; io (a value
+// cannot be read).
+[[nodiscard]] Result<> write_part_files(VersionedMap values, const PartRules& rules, node::SnapshotWriter& writer);
+struct ReadParts {
+  VersionedMap values;
+  bool has_values_on_disk = false;  // the group has version 11
+};
+
 // Reads the keys and changes into `values`. Requires: `values` has no keys or changes. Errors: corrupt; unsupported
 // (another version); those of the reader.
-[[nodiscard]] Result<VersionedMap> read_part_files(VersionedMap values, node::SnapshotReader& reader);
+[[nodiscard]] Result<ReadParts> read_part_files(VersionedMap values, node::SnapshotReader& reader,
+                                                std::shared_ptr<ValueDisk> disk);
 
 }  // namespace zraft::machines

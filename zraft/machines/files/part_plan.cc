@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <utility>
+#include <variant>
 
 namespace zraft::machines {
 namespace {
@@ -16,6 +17,8 @@ constexpr std::size_t name_digits = 16;
 constexpr std::uint64_t record_overhead = 10;  // the usual size of the numbers of a record
 constexpr std::uint64_t listing_overhead = 2;  // the usual size of a record's numbers in the table
 constexpr std::uint64_t small_parts_in_one = 4;
+constexpr std::uint64_t waste_divisor = 2;
+constexpr std::uint64_t tidy_waste_divisor = 20;
 
 struct Run {
   PartRecords records;
@@ -31,7 +34,7 @@ std::string digits_of(std::uint64_t number) {
 }
 
 std::uint64_t bytes_of(const PartRecord& record) {
-  return record_overhead + record.item->key().size() + record.item->value().size();
+  return record_overhead + record.item->key().size() + record.item->value_size();
 }
 
 Run written_run(PartRecords records) {
@@ -72,24 +75,41 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
   return runs;
 }
 
-// Rule 2.
-void limit_waste(std::vector<Run>& runs) {
+// Rule 5. All values of a part move there together, so the first one tells.
+bool is_read_by_store(const Run& run) {
+  const auto first = std::ranges::find_if(run.records, [](const PartRecord& one) { return one.item->large(); });
+  if (first == run.records.end()) return true;
+  const std::variant<Piece, ValuePlace> found = first->item->large()->find();
+  const auto* place = std::get_if<ValuePlace>(&found);
+  return place != nullptr && place->file->name() == run.shared.value_or(PartName{}).text();
+}
+
+// Rule 2. Returns true if it has rewritten some parts, and left others to the next snapshot.
+bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t free_bytes) {
   std::uint64_t bytes = 0;
+  std::uint64_t written = 0;
   std::uint64_t waste = 0;
   std::vector<Run*> wasteful;
   for (Run& run : runs) {
     bytes += run.bytes;
+    written += run.shared ? 0 : run.bytes;
     waste += run.waste;
     if (run.waste != 0) wasteful.push_back(&run);
   }
+  const std::uint64_t fitting = rules.disk == nullptr ? UINT64_MAX : (free_bytes - std::min(free_bytes, written)) / 2;
+  const std::uint64_t enough = rules.disk == nullptr || rules.is_tidy ? UINT64_MAX : 2 * written + rules.part_bytes;
   std::ranges::sort(wasteful, {}, [](const Run* run) {
     return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
   });
+  std::uint64_t rewritten = 0;
   for (Run* run : wasteful) {
-    if (waste <= bytes / 2) return;
+    if (waste <= bytes / (rules.is_tidy ? tidy_waste_divisor : waste_divisor)) return false;
+    if (rewritten >= enough || rewritten + run->bytes > fitting) return rewritten != 0;
+    rewritten += run->bytes;
     waste -= run->waste;
     run->shared.reset();
   }
+  return false;
 }
 
 // Joins neighbours that are both written, and those of rule 3. Rule 3 applies only if the earlier run is at most twice
@@ -139,14 +159,18 @@ std::optional<PartName> PartName::parse(std::string_view text) {
   return name.text() == text ? std::optional(name) : std::nullopt;
 }
 
-std::vector<PartRecord> records_of(const VersionedMap& values) {
+std::vector<PartRecord> records_of(const VersionedMap& values, const PartRules& rules) {
   std::vector<PartRecord> records;
   records.reserve(values.now().size() + values.changes());
   const auto add_item = [&records](const CowMap::Item& item) {
     records.push_back({.revision = item.revision(), .item = &item});
     return true;
   };
-  values.has_history() ? values.visit_first_state(add_item) : values.visit({{}, kv::no_end}, 1, add_item);
+  if (values.has_history()) {
+    rules.disk == nullptr ? values.visit_first_state(add_item) : values.visit_lasting_state(add_item);
+  } else {
+    values.visit({{}, kv::no_end}, 1, add_item);
+  }
   std::ranges::sort(records, [](const PartRecord& a, const PartRecord& b) {
     return a.revision != b.revision ? a.revision < b.revision : a.item->key() < b.item->key();
   });
@@ -157,10 +181,14 @@ std::vector<PartRecord> records_of(const VersionedMap& values) {
   return records;
 }
 
-std::vector<PlannedPart> plan_parts(PartRecords records, std::size_t part_bytes, node::SnapshotWriter& writer) {
+PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_values, node::SnapshotWriter& writer) {
   std::vector<Run> runs = runs_of(records, writer.earlier_parts());
-  limit_waste(runs);
-  runs = joined(runs, part_bytes / small_parts_in_one);
+  for (Run& run : runs) {
+    if (rules.disk != nullptr && has_large_values && run.shared && !is_read_by_store(run))
+      run = written_run(run.records);
+  }
+  const bool leaves_waste = limit_waste(runs, rules, writer.free_disk_space());
+  runs = joined(runs, rules.part_bytes / small_parts_in_one);
   for (Run& run : runs) {
     if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);  // rule 4
   }
@@ -169,10 +197,10 @@ std::vector<PlannedPart> plan_parts(PartRecords records, std::size_t part_bytes,
     if (run.shared) {
       parts.push_back({.name = *run.shared, .records = run.records, .is_shared = true});
     } else {
-      cut_run(run, std::max<std::size_t>(part_bytes, 1), parts);
+      cut_run(run, std::max<std::size_t>(rules.part_bytes, 1), parts);
     }
   }
-  return parts;
+  return {std::move(parts), leaves_waste};
 }
 
 }  // namespace zraft::machines

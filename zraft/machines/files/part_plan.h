@@ -6,23 +6,35 @@
 //   2. The snapshot would be more than 1.5 times as large as its records. The emptiest parts go first.
 //   3. The part and its neighbour are both small. This rule limits the number of files.
 //   4. The writer cannot share the part.
+//   5. The part has large values that the store does not read from it: it has format 1, or could not be opened.
 //
-// The plan depends only on the store and on the earlier parts. So members that write their snapshots at the same
-// entries write the same files.
+// The log grows while a snapshot is written. So for rule 2, a snapshot with values on the disk rewrites only a few
+// parts more than it writes anyway, and leaves the rest to the next one. It also takes at most half of the free disk.
+//
+// Otherwise the plan depends only on the store and on the earlier parts. So members that write their snapshots at the
+// same entries write the same files.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "zraft/machines/store/value_disk.h"
 #include "zraft/machines/store/versioned_map.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::machines {
+
+struct PartRules {
+  std::size_t part_bytes = 0;
+  std::shared_ptr<ValueDisk> disk = {};  // null: the group is before version 11, and all values stay in memory
+  bool is_tidy = false;                  // rule 2 allows only 1.05 times, and leaves nothing to the next snapshot
+};
 
 // An item of the state before the history, or a change of the history.
 struct PartRecord {
@@ -46,11 +58,16 @@ struct PlannedPart {
   bool is_shared = false;
 };
 
-// Returns all records, sorted by revision. Within a revision, items are sorted by key, and changes keep their order.
-[[nodiscard]] std::vector<PartRecord> records_of(const VersionedMap& values);
+struct PartPlan {
+  std::vector<PlannedPart> parts;  // sorted by revision
+  bool leaves_waste = false;       // the next snapshot can go on with rule 2
+};
 
-// Returns the parts, sorted by revision. Ensures: `writer` has already shared each part with `is_shared`.
-[[nodiscard]] std::vector<PlannedPart> plan_parts(std::span<const PartRecord> records, std::size_t part_bytes,
-                                                  node::SnapshotWriter& writer);
+// Returns all records, sorted by revision. Within a revision, items are sorted by key, and changes keep their order.
+[[nodiscard]] std::vector<PartRecord> records_of(const VersionedMap& values, const PartRules& rules);
+
+// Ensures: `writer` has already shared each part with `is_shared`.
+[[nodiscard]] PartPlan plan_parts(std::span<const PartRecord> records, const PartRules& rules, bool has_large_values,
+                                  node::SnapshotWriter& writer);
 
 }  // namespace zraft::machines

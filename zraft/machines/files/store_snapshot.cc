@@ -29,7 +29,8 @@ Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, Byte
 }
 
 // `files`: without the settings, the accounts, the table and the parts.
-Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, node::SnapshotReader& reader) {
+Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, MemoryStore& store,
+                               node::SnapshotReader& reader) {
   Result<Contents> contents;
   if (files == std::vector<std::string>{history_file_name}) {
     contents = read_history_file(reader);
@@ -46,9 +47,10 @@ Result<Contents> read_contents(const std::vector<std::string>& files, bool has_p
   if (contents->values.now().size() != 0 || contents->values.changes() != 0) {
     return fail(Code::corrupt, "the snapshot has keys in parts and in the file history: fetch or take another one");
   }
-  Result<VersionedMap> values = read_part_files(std::move(contents->values), reader);
-  if (!values) return fail(values);
-  contents->values = std::move(*values);
+  Result<ReadParts> parts = read_part_files(std::move(contents->values), reader, store.disk());
+  if (!parts) return fail(parts);
+  contents->values = std::move(parts->values);
+  if (parts->has_values_on_disk) store.quota().begin_values_on_disk();
   return contents;
 }
 
@@ -81,8 +83,8 @@ node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes)
   const Quota& quota = store.quota();
   const bool is_counted = store.is_counted();
   Bytes settings;
-  if (const kv::EtcdRules& rules = quota.etcd_rules(); rules != kv::EtcdRules()) {
-    settings = encode_fields<OwnFields>(settings_file_version_of_etcd, rules, is_counted, store.entry().index, quota);
+  if (const kv::EtcdRules& of_etcd = quota.etcd_rules(); of_etcd != kv::EtcdRules()) {
+    settings = encode_fields<OwnFields>(settings_file_version_of_etcd, of_etcd, is_counted, store.entry().index, quota);
   } else if (quota.has_begun()) {
     settings = encode_fields<OwnFields>(settings_file_version, is_counted, store.entry().index, quota);
   }
@@ -90,23 +92,26 @@ node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes)
   if (store.accounts().accounts().changes != 0) {
     accounts = encode_fields<OwnFields>(accounts_file_version, store.accounts().accounts(), store.tokens().all());
   }
+  const PartRules rules{part_bytes, quota.has_values_on_disk() ? store.disk() : nullptr, store.begin_snapshot()};
   return [values = store.values().copy(), leases = store.leases().all(), settings = std::move(settings),
           accounts = std::move(accounts), has_parts = store.has_parts(),
-          part_bytes](node::SnapshotWriter& writer) mutable -> Result<> {
+          rules](node::SnapshotWriter& writer) mutable -> Result<> {
     // Frees the memory here, and not on the thread that destroys the task.
     VersionedMap here = std::move(values);
+    if (const auto failure = rules.disk == nullptr ? std::nullopt : rules.disk->failure())
+      return std::unexpected(*failure);
     Result<> ok = write_unless_empty(writer, accounts_file_name, accounts);
     if (ok && here.has_history()) {
       ok = write_history_file(here, leases, writer, has_parts ? HistoryKeys::in_parts : HistoryKeys::here);
     }
     if (ok && !here.has_history() && !has_parts) ok = write_kv_file(here.now(), writer);
     if (ok) ok = write_unless_empty(writer, settings_file_name, settings);
-    return ok && has_parts ? write_part_files(std::move(here), part_bytes, writer) : ok;
+    return ok && has_parts ? write_part_files(std::move(here), rules, writer) : ok;
   };
 }
 
-Result<MemoryStore> restore_store(node::SnapshotReader& reader) {
-  MemoryStore store;
+Result<MemoryStore> restore_store(node::SnapshotReader& reader, std::shared_ptr<ValueDisk> disk) {
+  MemoryStore store(false, std::move(disk));
   std::vector<std::string> files = reader.files();
   const bool has_parts = std::erase(files, table_file_name) != 0;
   if (has_parts) {
@@ -134,7 +139,7 @@ Result<MemoryStore> restore_store(node::SnapshotReader& reader) {
       return fail(Code::corrupt, "the file settings of the snapshot is invalid: fetch or take another snapshot");
     }
   }
-  Result<Contents> contents = read_contents(files, has_parts, reader);
+  Result<Contents> contents = read_contents(files, has_parts, store, reader);
   if (!contents) return fail(contents);
   store.set_origin(is_counted, last, has_parts);
   store.set_contents(std::move(*contents));

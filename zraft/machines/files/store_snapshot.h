@@ -28,6 +28,7 @@ constexpr const char* accounts_file_name = "accounts";
 [[nodiscard]] node::SnapshotTask snapshot_of_store(MemoryStore& store,
                                                    std::size_t part_bytes = KvLimits().snapshot_part_bytes);
 // Errors: corrupt, unsupported, those of the reader.
-[[nodiscard]] Result<MemoryStore> restore_store(node::SnapshotReader& reader);
+[[nodiscard]] Result<MemoryStore> restore_store(node::SnapshotReader& reader,
+                                                std::shared_ptr<ValueDisk> disk = std::make_shared<ValueDisk>());
 
 }  // namespace zraft::machines

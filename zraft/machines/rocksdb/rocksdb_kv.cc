@@ -422,7 +422,8 @@ Result<> RocksKv::admit(BytesView command) const {
 }
 
 node::Applied RocksKv::apply(const node::Command& command) {
-  Result<node::Applied> applied = apply_command(*state_->database, command);
+  ValueReader values;
+  Result<node::Applied> applied = apply_command(*state_->database, values, command);
   if (!applied) return {.result = {}, .changes = {}, .failure = applied.error()};
   return std::move(*applied);
 }
@@ -443,7 +444,8 @@ Result<> RocksKv::load_session_records(const std::function<void(BytesView key, B
 
 Result<node::Queried> RocksKv::query(BytesView query) const {
   if (kv::is_revision_query(query)) return no_revisions();
-  return answer_query(*state_->database, query, state_->limits);
+  ValueReader values;
+  return answer_query(*state_->database, values, query, state_->limits);
 }
 
 Result<node::SnapshotTask> RocksKv::snapshot() {

@@ -31,7 +31,7 @@ bool is_true(const Value& left, Comparison::Is is, const Value& right) {
   return false;
 }
 
-bool holds_for(const Comparison& comparison, const KvItem& item) {
+bool holds_for(const Comparison& comparison, const KvItem& item, ValueReader& values) {
   const auto with = [&](auto number) {
     return is_true(static_cast<std::int64_t>(number), comparison.is, comparison.number);
   };
@@ -40,14 +40,12 @@ bool holds_for(const Comparison& comparison, const KvItem& item) {
     case Comparison::Of::create_revision: return with(item.create_revision);
     case Comparison::Of::mod_revision: return with(item.revision);
     case Comparison::Of::lease: return with(kv::id_of_owner(item.owner));
-    case Comparison::Of::value: return is_true(item.value, comparison.is, BytesView(comparison.value));
+    case Comparison::Of::value: return is_true(values.read(item).bytes, comparison.is, BytesView(comparison.value));
   }
   return false;
 }
 
-std::int64_t quota_bytes_of(const KvItem& item) {
-  return quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
-}
+Growth quota_bytes_of(const KvItem& item) { return growth_of(item.key.size(), item.value_size(), item.owner != 0); }
 
 bool may_be_large(const kv::RangeOperation& range) { return !range.only_count && range.page_bytes == 0; }
 
@@ -113,8 +111,8 @@ Result<node::Applied> Evaluator::finish(Bytes&& result) {
 // --- 1. the comparisons choose the branches ---
 
 bool Evaluator::holds(const Comparison& comparison) {
-  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});  // if the range has no keys
-  visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item); });
+  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {}, values_);  // if there are no keys
+  visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item, values_); });
   return has_held;
 }
 
@@ -146,7 +144,7 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::RangeOperation& range) 
   if (range.limit <= 0 || plan_.has_written) {
     add_size(range);
   } else if (plan_.bytes_read <= result_bytes_max) {
-    plan_.read_early.push_back(take(read_within(store_, range, result_bytes_max, plan_.bytes_read)));
+    plan_.read_early.push_back(take(read_within(store_, values_, range, result_bytes_max, plan_.bytes_read)));
   }
   return std::nullopt;
 }
@@ -176,11 +174,11 @@ void Evaluator::add_size(const kv::RangeOperation& range) {
 
 // Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.
 bool Evaluator::has_room(std::span<const KvItem> puts) {
-  std::int64_t growth = 0;
+  Growth growth;
   std::uint64_t records = 0;
   for (const KvItem& item : puts) {
     growth += quota_bytes_of(item);
-    records += database_bytes(item.key.size(), item.value.size());
+    records += database_bytes(item.key.size(), item.value_size());
   }
   if (!store_.has_room_in_database(records)) return false;
   if (store_.has_room(growth)) return true;
@@ -191,7 +189,7 @@ bool Evaluator::has_room(std::span<const KvItem> puts) {
   for (const Keys keys : erased_) {
     visit(keys, [&](const KvItem& item) {
       if (counted.insert(item.key).second) growth -= quota_bytes_of(item);
-      return growth > 0;
+      return growth.bytes > 0 || growth.memory > 0;
     });
   }
   return store_.has_room(growth);
@@ -215,18 +213,18 @@ kv::TxnResult Evaluator::carry_out(const kv::Txn& operations) {
 }
 
 Result<kv::RangeResult> Evaluator::read_now(const kv::RangeOperation& range, std::size_t overhead) const {
-  return read(store_, range, overhead);
+  return read(store_, values_, range, overhead);
 }
 
 kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) {
   const bool was_read = may_be_large(range) && range.limit > 0 && plan_.next_read < plan_.read_early.size();
-  return was_read ? std::move(plan_.read_early[plan_.next_read++]) : take(read(store_, range));
+  return was_read ? std::move(plan_.read_early[plan_.next_read++]) : take(read(store_, values_, range));
 }
 
 kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   kv::PutResult result;
   const std::optional<KvItem> before = needs_item_before(put) ? find(put.key) : std::nullopt;
-  if (put.wants_previous && before) result.previous = stored_of(*before);
+  if (put.wants_previous && before) result.previous = stored_of(*before, values_);
   write(item_of(put, before));
   result.revision = store_.revision();
   return result;
@@ -237,7 +235,7 @@ kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   const std::size_t first = changes_.size();
   visit(erase.keys, [&](const KvItem& item) {
     changes_.push_back({.key = Bytes(item.key), .event = {}});
-    if (erase.wants_previous) result.previous.push_back(stored_of(item));
+    if (erase.wants_previous) result.previous.push_back(stored_of(item, values_));
     return true;
   });
   erase_changed_from(first, false);
@@ -248,6 +246,7 @@ kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
 
 KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const {
   KvItem item{.key = put.key, .value = put.keeps_value && before ? before->value : put.value, .owner = owner_};
+  if (put.keeps_value && before) item.large = before->large;
   if (put.keeps_owner && before) {
     item.owner = before->owner;
   } else if (put.lease != 0) {
@@ -258,6 +257,9 @@ KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvIte
 
 // The event is encoded before the put, because `item.value` may point into the item that the put replaces.
 void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
+  const Piece value = values_.read(item);
+  item.value = value.bytes;
+  item.large = nullptr;
   item.revision = revision_;
   changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(revision_, item.owner, item.value)});
   has_replaced_ |= take(writable_->put(item, std::move(buffer)));

@@ -18,6 +18,7 @@
 
 #include "zraft/kv/put_view.h"
 #include "zraft/machines/store/kv_store.h"
+#include "zraft/machines/store/value_reader.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::machines {
@@ -30,10 +31,10 @@ class Evaluator {
   using Why = kv::Refusal::Why;
 
   // Makes an evaluator for a query. Requires: no operation writes.
-  explicit Evaluator(const KvStore& store) : store_(store) {}
+  Evaluator(const KvStore& store, ValueReader& values) : store_(store), values_(values) {}
   // `owner`: the session that owns the keys which are put without a lease; 0: none.
-  Evaluator(KvStore& store, raft::Index entry, std::uint64_t owner = 0)
-      : store_(store), writable_(&store), entry_(entry), owner_(owner) {}
+  Evaluator(KvStore& store, ValueReader& values, raft::Index entry, std::uint64_t owner = 0)
+      : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
   // run(), put() and erase_keys_of() each make at most one revision.
   [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
@@ -43,6 +44,8 @@ class Evaluator {
   [[nodiscard]] Result<kv::RangeResult> read_now(const kv::RangeOperation& range, std::size_t overhead) const;
   // Deletes the keys of sessions or leases that have ended.
   void erase_keys_of(std::span<const std::uint64_t> owners);
+
+  [[nodiscard]] bool holds(const kv::Comparison& comparison);
 
   // The number of the last comparison that did not hold.
   [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
@@ -65,7 +68,6 @@ class Evaluator {
     std::size_t next_read = 0;
   };
 
-  bool holds(const kv::Comparison& comparison);
   void choose(const kv::Txn& operations);
   std::optional<Why> check(const kv::Txn& operations);
   std::optional<Why> check(const kv::RangeOperation& range);
@@ -90,6 +92,7 @@ class Evaluator {
   Value take(Result<Value> result);
 
   const KvStore& store_;
+  ValueReader& values_;
   KvStore* const writable_ = nullptr;
   const raft::Index entry_;
   const std::uint64_t owner_ = 0;

@@ -17,6 +17,7 @@
 
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/store/memory_store.h"
+#include "zraft/machines/store/value_reader.h"
 
 namespace zraft::machines {
 
@@ -29,7 +30,7 @@ class HeldStates {
   // Requires: the store outlives this object.
   explicit HeldStates(MemoryStore& store) : store_(store) {}
 
-  [[nodiscard]] kv::RevisionAnswer answer(const kv::Hold& query);
+  [[nodiscard]] kv::RevisionAnswer answer(const kv::Hold& query, ValueReader& values);
   // Ends the holds that are over a limit. Call on_command() before the store frees anything for a command.
   void on_command(ClusterTime time);
   // Call when the store has got the contents of a snapshot.
@@ -69,6 +70,6 @@ class HeldStates {
 };
 
 // Runs the ranges of a step `read`. `state`: see HeldStates::use().
-[[nodiscard]] kv::RevisionAnswer read_held(const MemoryStore* state, const kv::Txn& operations);
+[[nodiscard]] kv::RevisionAnswer read_held(const MemoryStore* state, const kv::Txn& operations, ValueReader& values);
 
 }  // namespace zraft::machines

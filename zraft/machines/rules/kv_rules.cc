@@ -49,25 +49,6 @@ Comparison comparison_of(Condition&& condition) {
   return comparison;
 }
 
-// Errors: bad_request.
-Result<Txn> operations_of(BytesView bytes) {
-  Result<Command> command = decode_command(bytes);
-  if (!command) return fail(command);
-  if (auto ok = kv::check(*command); !ok) return fail(ok);
-  Transaction all = std::visit([](auto& any) { return transaction_of(std::move(any)); }, *command);
-  Txn operations;
-  for (Condition& condition : all.conditions) operations.comparisons.push_back(comparison_of(std::move(condition)));
-  for (Write& write : all.writes) {
-    auto& what = operations.then.emplace_back().what;
-    if (write.value) {
-      what.emplace<PutOperation>(PutOperation{.key = std::move(write.key), .value = std::move(*write.value)});
-    } else {
-      what.emplace<DeleteOperation>().keys.key = std::move(write.key);
-    }
-  }
-  return operations;
-}
-
 // The quota is the only reason to refuse these operations.
 Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const node::Command& command) {
   const auto done = [&] { return Done{store.revision_after(command.index), evaluator.has_replaced()}; };
@@ -180,6 +161,24 @@ std::unexpected<Error> no_revisions() {
               "the backend of the group keeps no revisions: create a group with the backend `memory`");
 }
 
+Result<Txn> operations_of(BytesView bytes) {
+  Result<Command> command = decode_command(bytes);
+  if (!command) return fail(command);
+  if (auto ok = kv::check(*command); !ok) return fail(ok);
+  Transaction all = std::visit([](auto& any) { return transaction_of(std::move(any)); }, *command);
+  Txn operations;
+  for (Condition& condition : all.conditions) operations.comparisons.push_back(comparison_of(std::move(condition)));
+  for (Write& write : all.writes) {
+    auto& what = operations.then.emplace_back().what;
+    if (write.value) {
+      what.emplace<PutOperation>(PutOperation{.key = std::move(write.key), .value = std::move(*write.value)});
+    } else {
+      what.emplace<DeleteOperation>().keys.key = std::move(write.key);
+    }
+  }
+  return operations;
+}
+
 Result<> admit_command(BytesView command, const KvLimits& limits) {
   const bool is_native = !is_revision_command(command);
   const KvLimits wanted = is_native ? limits : limits_for_etcd(limits);
@@ -196,25 +195,26 @@ Result<> admit_command(BytesView command, const KvLimits& limits) {
   return operations == nullptr ? Result<>() : check_sizes(*operations, wanted, false);
 }
 
-Result<node::Applied> apply_command(KvStore& store, const node::Command& command) {
-  Evaluator evaluator(store, command.index, command.is_ephemeral ? command.session.value : 0);
+Result<node::Applied> apply_command(KvStore& store, ValueReader& values, const node::Command& command) {
+  Evaluator evaluator(store, values, command.index, command.is_ephemeral ? command.session.value : 0);
   const Result<Outcome> outcome = outcome_of(evaluator, store, command);
   if (!outcome) return fail(outcome);
   return evaluator.finish(encode(*outcome));
 }
 
 Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::SessionId session) {
-  Evaluator evaluator(store, index);
+  ValueReader unused;
+  Evaluator evaluator(store, unused, index);
   evaluator.erase_keys_of({&session.value, 1});
   return evaluator.finish({});
 }
 
-Result<node::Queried> answer_query(const KvStore& store, BytesView query, const KvLimits& limits) {
+Result<node::Queried> answer_query(const KvStore& store, ValueReader& values, BytesView query, const KvLimits& limits) {
   Result<kv::Query> decoded = decode_query(query);
   if (!decoded) return fail(decoded);
   return std::visit(
       [&](auto& any) -> Result<node::Queried> {
-        Result<RangeResult> range = Evaluator(store).read_now(range_of(any, limits), page_item_overhead);
+        Result<RangeResult> range = Evaluator(store, values).read_now(range_of(any, limits), page_item_overhead);
         if (!range) return fail(range);
         return answer_of(std::move(any), std::move(*range));
       },
@@ -224,8 +224,9 @@ Result<node::Queried> answer_query(const KvStore& store, BytesView query, const 
 Result<std::uint64_t> digest_of(const KvStore& store) {
   std::uint64_t hash = 0;
   std::uint64_t items = 0;
+  ValueReader values;
   const auto visit = [&](const KvItem& item) {
-    hash = mix(mix(mix(mix(hash, item.key), item.value), item.revision), item.owner);
+    hash = mix(mix(mix(mix(hash, item.key), values.read(item).bytes), item.revision), item.owner);
     ++items;
     return true;
   };

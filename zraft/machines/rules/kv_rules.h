@@ -15,6 +15,7 @@
 #include "zraft/kv/messages.h"
 #include "zraft/machines/kv_limits.h"
 #include "zraft/machines/store/kv_store.h"
+#include "zraft/machines/store/value_reader.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::machines {
@@ -25,14 +26,17 @@ namespace zraft::machines {
 // Checks a command of either kind. Errors: bad_request (invalid command), too_large (above a limit, which the text
 // names).
 [[nodiscard]] Result<> admit_command(BytesView command, const KvLimits& limits);
+// Translates a native command. Errors: bad_request.
+[[nodiscard]] Result<kv::Txn> operations_of(BytesView bytes);
+
 // Returns an encoded kv::Outcome, and an encoded kv::Event for each key that was written or deleted. A write replaces
 // the owner of the key: an ephemeral write sets its session, other writes remove the owner. Errors: those of the store.
-[[nodiscard]] Result<node::Applied> apply_command(KvStore& store, const node::Command& command);
+[[nodiscard]] Result<node::Applied> apply_command(KvStore& store, ValueReader& values, const node::Command& command);
 // Deletes the keys that the session owns, in byte order. Errors: those of the store.
 [[nodiscard]] Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::SessionId session);
 // Returns an encoded kv::Answer. A get can be watched by its key, a scan and a count by their prefix. Errors:
 // bad_request (invalid query), and those of the store.
-[[nodiscard]] Result<node::Queried> answer_query(const KvStore& store, BytesView query, const KvLimits& limits);
+[[nodiscard]] Result<node::Queried> answer_query(const KvStore& store, ValueReader& values, BytesView query, const KvLimits& limits);
 // Returns the same digest for all stores with the same keys, values, revisions and owners, also across backends.
 // Reads the whole store. Errors: those of the store.
 [[nodiscard]] Result<std::uint64_t> digest_of(const KvStore& store);

@@ -10,6 +10,8 @@
 #include "zraft/kv/messages.h"
 #include "zraft/kv/put_view.h"
 #include "zraft/machines/rules/account_rules.h"
+#include "zraft/machines/rules/evaluator.h"
+#include "zraft/machines/rules/kv_rules.h"
 #include "zraft/machines/rules/ranges.h"
 #include "zraft/machines/rules/revision_rules.h"
 
@@ -34,6 +36,18 @@ std::uint64_t steps_of(const MemoryStore& store, const kv::RangeOperation& range
     if (range.page_bytes != 0) keys = std::min<std::uint64_t>(keys, range.page_bytes / item_overhead);
   }
   return detours + keys;
+}
+
+// Runs a read on a worker. The first attempt finds the values that are on the disk, so that it can read them together.
+template <class Read>
+Result<node::Queried> with_announced_values(Read read) {
+  ValueReader values;
+  values.begin_trial();
+  Result<node::Queried> answer = read(values);
+  const std::shared_ptr<node::Fetch> missed = values.end_trial();
+  if (missed == nullptr) return answer;
+  missed->announce();
+  return read(values);
 }
 
 }  // namespace
@@ -70,6 +84,66 @@ bool LongWork::is_long_native(BytesView command) const {
 bool LongWork::is_long_command(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command)) return false;
+  if (has_many_steps(command)) return true;
+  if (!store_.values().has_had_large_values()) return false;
+  values_.begin_pinning();
+  touch_values(command);
+  return values_.end_trial() != nullptr;
+}
+
+// A native command that fails answers with the value of a condition.
+void LongWork::touch_values(BytesView command) const {
+  if (kv::is_revision_command(command)) {
+    const auto& decoded = store_.command_in(command);
+    if (const auto* operations = decoded ? std::get_if<kv::Txn>(&*decoded) : nullptr) touch_values(*operations);
+  } else if (const Result<kv::Txn> operations = operations_of(command)) {
+    for (const kv::Comparison& one : operations->comparisons) touch_values(one.keys);
+  }
+}
+
+// All comparisons see the state before the command, so the branches are known. Limits of ranges are not, because
+// earlier operations may delete keys.
+void LongWork::touch_values(const kv::Txn& operations) const {  // NOLINT(misc-no-recursion): the decoder limits it
+  Evaluator evaluator(store_, values_);
+  const bool holds = std::ranges::all_of(operations.comparisons, [&](const auto& one) { return evaluator.holds(one); });
+  for (const kv::Operation& one : holds ? operations.then : operations.otherwise) {
+    if (const auto* range = std::get_if<kv::RangeOperation>(&one.what); range != nullptr && !range->only_count) {
+      const bool has_values = !range->without_values || range->sorted_by == kv::RangeOperation::SortedBy::value;
+      if (has_values) touch_values(range->keys, range->revision);
+    }
+    const auto* put = std::get_if<kv::PutOperation>(&one.what);
+    if (put != nullptr && (put->wants_previous || put->keeps_value)) touch_values(Keys(put->key));
+    const auto* erase = std::get_if<kv::DeleteOperation>(&one.what);
+    if (erase != nullptr && erase->wants_previous) touch_values(erase->keys);
+    if (const auto* inner = std::get_if<kv::Txn>(&one.what)) touch_values(*inner);
+  }
+}
+
+void LongWork::touch_values(Keys keys, kv::Revision revision) const {
+  if (values_.has_missed() || (revision > 0 && revision < store_.compacted())) return;
+  store_.values().visit(keys, revision > 0 ? revision : store_.revision(), [this](const CowMap::Item& item) {
+    static_cast<void>(values_.read(item.view()));
+    return !values_.has_missed();
+  });
+}
+
+// This function does not use the store's last decoding, because the store may run on a worker meanwhile.
+bool LongWork::adds_data(BytesView command) const {
+  command = kv::split_signed(command).message;
+  if (kv::view_put(command)) return true;
+  if (!kv::is_revision_command(command)) return has_put(operations_of(command).value_or(kv::Txn()));
+  const auto decoded = kv::decode_revision_command_without_values(command);
+  const auto* operations = decoded ? std::get_if<kv::Txn>(&*decoded) : nullptr;
+  return operations != nullptr ? has_put(*operations) : decoded && std::holds_alternative<kv::GrantLease>(*decoded);
+}
+
+std::move_only_function<void()> LongWork::take_chore() {
+  auto files = disk_->take_retired();
+  if (files.empty()) return nullptr;
+  return [files = std::move(files)]() mutable { files.clear(); };
+}
+
+bool LongWork::has_many_steps(BytesView command) const {
   if (!kv::is_revision_command(command)) return is_long_native(command);
   const auto& decoded = store_.command_in(command);
   if (!decoded) return false;
@@ -123,7 +197,10 @@ node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   }
   if (hold.step != kv::Hold::Step::read) return nullptr;
   return [state = holds_.use(hold.id), operations = hold.operations]() mutable -> Result<node::Queried> {
-    return node::Queried{encode(read_held(std::exchange(state, nullptr).get(), operations))};
+    const std::shared_ptr<const MemoryStore> here = std::move(state);
+    return with_announced_values([&](ValueReader& values) -> Result<node::Queried> {
+      return node::Queried{encode(read_held(here.get(), operations, values))};
+    });
   };
 }
 
@@ -138,7 +215,7 @@ node::FrozenQuery LongWork::freeze(BytesView query) {
   return [frozen = store_.frozen(), query = Bytes(query)]() mutable {
     // Destroys the copy on the worker, so that the loop need not free the memory that only this copy holds.
     const MemoryStore here = std::move(frozen);
-    return answer_revision_query(here, query);
+    return with_announced_values([&](ValueReader& values) { return answer_revision_query(here, values, query); });
   };
 }
 

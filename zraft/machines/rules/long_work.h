@@ -3,6 +3,9 @@
 // Tells the node which requests to the backend `memory` would block its loop too long (node/large_state.h). The
 // estimate counts the keys that a request may visit, in both branches of each transaction. It uses the tree's counts
 // and reads no keys. Native queries are short, because they only count or return one page.
+//
+// A command is also long if a value that it may need is not in memory. A query finds that out in a trial
+// (value_reader.h).
 #pragma once
 
 #include <cstddef>
@@ -17,9 +20,9 @@ namespace zraft::machines {
 
 class LongWork final : public node::LargeState {
  public:
-  // Requires: the store and its holds outlive this object.
-  LongWork(MemoryStore& store, HeldStates& holds, std::size_t steps_max)
-      : store_(store), holds_(holds), steps_max_(steps_max) {}
+  // Requires: the store, its holds and its reader outlive this object, and the store keeps its disk.
+  LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, std::size_t steps_max)
+      : store_(store), holds_(holds), values_(values), disk_(store.disk()), steps_max_(steps_max) {}
 
   [[nodiscard]] bool is_long_command(BytesView command) const override;
   [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;
@@ -31,7 +34,20 @@ class LongWork final : public node::LargeState {
   }
   [[nodiscard]] std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) override;
 
+  void begin_trial(std::shared_ptr<node::Fetch> fetched) override { values_.begin_trial(std::move(fetched)); }
+  [[nodiscard]] std::shared_ptr<node::Fetch> end_trial() override { return values_.end_trial(); }
+  void tidy() override { store_.tidy(); }
+  void discard() override { store_ = MemoryStore(false, disk_); }
+  [[nodiscard]] std::optional<Error> failure() const override { return disk_->failure(); }
+  [[nodiscard]] std::move_only_function<void()> take_chore() override;
+  [[nodiscard]] bool adds_data(BytesView command) const override;
+
  private:
+  [[nodiscard]] bool has_many_steps(BytesView command) const;
+  // These three read the values that a command may need, until one is missing.
+  void touch_values(BytesView command) const;
+  void touch_values(const kv::Txn& operations) const;
+  void touch_values(Keys keys, kv::Revision revision = 0) const;
   [[nodiscard]] bool is_long_native(BytesView command) const;
   [[nodiscard]] std::uint64_t keys_of(std::int64_t lease) const;
   // Adds the estimated cost of the operations to `steps`. Stops early once `steps` exceeds the limit.
@@ -40,6 +56,8 @@ class LongWork final : public node::LargeState {
 
   MemoryStore& store_;
   HeldStates& holds_;
+  ValueReader& values_;
+  const std::shared_ptr<ValueDisk> disk_;
   const std::size_t steps_max_;
 };
 

@@ -39,13 +39,14 @@ bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
          (range.min_create_revision == 0 || create_revision >= range.min_create_revision);
 }
 
-std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by) {
+// Values are read for each comparison, because all of them together may not fit into the memory.
+std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by, ValueReader& values) {
   switch (by) {
     case SortedBy::key: return a.key <=> b.key;
     case SortedBy::writes: return a.writes <=> b.writes;
     case SortedBy::create_revision: return a.create_revision <=> b.create_revision;
     case SortedBy::mod_revision: return a.revision <=> b.revision;
-    case SortedBy::value: return a.value <=> b.value;
+    case SortedBy::value: return values.read(a).bytes <=> values.read(b).bytes;
   }
   return std::strong_ordering::equal;
 }
@@ -59,7 +60,7 @@ Result<Rest> take_in_key_order(const KvStore& store, const kv::RangeOperation& r
   std::size_t bytes = 0;
   const auto visit = [&](const KvItem& item) {
     if (!is_wanted(range, item)) return true;
-    bytes += overhead + item.key.size() + item.value.size();
+    bytes += overhead + item.key.size() + item.value_size();
     rest.has_more = taken == limit;
     rest.is_cut = !rest.has_more && range.page_bytes != 0 && bytes > range.page_bytes && taken != 0;
     if (rest.has_more || rest.is_cut) return false;
@@ -76,7 +77,13 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
                          IsBefore is_before, Take take) {
   std::vector<KvItem> items;
   const auto keep_first = [&](std::size_t count) {
-    std::ranges::sort(items, is_before);
+    // A value that is missing spoils the order, and sort() might then leave the list.
+    if (range.sorted_by == SortedBy::value) {
+      std::ranges::make_heap(items, is_before);
+      std::ranges::sort_heap(items, is_before);
+    } else {
+      std::ranges::sort(items, is_before);
+    }
     items.resize(std::min(items.size(), count));
   };
   const std::size_t limit = limit_of(range);
@@ -95,28 +102,29 @@ Result<Rest> take_sorted(const KvStore& store, const kv::RangeOperation& range, 
 
 // Equal items stay in the order of their keys.
 template <class Take>
-Result<Rest> take_chosen(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead, Take take) {
+Result<Rest> take_chosen(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
+                         std::size_t overhead, Take take) {
   if (is_in_key_order(range)) return take_in_key_order(store, range, limit_of(range), overhead, take);
-  const auto is_before = [&range](const KvItem& a, const KvItem& b) {
-    const std::strong_ordering order = compare(a, b, range.sorted_by);
+  const auto is_before = [&](const KvItem& a, const KvItem& b) {
+    const std::strong_ordering order = compare(a, b, range.sorted_by, values);
     return std::is_eq(order) ? a.key < b.key : std::is_lt(order) != range.is_descending;
   };
   return take_sorted(store, range, range.has_limit_first, is_before, take);
 }
 
 std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
-  return size_of(item) - (range.without_values ? item.value.size() : 0);
+  return size_of(item) - (range.without_values ? item.value_size() : 0);
 }
 
 // Copies only the chosen items for which `fits` returns true. A key that was found needs no second search to count it.
 template <class Fits>
-Result<kv::RangeResult> read_while(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead,
-                                   Fits fits) {
+Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
+                                   std::size_t overhead, Fits fits) {
   kv::RangeResult result{.revision = store.revision()};
   if (!range.only_count) {
-    const Result<Rest> rest = take_chosen(store, range, overhead, [&](const KvItem& item) {
+    const Result<Rest> rest = take_chosen(store, values, range, overhead, [&](const KvItem& item) {
       if (!fits(item)) return false;
-      result.items.push_back(stored_of(item, range.without_values));
+      result.items.push_back(stored_of(item, values, range.without_values));
       return true;
     });
     if (!rest) return fail(rest);
@@ -133,24 +141,25 @@ Result<kv::RangeResult> read_while(const KvStore& store, const kv::RangeOperatio
 
 }  // namespace
 
-kv::MvccKeyValue stored_of(const KvItem& item, bool without_value) {
+kv::MvccKeyValue stored_of(const KvItem& item, ValueReader& values, bool without_value) {
   return {.key = Bytes(item.key),
-          .value = without_value ? Bytes() : Bytes(item.value),
+          .value = without_value ? Bytes() : Bytes(values.read(item).bytes),
           .create_revision = kv::revision_of_number(item.create_revision),
           .mod_revision = kv::revision_of_number(item.revision),
           .writes = static_cast<std::int64_t>(item.writes),
           .owner = item.owner};
 }
 
-std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value.size(); }
+std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value_size(); }
 
-Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range, std::size_t overhead) {
-  return read_while(store, range, overhead, [](const KvItem&) { return true; });
+Result<kv::RangeResult> read(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
+                             std::size_t overhead) {
+  return read_while(store, values, range, overhead, [](const KvItem&) { return true; });
 }
 
-Result<kv::RangeResult> read_within(const KvStore& store, const kv::RangeOperation& range, std::size_t bytes_max,
-                                    std::size_t& bytes) {
-  return read_while(store, range, item_overhead,
+Result<kv::RangeResult> read_within(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
+                                    std::size_t bytes_max, std::size_t& bytes) {
+  return read_while(store, values, range, item_overhead,
                     [&](const KvItem& item) { return (bytes += size_in(range, item)) <= bytes_max; });
 }
 

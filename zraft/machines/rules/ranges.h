@@ -7,20 +7,22 @@
 #include <cstddef>
 
 #include "zraft/machines/store/kv_store.h"
+#include "zraft/machines/store/value_reader.h"
 
 namespace zraft::machines {
 
 constexpr std::size_t item_overhead = 64;  // bytes that a result item counts besides its key and value
 
-[[nodiscard]] kv::MvccKeyValue stored_of(const KvItem& item, bool without_value = false);
+[[nodiscard]] kv::MvccKeyValue stored_of(const KvItem& item, ValueReader& values, bool without_value = false);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
 
 // The next three functions require that the store has the range's revision. `overhead`: extra bytes per item in a page.
-[[nodiscard]] Result<kv::RangeResult> read(const KvStore& store, const kv::RangeOperation& range,
+[[nodiscard]] Result<kv::RangeResult> read(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                                            std::size_t overhead = item_overhead);
 // Like read(), and adds the size of the items to `bytes`. The result is incomplete if `bytes` exceeds `bytes_max`.
-[[nodiscard]] Result<kv::RangeResult> read_within(const KvStore& store, const kv::RangeOperation& range,
-                                                  std::size_t bytes_max, std::size_t& bytes);
+[[nodiscard]] Result<kv::RangeResult> read_within(const KvStore& store, ValueReader& values,
+                                                  const kv::RangeOperation& range, std::size_t bytes_max,
+                                                  std::size_t& bytes);
 // Returns an upper bound for the size of the items of read(), or any number above `enough`. After writes and deletions,
 // a limit may select any of the current items, so the bound counts the largest items.
 [[nodiscard]] Result<std::size_t> result_size(const KvStore& store, const kv::RangeOperation& range,

@@ -38,7 +38,7 @@ Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
 struct Entry {
   MemoryStore& store;
   const node::Command& command;
-  Evaluator evaluator = Evaluator(store, command.index);
+  Evaluator evaluator;
 
   [[nodiscard]] Renewal renewal() const { return static_cast<Renewal>(command.index.value); }
   // As in etcd, an alarm refuses every request with a put before any other check, whichever branch would run.
@@ -46,16 +46,6 @@ struct Entry {
     return !store.quota().alarms().empty() && store.entry().version >= versions::v11;
   }
 };
-
-bool has_put(const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
-  for (const auto* branch : {&operations.then, &operations.otherwise}) {
-    for (const Operation& one : *branch) {
-      const auto* inner = std::get_if<Txn>(&one.what);
-      if (inner != nullptr ? has_put(*inner) : std::holds_alternative<PutOperation>(one.what)) return true;
-    }
-  }
-  return false;
-}
 
 RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   if (entry.is_capped() && has_put(operations)) return refusal_of(Refusal::Why::no_space, entry.store.values());
@@ -75,7 +65,7 @@ RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
     while (lease == 0 || leases.find(lease)) lease = (lease + 1) & INT64_MAX;
   }
   if (leases.find(lease)) return refusal_of(Refusal::Why::lease_exists, values);
-  if (!entry.store.has_room(lease_bytes) || !entry.store.has_room_in_database(lease_database_bytes)) {
+  if (!entry.store.has_room({lease_bytes, lease_bytes}) || !entry.store.has_room_in_database(lease_database_bytes)) {
     return refusal_of(Refusal::Why::no_space, values);
   }
   const std::int64_t seconds = std::max(grant.seconds, lease_seconds_min);
@@ -175,8 +165,8 @@ Bytes carry_out(Entry& entry) {
 
 // --- queries ---
 
-RevisionAnswer answer(const MemoryStore& store, const Txn& operations) {
-  auto result = Evaluator(store).run(operations);
+RevisionAnswer answer(const MemoryStore& store, const Txn& operations, ValueReader& reader) {
+  auto result = Evaluator(store, reader).run(operations);
   if (!result) return refusal_of(result.error(), store.values());
   return std::move(*result);
 }
@@ -189,7 +179,7 @@ bool is_asked_for(const ReadChanges& query, BytesView key) {
   return after != query.among.begin() && std::prev(after)->contains(key);
 }
 
-RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
+RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query, ValueReader& reader) {
   const VersionedMap& values = store.values();
   const Revision oldest = query.wants_compacted ? values.first_unfreed() : values.compacted();
   if (query.from < oldest) return refusal_of(Refusal::Why::compacted, values);
@@ -213,14 +203,12 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query) {
     if (!is_asked_for(query, change.now->key())) return true;
     ChangeOfKey& one = result.changes.emplace_back();
     one.is_deletion = change.now->is_deletion();
-    one.now = stored_of(view_of(*change.now));
-    bytes += size_of(view_of(*change.now));
-    // One entry may delete a key and then put it again. The previous item is the one before the entry.
-    const bool is_creation = change.now->create_revision() == change.revision;
-    const CowMap::Item* before = is_creation ? nullptr : CowMap::Item::at(change.before, change.revision - 1);
-    if (query.wants_previous && before != nullptr && before->owner() != owner_of_stand_in) {
-      one.previous = stored_of(view_of(*before));
-      bytes += size_of(view_of(*before));
+    one.now = stored_of(change.now->view(), reader);
+    bytes += size_of(change.now->view());
+    const CowMap::Item* before = query.wants_previous ? values.previous_of(change) : nullptr;
+    if (before != nullptr && before->owner() != owner_of_stand_in) {
+      one.previous = stored_of(before->view(), reader);
+      bytes += size_of(before->view());
     }
     return true;
   };
@@ -292,22 +280,35 @@ RevisionAnswer answer(const MemoryStore& store, const Hold&) {
 
 }  // namespace
 
-node::Applied apply_revision_command(MemoryStore& store, const node::Command& command) {
+bool has_put(const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder limits it
+  for (const auto* branch : {&operations.then, &operations.otherwise}) {
+    for (const Operation& one : *branch) {
+      const auto* inner = std::get_if<Txn>(&one.what);
+      if (inner != nullptr ? has_put(*inner) : std::holds_alternative<PutOperation>(one.what)) return true;
+    }
+  }
+  return false;
+}
+
+node::Applied apply_revision_command(MemoryStore& store, ValueReader& reader, const node::Command& command) {
   if (!is_configure(command.data)) store.begin_history(command.index);
-  Entry entry{.store = store, .command = command};
+  Entry entry{.store = store, .command = command, .evaluator = Evaluator(store, reader, command.index)};
   return entry.evaluator.finish(carry_out(entry)).value();
 }
 
-Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query, BytesView user) {
+Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReader& reader, BytesView query,
+                                            BytesView user) {
   const auto& decoded = store.query_in(query);
   if (!decoded) return fail(decoded);
   const auto* operations = std::get_if<Txn>(&*decoded);
   if (operations != nullptr && !is_read_only(*operations)) {
     return fail(Code::bad_request, "a query must not write: send the operations as a command");
   }
-  const auto answer_any = [&store, user]<class Query>(const Query& any) -> RevisionAnswer {
+  const auto answer_any = [&, user]<class Query>(const Query& any) -> RevisionAnswer {
     if constexpr (std::is_same_v<Query, Needs>) {
       return admitted_as(store, user);
+    } else if constexpr (Is<Query, Txn, ReadChanges>) {
+      return answer(store, any, reader);
     } else {
       return answer(store, any);
     }

@@ -9,15 +9,20 @@
 
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/store/memory_store.h"
+#include "zraft/machines/store/value_reader.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::machines {
 
 constexpr std::int64_t lease_seconds_min = 2;
 
-[[nodiscard]] node::Applied apply_revision_command(MemoryStore& store, const node::Command& command);
+[[nodiscard]] node::Applied apply_revision_command(MemoryStore& store, ValueReader& reader,
+                                                   const node::Command& command);
+// True if the operations have a put, in any branch.
+[[nodiscard]] bool has_put(const kv::Txn& operations);
+
 // `user`: the name of the caller (account_rules.h). Errors: bad_request.
-[[nodiscard]] Result<node::Queried> answer_revision_query(const MemoryStore& store, BytesView query,
-                                                          BytesView user = {});
+[[nodiscard]] Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReader& reader,
+                                                          BytesView query, BytesView user = {});
 
 }  // namespace zraft::machines

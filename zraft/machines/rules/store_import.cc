@@ -126,9 +126,10 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
   if (store_->account_changes() != 0 && !check_command(*store_, {caller, encode(command)})) return {};
   begin_entry();
   store_->forget({}, SIZE_MAX);
+  ValueReader values;
   if (auto* operations = std::get_if<kv::Txn>(&command)) {
     drop_results(*operations);
-    const auto result = Evaluator(*store_, index_).run(*operations);
+    const auto result = Evaluator(*store_, values, index_).run(*operations);
     if (result || result.error() != kv::Refusal::Why::result_too_large) return {};
     return cannot_take("a large transaction at the end of the WAL", "stop it with SIGTERM");
   }
@@ -140,7 +141,7 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
     grant->seconds = std::min(grant->seconds, lease_seconds_max);
   }
   const Bytes data = encode(command);
-  const node::Applied applied = apply_revision_command(*store_, {.index = index_, .time = {}, .data = data});
+  const node::Applied applied = apply_revision_command(*store_, values, {.index = index_, .time = {}, .data = data});
   if (kv::decode_revision_outcome(applied.result) ==
       kv::RevisionOutcome(kv::Denied{store_->revision(), kv::Denial::too_large})) {
     return cannot_take("names of more than 1,000 bytes, or more than 16 MiB of users and roles", "delete some");

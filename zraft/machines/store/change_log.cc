@@ -46,26 +46,26 @@ std::size_t ChangeLog::count_before(std::uint64_t revision) const {
   return count - std::min<std::size_t>(count, first_);
 }
 
-std::uint64_t ChangeLog::database_bytes_from(std::uint64_t revision) const {
+ChangeLog::Sizes ChangeLog::sizes_from(std::uint64_t revision) const {
   const std::size_t first = chunk_of(revision);
-  if (first == chunks_.size()) return 0;
+  if (first == chunks_.size()) return {};
   const Chunk& chunk = *chunks_[first];
-  std::uint64_t bytes = chunks_.back()->database_bytes - chunk.database_bytes;
+  Sizes sizes = chunks_.back()->sizes - chunk.sizes;
   for (std::uint32_t at = chunk.count; at > 0 && chunk.changes[at - 1].revision >= revision; --at) {
-    bytes += chunk.changes[at - 1].database_bytes();
+    sizes = sizes + chunk.changes[at - 1].sizes();
   }
-  return bytes;
+  return sizes;
 }
 
 void ChangeLog::add(const Change& change) {
-  const std::uint64_t earlier_bytes = chunks_.empty() ? 0 : chunks_.back()->database_bytes;
+  const Sizes earlier = chunks_.empty() ? Sizes{} : chunks_.back()->sizes;
   if (is_shared_ || chunks_.empty() || chunks_.back()->count == chunk_changes) {
     chunks_.push_back(new Chunk);
     is_shared_ = false;
   }
   Chunk& last = *chunks_.back();
   last.changes[last.count++] = change;
-  last.database_bytes = earlier_bytes + change.database_bytes();
+  last.sizes = earlier + change.sizes();
   ++size_;
 }
 
@@ -82,6 +82,26 @@ void ChangeLog::pop_front() {
   chunks_.pop_front();
   first_ = 0;
   if (chunks_.empty()) is_shared_ = false;
+}
+
+// An item of the same revision stays, because it is the `now` of an earlier change.
+std::optional<std::size_t> ChangeLog::drop_replaced(std::size_t passed, std::size_t count,
+                                                    const std::function<void(const CowMap::Item&)>& dropping) {
+  const std::uint64_t revision = front().revision;
+  std::size_t skipped = first_ + passed;
+  for (Chunk* chunk : chunks_) {
+    const std::size_t begin = std::min<std::size_t>(skipped, chunk->count);
+    skipped -= begin;
+    for (Change& change : std::span(chunk->changes, chunk->count).subspan(begin)) {
+      if (change.revision != revision) return std::nullopt;
+      if (count-- == 0 || chunk->holders.load(std::memory_order_acquire) != 1) return passed;
+      ++passed;
+      if (change.before == nullptr || change.before->revision() == revision) continue;
+      dropping(*change.before);
+      CowMap::Item::drop(std::exchange(change.before, nullptr));
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace zraft::machines

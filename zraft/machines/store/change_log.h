@@ -10,6 +10,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -17,17 +19,28 @@
 
 namespace zraft::machines {
 
+constexpr std::uint64_t change_bytes = 128;  // bytes that a change counts besides the replaced key and value
+
 class ChangeLog {
  public:
+  // What changes keep until a compaction: the replaced items, and the deletions.
+  struct Sizes {
+    std::uint64_t database = 0;  // in etcd's database
+    std::uint64_t memory = 0;    // here, without large values
+
+    friend Sizes operator+(Sizes a, Sizes b) { return {a.database + b.database, a.memory + b.memory}; }
+    friend Sizes operator-(Sizes a, Sizes b) { return {a.database - b.database, a.memory - b.memory}; }
+  };
+
   struct Change {
     std::uint64_t revision = 0;
     const CowMap::Item* now = nullptr;     // in a map, or the `before` of a later change; valid as long as this change
-    const CowMap::Item* before = nullptr;  // owned; null: the key is new
+    const CowMap::Item* before = nullptr;  // owned; null: the key is new, or see drop_replaced()
 
-    // What etcd's database keeps for this change until a compaction: the replaced item, and a deletion.
-    [[nodiscard]] std::uint64_t database_bytes() const {
-      return (before == nullptr || before->is_deletion() ? 0 : before->database_bytes()) +
-             (now->is_deletion() ? now->database_bytes() : 0);
+    [[nodiscard]] Sizes sizes() const {
+      if (before == nullptr || before->is_deletion()) return {};
+      return {before->database_bytes() + (now->is_deletion() ? now->database_bytes() : 0),
+              change_bytes + before->key().size() + memory_of_value(before->value_size())};
     }
   };
 
@@ -46,14 +59,19 @@ class ChangeLog {
   // Requires: size() is not 0.
   [[nodiscard]] const Change& front() const { return chunks_.front()->changes[first_]; }
   void pop_front();
+  // Drops the older items that the changes of the first revision have replaced, and calls `dropping` before each.
+  // Continues after `passed` changes, and passes at most `count` more. Stops at changes that a copy shares. Returns the
+  // new number of passed changes; empty: all are done. Requires: size() is not 0.
+  [[nodiscard]] std::optional<std::size_t> drop_replaced(std::size_t passed, std::size_t count,
+                                                         const std::function<void(const CowMap::Item&)>& dropping);
   // Calls `visit` for the changes from `revision` on, until it returns false. Leaves out the first `passed` changes of
   // this revision.
   template <class Visit>
   void visit_from(std::uint64_t revision, Visit visit, std::uint64_t passed) const;
   [[nodiscard]] std::size_t count_before(std::uint64_t revision) const;
-  // Adds up Change::database_bytes() from `revision` on, and reads one chunk for that. Requires: pop_front() has
+  // Adds up Change::sizes() from `revision` on, and reads one chunk for that. Requires: pop_front() has
   // removed none of these changes.
-  [[nodiscard]] std::uint64_t database_bytes_from(std::uint64_t revision) const;
+  [[nodiscard]] Sizes sizes_from(std::uint64_t revision) const;
   // Returns an upper bound for the number of changes from `revision` on.
   [[nodiscard]] std::size_t count_from(std::uint64_t revision) const {
     return (chunks_.size() - chunk_of(revision)) * chunk_changes;
@@ -64,7 +82,7 @@ class ChangeLog {
   struct Chunk {
     std::atomic<std::uint32_t> holders = 1;
     std::uint32_t count = 0;
-    std::uint64_t database_bytes = 0;  // of all changes ever added, up to the last one of this chunk
+    Sizes sizes;  // of all changes ever added, up to the last one of this chunk
     Change changes[chunk_changes];
   };
   static void drop(Chunk* chunk);

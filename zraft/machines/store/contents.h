@@ -16,8 +16,11 @@ struct Contents {
   LeaseTable leases = {};  // empty unless `values` has a history
 
   // The size of the keys and leases, as the quota counts it.
-  [[nodiscard]] std::uint64_t data_bytes() const {
-    return values.now().quota_bytes() + leases.size() * std::uint64_t{lease_bytes};
+  [[nodiscard]] std::uint64_t data_bytes() const { return with_leases(values.now().quota_bytes().bytes); }
+  // The part of data_bytes() that is always in memory.
+  [[nodiscard]] std::uint64_t data_memory() const { return with_leases(values.now().quota_bytes().memory); }
+  [[nodiscard]] std::uint64_t with_leases(std::int64_t keys) const {
+    return static_cast<std::uint64_t>(keys) + leases.size() * std::uint64_t{lease_bytes};
   }
   // The least size of a database of etcd with these contents.
   [[nodiscard]] std::uint64_t database_bytes() const {

@@ -42,8 +42,8 @@ std::uint32_t head_of(BytesView key, std::size_t skip) {
   return head;
 }
 
-std::uint64_t quota_bytes_of(const CowMap::Item& item) {
-  return static_cast<std::uint64_t>(quota_bytes(item.key().size(), item.value().size(), item.owner() != 0));
+Growth quota_bytes_of(const CowMap::Item& item) {
+  return growth_of(item.key().size(), item.value_size(), item.owner() != 0);
 }
 
 std::size_t common_prefix(BytesView a, BytesView b) {
@@ -57,26 +57,33 @@ std::size_t common_prefix(BytesView a, BytesView b) {
 CowMap::Item::Item(const NewItem& fresh)
     : revision_(fresh.revision),
       key_size_(static_cast<std::uint32_t>(fresh.key.size()) & key_size_max),
-      is_borrowed_(fresh.buffer != nullptr),
       has_owner_(fresh.owner != 0),
       has_past_(fresh.keeps_past),
       is_deletion_(fresh.is_deletion),
-      value_size_(static_cast<std::uint32_t>(fresh.value.size())) {}
+      value_size_(fresh.place == nullptr ? static_cast<std::uint32_t>(fresh.value.size()) : fresh.place->size) {}
 
 const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before) {
   static_assert(offsetof(Item, value_size_) + sizeof(value_size_) == members_size);
-  static_assert(sizeof(Past) == 40);
+  static_assert(sizeof(Past) == 40 && sizeof(LargeValue) == large_value_bytes);
   if (fresh.made != nullptr) return fresh.made;
   const std::size_t owner_size = fresh.owner == 0 ? 0 : sizeof(fresh.owner);
   const std::size_t past_size = fresh.keeps_past ? sizeof(Past) : 0;
-  const std::size_t value_size = fresh.buffer == nullptr ? fresh.value.size() : sizeof(void*);
-  const std::size_t size = members_size + past_size + owner_size + fresh.key.size() + value_size;
-  void* memory = ::operator new(std::max(size, sizeof(Item)));
-  const Item* item = new (memory) Item(fresh);
-  char* rest = static_cast<char*>(memory) + members_size;
+  const bool is_large = fresh.place != nullptr || fresh.value.size() > small_value_bytes;
+  const std::size_t large_size = is_large ? sizeof(LargeValue) : 0;
+  const BytesView small_value = is_large ? BytesView() : fresh.value;
+  const std::size_t size = members_size + past_size + owner_size + fresh.key.size() + small_value.size();
+  char* memory = static_cast<char*>(::operator new(large_size + std::max(size, sizeof(Item))));
+  if (fresh.place != nullptr) {
+    CHECK(fresh.place->size > small_value_bytes, "a small value cannot be on the disk");
+    new (memory) LargeValue(*fresh.place, fresh.head);
+  } else if (is_large) {
+    new (memory) LargeValue(fresh.value, fresh.buffer, checksum_of_some(fresh.key, fresh.value));
+  }
+  const Item* item = new (memory + large_size) Item(fresh);
+  char* rest = memory + large_size + members_size;
   if (fresh.keeps_past) {
-    const Past past =
-        before == nullptr ? Past{.create_revision = fresh.revision, .writes = 1} : before->past_after(fresh);
+    const Past first = fresh.is_deletion ? Past{} : Past{.create_revision = fresh.revision, .writes = 1};
+    const Past past = before == nullptr ? first : before->past_after(fresh);
     std::memcpy(rest, &past, sizeof past);
     if (fresh.create_revision != 0) std::memcpy(rest, &fresh.create_revision, sizeof fresh.create_revision);
     if (fresh.writes != 0) std::memcpy(rest + sizeof fresh.create_revision, &fresh.writes, sizeof fresh.writes);
@@ -84,12 +91,7 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
   }
   if (owner_size != 0) std::memcpy(rest, &fresh.owner, owner_size);
   rest = std::copy(fresh.key.begin(), fresh.key.end(), rest + owner_size);
-  if (fresh.buffer == nullptr) {
-    std::copy(fresh.value.begin(), fresh.value.end(), rest);
-  } else {
-    const Piece* const piece = new Piece{fresh.buffer, fresh.value};
-    std::memcpy(rest, static_cast<const void*>(&piece), value_size);
-  }
+  std::copy(small_value.begin(), small_value.end(), rest);
   return item;
 }
 
@@ -124,19 +126,32 @@ std::uint64_t CowMap::Item::owner() const {
 // An item that counts as the first one has the same digest with and without a past: members restore different
 // snapshots, and older builds know no past.
 std::uint64_t CowMap::Item::digest() const {
-  const std::uint64_t of_text = is_borrowed_ ? mix_some(revision_, key(), value())
-                                             : mix_some(revision_, {text(), std::size_t{key_size_} + value_size_});
+  const std::size_t length = std::size_t{key_size_} + value_size_;
+  const std::uint64_t of_text =
+      large() == nullptr ? mix_some(revision_, {text(), length}) : mix_some(revision_, length, large()->head());
   const std::uint64_t digest = mix(mix(of_text, key_size_), owner());
   return create_revision() == revision_ && writes() == 1 ? digest : mix(mix(digest, create_revision()), writes());
+}
+
+KvItem CowMap::Item::view() const {
+  return {.key = key(),
+          .value = small_value(),
+          .revision = revision_,
+          .owner = owner(),
+          .create_revision = create_revision(),
+          .writes = writes(),
+          .large = large()};
 }
 
 void CowMap::Item::hold(const Item* item) { item->holders_.fetch_add(1, std::memory_order_relaxed); }
 
 void CowMap::Item::drop(const Item* item) {
   if (item->holders_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
-  if (item->is_borrowed_) delete item->borrowed();
+  const LargeValue* large = item->large();
+  const void* memory = large == nullptr ? static_cast<const void*>(item) : large;
+  if (large != nullptr) large->~LargeValue();
   item->~Item();
-  ::operator delete(const_cast<Item*>(item));
+  ::operator delete(const_cast<void*>(memory));
 }
 
 // --- nodes ---
@@ -400,7 +415,7 @@ CowMap::CowMap(CowMap&& other) noexcept
     : root_(std::exchange(other.root_, nullptr)),
       size_(std::exchange(other.size_, 0)),
       digest_(std::exchange(other.digest_, 0)),
-      quota_bytes_(std::exchange(other.quota_bytes_, 0)),
+      quota_bytes_(std::exchange(other.quota_bytes_, {})),
       database_bytes_(std::exchange(other.database_bytes_, 0)) {}
 
 CowMap& CowMap::operator=(CowMap other) noexcept {
@@ -419,7 +434,7 @@ void CowMap::clear() {
   root_ = nullptr;
   size_ = 0;
   digest_ = 0;
-  quota_bytes_ = 0;
+  quota_bytes_ = {};
   database_bytes_ = 0;
 }
 

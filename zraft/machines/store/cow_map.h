@@ -24,6 +24,7 @@
 #include <cstring>
 #include <functional>
 #include <memory>
+#include <new>
 #include <optional>
 
 #include "zraft/base/piece.h"
@@ -44,12 +45,16 @@ class CowMap {
     bool is_deletion = false;   // the key was deleted in this revision; for maps of deleted keys. Needs keeps_past
     std::uint64_t create_revision = 0;  // 0: as follows from the item that it replaces
     std::uint64_t writes = 0;
-    // If not null, it keeps `value` valid and unchanged, and the item holds it instead of a copy.
+    // If not null, it keeps `value` valid and unchanged, and a large value holds it instead of a copy.
     std::shared_ptr<const void> buffer = {};
+    // If not null, the value is there instead, and large. `head`: see LargeValue.
+    const ValuePlace* place = nullptr;
+    std::uint32_t head = 0;
     const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
   };
 
-  // One allocation: the members, the past and the owner if there are any, the key, and the value or a pointer to it.
+  // One allocation: a LargeValue if the value is large, the members, the past and the owner if there are any, the key,
+  // and the value if it is small.
   class Item {
    public:
     [[nodiscard]] std::uint64_t revision() const { return revision_; }
@@ -65,12 +70,21 @@ class CowMap {
     // items at a time. Requires: no item after that revision was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
     [[nodiscard]] BytesView key() const { return {text(), key_size_}; }
-    [[nodiscard]] BytesView value() const {
-      return is_borrowed_ ? borrowed()->bytes : BytesView(text() + key_size_, value_size_);
+    [[nodiscard]] std::size_t value_size() const { return value_size_; }
+    // Null if the value is small.
+    [[nodiscard]] const LargeValue* large() const {
+      return value_size_ <= small_value_bytes ? nullptr : std::launder(reinterpret_cast<const LargeValue*>(this) - 1);
+    }
+    // Empty if the value is large.
+    [[nodiscard]] BytesView small_value() const { return {text() + key_size_, large() == nullptr ? value_size_ : 0}; }
+    // Requires: the value is not on the disk. That holds before version 11 of the group.
+    [[nodiscard]] Piece value_in_memory() const {
+      return large() == nullptr ? Piece{nullptr, small_value()} : std::get<Piece>(large()->find());
     }
     // Covers the lengths and the first bytes, so the time does not depend on the size.
     [[nodiscard]] std::uint64_t digest() const;
-    [[nodiscard]] std::uint64_t database_bytes() const { return machines::database_bytes(key_size_, value().size()); }
+    [[nodiscard]] std::uint64_t database_bytes() const { return machines::database_bytes(key_size_, value_size_); }
+    [[nodiscard]] KvItem view() const;
 
     [[nodiscard]] static const Item* make(const NewItem& fresh, const Item* before);
     static void hold(const Item* item);
@@ -100,16 +114,10 @@ class CowMap {
       std::memcpy(static_cast<void*>(&past), rest(), sizeof past);
       return past;
     }
-    [[nodiscard]] const Piece* borrowed() const {  // owned by this item. Requires: is_borrowed_
-      const Piece* piece = nullptr;
-      std::memcpy(static_cast<void*>(&piece), text() + key_size_, sizeof(void*));
-      return piece;
-    }
 
     std::uint64_t revision_;
     mutable std::atomic<std::uint32_t> holders_ = 1;
     std::uint32_t key_size_ : 28;
-    std::uint32_t is_borrowed_ : 1;
     std::uint32_t has_owner_ : 1;
     std::uint32_t has_past_ : 1;
     std::uint32_t is_deletion_ : 1;
@@ -123,7 +131,7 @@ class CowMap {
   ~CowMap();
 
   [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] std::uint64_t quota_bytes() const { return quota_bytes_; }  // of all items
+  [[nodiscard]] Growth quota_bytes() const { return quota_bytes_; }  // of all items
   [[nodiscard]] std::uint64_t database_bytes() const { return database_bytes_; }
   // The sum of the digests of all items, so the order of insertion does not matter.
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
@@ -193,7 +201,7 @@ class CowMap {
   Node* root_ = nullptr;  // null: empty
   std::size_t size_ = 0;
   std::uint64_t digest_ = 0;
-  std::uint64_t quota_bytes_ = 0;
+  Growth quota_bytes_;
   std::uint64_t database_bytes_ = 0;
 };
 

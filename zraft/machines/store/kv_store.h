@@ -3,7 +3,7 @@
 // The one interface between the rules of the key-value store (evaluator.h) and its backends: an ordered map. A backend
 // without revisions, leases and a quota implements only the functions that have no body here.
 //
-// Errors of all calls: those of the underlying storage. A store in memory has none.
+// Errors of all calls: those of the underlying storage. The backend `memory` has none.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "zraft/kv/revisions.h"
+#include "zraft/machines/store/large_value.h"
 #include "zraft/raft/numbers.h"
 
 namespace zraft::machines {
@@ -21,11 +22,14 @@ namespace zraft::machines {
 // revisions, they are valid until the store changes.
 struct KvItem {
   BytesView key;
-  BytesView value;
+  BytesView value;  // empty if `large` is set; a ValueReader reads either
   std::uint64_t revision = 0;
   std::uint64_t owner = 0;  // the session or lease that owns the key; 0: none
   std::uint64_t create_revision = 0;
   std::uint64_t writes = 0;
+  const LargeValue* large = nullptr;
+
+  [[nodiscard]] std::size_t value_size() const { return large == nullptr ? value.size() : large->size(); }
 };
 
 // A kv::KeyRange without copies.
@@ -46,6 +50,25 @@ struct Keys {
 // The bytes that a key counts for the quota. The constants cover the item, its tree slot, and the owner index.
 [[nodiscard]] constexpr std::int64_t quota_bytes(std::size_t key, std::size_t value, bool has_owner) {
   return static_cast<std::int64_t>(112 + key + value + (has_owner ? 96 + key : 0));
+}
+
+// What stays in memory of a value.
+constexpr std::size_t large_value_bytes = 40;
+[[nodiscard]] constexpr std::size_t memory_of_value(std::size_t value) {
+  return value <= small_value_bytes ? value : large_value_bytes;
+}
+
+// A size, or a change of it, as the quota counts it.
+struct Growth {
+  std::int64_t bytes = 0;
+  std::int64_t memory = 0;  // the same without what large values take on the disk
+
+  void operator+=(Growth other) { *this = {bytes + other.bytes, memory + other.memory}; }
+  void operator-=(Growth other) { *this = {bytes - other.bytes, memory - other.memory}; }
+};
+
+[[nodiscard]] constexpr Growth growth_of(std::size_t key, std::size_t value, bool has_owner) {
+  return {quota_bytes(key, value, has_owner), quota_bytes(key, memory_of_value(value), has_owner)};
 }
 
 // The bytes that an item, or its deletion, takes at least in etcd's database: the element of a leaf page
@@ -79,8 +102,8 @@ class KvStore {
 
   // Returns the owner number of the lease, or nothing if the lease does not exist.
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
-  // True if the quota allows the data to grow by `growth` bytes. `growth` may be negative.
-  [[nodiscard]] virtual bool has_room(std::int64_t /*growth*/) const { return true; }
+  // True if the quota allows the data to grow so much. `growth` may be negative.
+  [[nodiscard]] virtual bool has_room(Growth /*growth*/) const { return true; }
   // True if a quota of etcd allows this many further database_bytes().
   [[nodiscard]] virtual bool has_room_in_database(std::uint64_t /*bytes*/) const { return true; }
 };

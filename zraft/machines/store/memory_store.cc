@@ -4,6 +4,7 @@
 #include "zraft/machines/store/memory_store.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "zraft/base/versions.h"
@@ -17,19 +18,26 @@ constexpr std::size_t account_bytes_copied_quickly = std::size_t{1} << 20;
 constexpr Duration free_interval = Duration::seconds(1);
 // A snapshot in parts sorts and lists all keys, but it only counts the earlier changes of the history.
 constexpr std::uint64_t history_work_divisor = 32;
+// Spared changes keep the files of their values, and a whole deletion at the compacted revision stays. So they go after
+// this time.
+constexpr Duration sparing_time = Duration::seconds(10);
+// A store that has this much to free does it faster, also while it gets other commands.
+constexpr std::uint64_t long_backlog_bytes = std::uint64_t{64} << 20;
+constexpr Duration backlog_interval = Duration::milliseconds(200);
+constexpr std::size_t many_changes = 50'000;
+
+// A snapshot passes all keys and parts. So the values between two snapshots grow with both, and the work for each
+// written byte stays the same.
+constexpr std::uint64_t unsaved_bytes_min = std::uint64_t{8} << 20;
+constexpr std::uint64_t unsaved_share_of_memory = 4;
+constexpr std::uint64_t unsaved_share_of_data = 128;
+// Without a history, a later snapshot need not write the values that were replaced meanwhile.
+constexpr std::uint64_t unsaved_bytes_min_without_history = std::uint64_t{64} << 20;
 
 }  // namespace
 
-KvItem view_of(const CowMap::Item& item) {
-  return {.key = item.key(),
-          .value = item.value(),
-          .revision = item.revision(),
-          .owner = item.owner(),
-          .create_revision = item.create_revision(),
-          .writes = item.writes()};
-}
-
-MemoryStore::MemoryStore(bool is_counted) : is_counted_(is_counted) {
+MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
+    : disk_(std::move(disk)), is_counted_(is_counted) {
   if (!is_counted) return;
   values().begin_history();
   quota_.begin(values());
@@ -42,6 +50,7 @@ MemoryStore::MemoryStore(bool is_counted) : is_counted_(is_counted) {
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
   const std::uint64_t step = entry.index.value - std::min(entry.index, std::exchange(entry_, entry).index).value;
   if (entry.begins_term) term_began_ = entry.time;
+  if (entry.version >= versions::v11) quota_.begin_values_on_disk();
   if (!quota_.has_begun()) {
     if (entry.version < versions::v10) return;
     compact_if_restored(entry.index.value);
@@ -87,7 +96,58 @@ void MemoryStore::forget(ClusterTime time, std::size_t changes_max) {
   last_command_ = time;
   tokens_.end_until(time);
   quota_.forget(contents_, time);
+  if (unspared_ == spared_ && spared_ != compacted()) {
+    spared_ = compacted();
+    spared_since_ = time;
+  }
+  if (time.ns - spared_since_.ns >= sparing_time.ns) unspared_ = spared_;
   free_compacted(changes_max);
+}
+
+bool MemoryStore::spares_too_much() const {
+  return quota_.has_values_on_disk() && (values().has_had_large_values() || values().unfreed_bytes() > spared_bytes());
+}
+
+void MemoryStore::free_compacted(std::size_t changes_max) {
+  if (changes_max >= many_changes) last_freed_ = last_command_;
+  values().free_compacted(changes_max, spared_bytes(), kept_);
+  if (!spares_too_much()) return;
+  values().free_compacted(changes_max, 0, std::min(kept_, unspared_));
+  if (compacted() <= std::min(kept_, unspared_)) values().free_replaced(changes_max);
+}
+
+void MemoryStore::tidy() {
+  if (!quota_.has_values_on_disk()) return;
+  is_tidied_ = true;
+  unspared_ = spared_ = compacted();
+  free_compacted(SIZE_MAX);
+}
+
+bool MemoryStore::begin_snapshot() {
+  unsaved_bytes_ = 0;
+  disk_->set_waste(false);
+  return std::exchange(is_tidied_, false);
+}
+
+std::optional<ClusterTime> MemoryStore::next_freeing() const {
+  const ClusterTime soon{last_command_.ns + free_interval.ns};
+  if (values().can_free_compacted(spared_bytes())) {
+    const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
+    return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
+  }
+  if (disk_->has_waste()) return soon;
+  if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
+  return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
+}
+
+// The result is a power of two, so that members mostly agree on it, and write the same parts.
+std::optional<std::uint64_t> MemoryStore::snapshot_after(std::uint64_t memory) const {
+  const bool has_history = values().has_history();
+  const std::uint64_t work = memory / unsaved_share_of_memory + contents_.database_bytes() / unsaved_share_of_data;
+  const std::uint64_t bytes =
+      std::bit_floor(std::max(work, has_history ? unsaved_bytes_min : unsaved_bytes_min_without_history));
+  const bool is_worth_it = unsaved_bytes_ >= bytes / 2 && (has_history || contents_.data_bytes() >= bytes);
+  return is_worth_it ? std::optional(bytes) : std::nullopt;
 }
 
 node::StateUsage MemoryStore::usage() const {
@@ -101,10 +161,17 @@ node::StateUsage MemoryStore::usage() const {
   usage.deletions = deletions_;
   usage.counted_bytes = level.used;
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
+  usage.memory_bytes = usage.data_bytes + usage.history_bytes;
   if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
+  if (quota_.has_values_on_disk()) {
+    usage.memory_bytes = contents_.data_memory() + values().history_memory();
+    usage.snapshot_after = snapshot_after(usage.memory_bytes);
+    usage.stored_bytes = contents_.database_bytes();
+    usage.has_waste = disk_->has_waste();
+  }
   if (is_counted_) usage.revision = kv::number_of(revision());
-  usage.upkeep_at = values().can_free_compacted(spared_bytes()) ? ClusterTime{last_command_.ns + free_interval.ns}
-                                                                : quota_.next_forget(contents_, last_command_);
+  usage.upkeep_at = next_freeing();
+  if (!usage.upkeep_at) usage.upkeep_at = quota_.next_forget(contents_, last_command_);
   if (const std::optional<ClusterTime> end = tokens_.first_end()) {
     const ClusterTime due = std::max(*end, ClusterTime{last_command_.ns + free_interval.ns});
     usage.upkeep_at = std::min(usage.upkeep_at.value_or(due), due);
@@ -120,7 +187,7 @@ node::StateUsage MemoryStore::usage() const {
 // --- keys ---
 
 Result<> MemoryStore::visit(Keys keys, kv::Revision revision, const Visit& visit) const {
-  values().visit(keys, revision, [&visit](const CowMap::Item& item) { return visit(view_of(item)); });
+  values().visit(keys, revision, [&visit](const CowMap::Item& item) { return visit(item.view()); });
   return {};
 }
 
@@ -129,11 +196,18 @@ Result<std::int64_t> MemoryStore::count(Keys keys, kv::Revision revision) const 
 }
 
 Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> buffer) {
+  return put({.key = item.key, .value = item.value, .owner = item.owner, .buffer = std::move(buffer)});
+}
+
+bool MemoryStore::put(CowMap::NewItem item) {
   ++puts_;
-  const auto owner_before = values().put(item.key, item.value, item.owner, std::move(buffer));
-  if (owner_before.value_or(0) != item.owner) {
-    lose(owner_before.value_or(0), item.key);
-    gain(item.owner, item.key);
+  if (item.value.size() > small_value_bytes) unsaved_bytes_ += item.value.size();
+  const BytesView key = item.key;
+  const std::uint64_t owner = item.owner;
+  const auto owner_before = values().put(std::move(item));
+  if (owner_before.value_or(0) != owner) {
+    lose(owner_before.value_or(0), key);
+    gain(owner, key);
   }
   return owner_before.has_value();
 }
@@ -192,13 +266,13 @@ std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
 // --- copies ---
 
 MemoryStore MemoryStore::frozen() {
-  MemoryStore copy;
+  MemoryStore copy(false, disk_);
   copy.values() = values().frozen();
   return copy;
 }
 
 MemoryStore MemoryStore::frozen_with_unfreed() {
-  MemoryStore copy;
+  MemoryStore copy(false, disk_);
   copy.values() = values().frozen_with_unfreed();
   return copy;
 }

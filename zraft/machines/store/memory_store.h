@@ -17,6 +17,7 @@
 #include "zraft/machines/store/last_decoded.h"
 #include "zraft/machines/store/quota.h"
 #include "zraft/machines/store/token_table.h"
+#include "zraft/machines/store/value_disk.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines {
@@ -24,24 +25,23 @@ namespace zraft::machines {
 // Of an item that only stands for one that an import did not have (store_import.h). No lease has the id 0.
 constexpr std::uint64_t owner_of_stand_in = kv::lease_bit;
 
-[[nodiscard]] KvItem view_of(const CowMap::Item& item);
-
 class MemoryStore final : public KvStore {
  public:
   // A store that counts its revisions has a history from its start.
-  explicit MemoryStore(bool is_counted = false);
+  explicit MemoryStore(bool is_counted = false, std::shared_ptr<ValueDisk> disk = std::make_shared<ValueDisk>());
 
   Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const override;
   [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision revision) const override;
   [[nodiscard]] Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const override;
   Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) override;
+  bool put(CowMap::NewItem item);  // the same, also for a value that is on the disk
   Result<bool> erase(BytesView key) override;
   std::uint64_t begin_change(raft::Index entry) override;
   [[nodiscard]] std::uint64_t revision_after(raft::Index entry) const override;
   [[nodiscard]] kv::Revision revision() const override { return values().revision(); }
   [[nodiscard]] kv::Revision compacted() const override { return values().compacted(); }
   [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
-  [[nodiscard]] bool has_room(std::int64_t growth) const override { return quota_.has_room(contents_, growth); }
+  [[nodiscard]] bool has_room(Growth growth) const override { return quota_.has_room(contents_, growth); }
   [[nodiscard]] bool has_room_in_database(std::uint64_t bytes) const override {
     return quota_.has_room_in_database(contents_, bytes);
   }
@@ -50,7 +50,12 @@ class MemoryStore final : public KvStore {
   void begin_entry(const node::LogEntry& entry);
   // Ends old tokens, compacts the history as the retention says, and frees at most so many old items.
   void forget(ClusterTime time, std::size_t changes_max);
-  void free_compacted(std::size_t changes_max) { values().free_compacted(changes_max, spared_bytes(), kept_); }
+  void free_compacted(std::size_t changes_max);
+  // See node::LargeState::tidy().
+  void tidy();
+  // Call for each snapshot. Returns true if it is the first after tidy().
+  [[nodiscard]] bool begin_snapshot();
+  [[nodiscard]] const std::shared_ptr<ValueDisk>& disk() const { return disk_; }
   // Until the next call, no change from this revision on is freed.
   void keep_changes_from(kv::Revision revision);
   [[nodiscard]] std::uint64_t changed_keys() const { return puts_ + deletions_; }  // since the start or restore
@@ -96,10 +101,14 @@ class MemoryStore final : public KvStore {
 
  private:
   [[nodiscard]] std::uint64_t spared_bytes() const;
+  [[nodiscard]] bool spares_too_much() const;
+  [[nodiscard]] std::optional<ClusterTime> next_freeing() const;
+  [[nodiscard]] std::optional<std::uint64_t> snapshot_after(std::uint64_t memory) const;
   void compact_if_restored(std::uint64_t entry);
   void gain(std::uint64_t owner, BytesView key);
   void lose(std::uint64_t owner, BytesView key);
 
+  std::shared_ptr<ValueDisk> disk_;
   Contents contents_;
   Quota quota_;
   kv::AccountTable accounts_;
@@ -110,6 +119,12 @@ class MemoryStore final : public KvStore {
   ClusterTime term_began_;
   ClusterTime last_command_;
   kv::Revision kept_ = INT64_MAX;
+  ClusterTime last_freed_;    // the last command that has freed many changes
+  kv::Revision spared_ = -1;  // a compaction whose changes are still spared
+  ClusterTime spared_since_;
+  kv::Revision unspared_ = -1;       // and the newest one whose changes are not
+  std::uint64_t unsaved_bytes_ = 0;  // of the large values that were put since the last snapshot began
+  bool is_tidied_ = false;
   std::uint64_t puts_ = 0;  // for metrics; not part of the state
   std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.

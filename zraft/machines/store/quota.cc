@@ -13,6 +13,9 @@ using By = kv::Retention::By;
 using Moment = VersionedMap::Moment;
 
 constexpr std::uint64_t moments_in_limit = 64;
+constexpr std::uint64_t etcd_default_quota = std::uint64_t{2} << 30;
+// An operator who chooses a quota may use the memory that the default leaves to other things, up to this factor.
+constexpr std::uint64_t chosen_memory_factor = 2;
 constexpr std::size_t alarms_max = 64;  // so that the alarms fit into the file `settings`
 constexpr Duration moment_interval = Duration::seconds(1);
 constexpr Duration minute = Duration::seconds(60);
@@ -33,6 +36,12 @@ void add_moment(VersionedMap& values, ClusterTime time, std::uint64_t limit) {
   const bool is_due = moments.empty() || age_of(moments.back().time, time) >= moment_interval ||
                       numbers.bytes - moments.back().bytes >= std::min(limit, history_bytes_max) / moments_in_limit;
   if (is_new && is_due) moments.push_back({.time = time, .revision = numbers.revision, .bytes = numbers.bytes});
+}
+
+// With the retention off, even a write that only replaces a value grows the history permanently.
+bool is_within(std::uint64_t limit, std::uint64_t counted, std::uint64_t data, std::int64_t growth) {
+  const bool adds = growth > 0 || counted > data;
+  return limit == 0 || !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= limit;
 }
 
 // Members of earlier builds follow this rule, so it holds until the group has version 10.
@@ -75,13 +84,19 @@ bool Quota::set_alarm(const kv::SetAlarm& wanted) {
   return true;
 }
 
-// With the retention off, even a write that only replaces a value grows the history permanently.
-bool Quota::has_room(const Contents& contents, std::int64_t growth) const {
-  if (!alarms_.empty()) return false;
-  if (memory_quota() == 0) return true;
-  const std::uint64_t counted = counted_bytes(contents);
-  const bool adds = growth > 0 || counted > contents.data_bytes();
-  return !adds || counted + static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0)) <= memory_quota();
+std::uint64_t Quota::size_limit() const {
+  if (!has_values_on_disk_) return memory_quota();
+  return etcd_rules_.quota ? 0 : settings_.chosen_quota;
+}
+
+std::uint64_t Quota::memory_limit() const {
+  if (!has_values_on_disk_) return 0;
+  return settings_.default_quota * (size_limit() == 0 ? 1 : chosen_memory_factor);
+}
+
+bool Quota::has_room(const Contents& contents, Growth growth) const {
+  return alarms_.empty() && is_within(size_limit(), counted_bytes(contents), contents.data_bytes(), growth.bytes) &&
+         is_within(memory_limit(), counted_memory(contents), contents.data_memory(), growth.memory);
 }
 
 bool Quota::has_room_in_database(const Contents& contents, std::uint64_t bytes) const {
@@ -89,13 +104,21 @@ bool Quota::has_room_in_database(const Contents& contents, std::uint64_t bytes) 
          contents.database_bytes() + bytes <= settings_.chosen_quota;
 }
 
+// The free memory counts for as much data as it would hold with values like the present ones.
 Quota::Level Quota::level(const Contents& contents) const {
-  const std::uint64_t counted = counted_bytes(contents);
-  if (!etcd_rules_.quota) return {.used = counted, .limit = memory_quota()};
-  const std::uint64_t used = contents.database_bytes();
-  if (memory_quota() == 0) return {.used = used, .limit = settings_.chosen_quota};
-  const std::uint64_t by_memory = used + memory_quota() - std::min(counted, memory_quota());
-  return {.used = used, .limit = settings_.chosen_quota == 0 ? by_memory : std::min(settings_.chosen_quota, by_memory)};
+  const std::uint64_t used = etcd_rules_.quota ? contents.database_bytes() : counted_bytes(contents);
+  const std::uint64_t chosen = has_values_on_disk_ || etcd_rules_.quota ? settings_.chosen_quota : memory_quota();
+  const std::uint64_t memory = has_values_on_disk_ ? memory_limit() : etcd_rules_.quota ? memory_quota() : 0;
+  if (memory == 0) return {.used = used, .limit = chosen};
+  const std::uint64_t counted = has_values_on_disk_ ? counted_memory(contents) : counted_bytes(contents);
+  const std::uint64_t factor = has_values_on_disk_ ? std::max<std::uint64_t>(used / (counted + 1), 1) : 1;
+  const std::uint64_t by_memory = used + std::min(memory - std::min(counted, memory), amount_max / factor) * factor;
+  return {.used = used, .limit = chosen == 0 ? by_memory : std::min(chosen, by_memory)};
+}
+
+std::uint64_t Quota::counted_memory(const Contents& contents) const {
+  const std::uint64_t history = counts_history() ? contents.values.history_memory() : 0;
+  return contents.data_memory() + history - std::min(history, memory_limit() / kv::history_share);
 }
 
 std::uint64_t Quota::counted_bytes(const Contents& contents) const {
@@ -128,9 +151,21 @@ std::uint64_t Quota::spared_bytes() const { return std::min(spared_bytes_max, re
 
 std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const {
   const kv::Retention& retention = settings_.retention;
-  const std::uint64_t room = share() + std::max(peak, retention.by == By::quota ? 0 : memory_quota()) - data;
-  if (retention.by != By::size) return room;
-  return std::min(retention.amount + peak - data, memory_quota() == 0 ? UINT64_MAX : room);
+  const bool is_only_in_memory = has_values_on_disk_ && size_limit() == 0;
+  std::uint64_t quota = retention.by == By::quota ? 0 : memory_quota();
+  if (is_only_in_memory && retention.by == By::off) quota = std::max(quota, etcd_default_quota);
+  const std::uint64_t room = share() + std::max(peak, quota) - data;
+  if (retention.by == By::size) {
+    return std::min(retention.amount + peak - data, memory_quota() == 0 || is_only_in_memory ? UINT64_MAX : room);
+  }
+  return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : room;
+}
+
+bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
+  if (history_bytes(contents.values) > history_limit(contents.data_bytes(), peak)) return true;
+  const std::uint64_t data = contents.data_memory();
+  const std::uint64_t room = memory_limit() / kv::history_share + memory_limit() - std::min(data, memory_limit());
+  return memory_limit() != 0 && contents.values.history_memory() > room;
 }
 
 // The moments at which etcd compacts depend on its start. So its rules here keep a revision until the latest of them.
@@ -157,11 +192,13 @@ void Quota::note_data(std::uint64_t bytes, ClusterTime time) {
   minute_began_ = time;
 }
 
-// The changes of the compacted revision itself stay, and so does the moment that counts them.
+// The changes of the compacted revision itself stay. Before version 11, so do the items that they have replaced, and
+// the moment that counts them.
 void Quota::compact(VersionedMap& values, kv::Revision revision) {
   if (revision > values.compacted()) values.compact(revision);
   std::deque<Moment>& moments = values.moments();
-  for (; !moments.empty() && moments.front().revision < values.compacted(); moments.pop_front()) {
+  const kv::Revision first = values.compacted() + (has_values_on_disk_ ? 1 : 0);
+  for (; !moments.empty() && moments.front().revision < first; moments.pop_front()) {
     forgotten_bytes_ = moments.front().bytes;
   }
 }
@@ -186,8 +223,8 @@ void Quota::forget(Contents& contents, ClusterTime time) {
     const kv::Revision oldest = young == moments.begin() ? 0 : std::prev(young)->revision - revisions_beyond_age();
     if (oldest > 0) compact(values, oldest);
   }
-  const std::uint64_t limit = history_limit(contents.data_bytes(), std::max(data_peak_, data_peak_before_));
-  while (history_bytes(values) > limit && !moments.empty() && moments.front().revision < values.revision()) {
+  const std::uint64_t peak = std::max(data_peak_, data_peak_before_);
+  while (is_history_too_large(contents, peak) && !moments.empty() && moments.front().revision < values.revision()) {
     // With the retention off, only the history that a client's compaction has left behind may be dropped.
     if (counts_history() && compacted_bytes(values) <= share()) return;
     compact(values, moments.front().revision + 1);
@@ -200,8 +237,7 @@ std::optional<ClusterTime> Quota::next_forget(const Contents& contents, ClusterT
   if (!values.has_history() || values.changes() == 0 || values.compacted() == values.revision()) return std::nullopt;
   const ClusterTime soon{last.ns + minute.ns};
   const std::deque<Moment>& moments = values.moments();
-  const std::uint64_t data = contents.data_bytes();
-  const bool is_too_large = !counts_history() && history_bytes(values) > history_limit(data, data);
+  const bool is_too_large = !counts_history() && is_history_too_large(contents, contents.data_bytes());
   if (is_too_large && !moments.empty() && moments.front().revision < values.revision()) return soon;
   const std::optional<Duration> age = age_limit();
   if (!age) return std::nullopt;

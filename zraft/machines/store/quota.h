@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keeps a store within its memory: refuses writes above the quota, and compacts the history as the retention says
+// Keeps a store within its limits: refuses writes above the quota, and compacts the history as the retention says
 // (kv/store_settings.h). Both follow from the entries of the log, so all members decide alike.
 //
 // Keys, values and leases may fill the quota, and the history may take another quarter of the quota. A deletion only
@@ -8,8 +8,10 @@
 // minute, which gives watchers time to read a large deletion. If an operator has chosen the retention, the history may
 // use all of the quota that the data leaves free.
 //
-// A quota of etcd (kv::EtcdRules) is a second limit beside that of the memory. It counts what etcd's database would
-// need at least, so whatever fits there fits here.
+// Since version 11 of the group, large values are on the disk. A chosen quota then limits the whole size, and the
+// default quota only what stays in memory, both in the way described above. Before, one quota limits the whole size.
+//
+// A quota of etcd (kv::EtcdRules) counts what etcd's database would need at least, so whatever fits there fits here.
 //
 // The history is measured at its moments (VersionedMap::Moment), and compacted from one moment to the next.
 #pragma once
@@ -35,17 +37,20 @@ class Quota {
   // Called when the group reaches version 10. The settings apply from then on.
   void begin(const VersionedMap& values);
   [[nodiscard]] bool has_begun() const { return has_begun_; }
+  // Called when the group reaches version 11.
+  void begin_values_on_disk() { has_values_on_disk_ = true; }
+  [[nodiscard]] bool has_values_on_disk() const { return has_values_on_disk_; }
   [[nodiscard]] const kv::StoreSettings& settings() const { return settings_; }
   void configure(const kv::Configure& wanted);
   [[nodiscard]] kv::EtcdRules& etcd_rules() { return etcd_rules_; }
   [[nodiscard]] const kv::EtcdRules& etcd_rules() const { return etcd_rules_; }
-  // The size limit for keys, values and leases in memory. 0: none.
+  // The quota from which the size of the history follows. Before version 11, it limits the data too. 0: none.
   [[nodiscard]] std::uint64_t memory_quota() const;
   // Returns false if there are too many alarms.
   [[nodiscard]] bool set_alarm(const kv::SetAlarm& wanted);
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return alarms_; }
 
-  [[nodiscard]] bool has_room(const Contents& contents, std::int64_t growth) const;
+  [[nodiscard]] bool has_room(const Contents& contents, Growth growth) const;
   [[nodiscard]] bool has_room_in_database(const Contents& contents, std::uint64_t bytes) const;
   // What operators see. The store refuses writes when `used` reaches `limit`, whichever limit is the nearer one.
   struct Level {
@@ -71,8 +76,13 @@ class Quota {
 
  private:
   [[nodiscard]] bool counts_history() const;  // a full store refuses writes, and does not compact
-  // What memory_quota() limits: the data, and with counts_history() also the history beyond its share.
+  // The limits of counted_bytes() and counted_memory(). 0: none.
+  [[nodiscard]] std::uint64_t size_limit() const;
+  [[nodiscard]] std::uint64_t memory_limit() const;
+  // The data, and with counts_history() also the history beyond its share.
   [[nodiscard]] std::uint64_t counted_bytes(const Contents& contents) const;
+  [[nodiscard]] std::uint64_t counted_memory(const Contents& contents) const;
+  [[nodiscard]] bool is_history_too_large(const Contents& contents, std::uint64_t peak) const;
   [[nodiscard]] std::uint64_t share() const;           // the bytes that the history may take in addition to the quota
   [[nodiscard]] std::uint64_t retained_share() const;  // share(), or the size of the retention if that is less
   // Returns the size limit of the history. `peak`: the largest size of the data in the last minute.
@@ -86,6 +96,7 @@ class Quota {
   void compact(VersionedMap& values, kv::Revision revision);
 
   bool has_begun_ = false;
+  bool has_values_on_disk_ = false;  // a snapshot tells it by the version of its table
   kv::StoreSettings settings_;
   kv::EtcdRules etcd_rules_;
   std::uint64_t forgotten_bytes_ = 0;  // size of all changes that compactions have dropped

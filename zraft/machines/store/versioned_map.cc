@@ -15,13 +15,14 @@ std::uint64_t count_in(const CowMap& map, Keys keys) {
 }
 
 std::uint64_t bytes_of(const ChangeLog::Change& change) {
-  return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value().size());
+  return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value_size());
 }
 
 }  // namespace
 
 VersionedMap VersionedMap::copy() {
   VersionedMap copy(now_);
+  copy.has_had_large_values_ = has_had_large_values_;
   if (history_ == nullptr) return copy;
   copy.history_.reset(new History{.deleted = history_->deleted,
                                   .log = ChangeLog(history_->log),
@@ -29,7 +30,9 @@ VersionedMap VersionedMap::copy() {
                                   .moments = history_->moments,
                                   .first_unfreed = history_->first_unfreed,
                                   .unfreed_bytes = history_->unfreed_bytes,
-                                  .database_bytes = history_->database_bytes});
+                                  .sizes = history_->sizes,
+                                  .bare = history_->bare,
+                                  .bare_changes = history_->bare_changes});
   return copy;
 }
 
@@ -57,19 +60,22 @@ void VersionedMap::begin_history() {
 
 std::optional<std::uint64_t> VersionedMap::put(BytesView key, BytesView value, std::uint64_t owner,
                                                std::shared_ptr<const void> buffer) {
-  if (history_ == nullptr) return now_.put(key, changing_, value, owner, std::move(buffer));
-  CowMap& deleted = history_->deleted;
-  const Item* below = deleted.size() == 0 ? nullptr : deleted.find(key);
-  const auto [now, before] = now_.exchange({.key = key,
-                                            .revision = changing_,
-                                            .value = value,
-                                            .owner = owner,
-                                            .keeps_past = true,
-                                            .buffer = std::move(buffer)},
-                                           below);
-  add_change(now, below == nullptr ? before : deleted.take(key));
-  if (before == nullptr) return std::nullopt;
-  return before->owner();
+  return put({.key = key, .value = value, .owner = owner, .buffer = std::move(buffer)});
+}
+
+std::optional<std::uint64_t> VersionedMap::put(CowMap::NewItem item) {
+  item.revision = changing_;
+  item.keeps_past = history_ != nullptr;
+  const Item* below = item.keeps_past && history_->deleted.size() != 0 ? history_->deleted.find(item.key) : nullptr;
+  const auto [now, before] = now_.exchange(item, below);
+  has_had_large_values_ |= now->large() != nullptr;
+  const std::optional<std::uint64_t> owner = before == nullptr ? std::nullopt : std::optional(before->owner());
+  if (item.keeps_past) {
+    add_change(now, below == nullptr ? before : history_->deleted.take(item.key));
+  } else if (before != nullptr) {
+    Item::drop(before);
+  }
+  return owner;
 }
 
 std::optional<std::uint64_t> VersionedMap::erase(BytesView key) {
@@ -92,14 +98,14 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
       before != nullptr && before->is_deletion() && kv::revision_of_number(before->revision()) < compacted();
   history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
   history_->unfreed_bytes += bytes_of(change);
-  if (history_->numbers.revision > compacted()) history_->database_bytes += change.database_bytes();
+  if (history_->numbers.revision > compacted()) history_->sizes = history_->sizes + change.sizes();
 }
 
 // The change at the compacted revision itself stays, because a watch may begin there.
 void VersionedMap::compact(kv::Revision revision) {
   history_->numbers.compacted = revision;
   const std::uint64_t last_dropped = kv::number_of(std::max<kv::Revision>(revision, 0));
-  history_->database_bytes = history_->log.database_bytes_from(last_dropped + 1);
+  history_->sizes = history_->log.sizes_from(last_dropped + 1);
 }
 
 void VersionedMap::skip_to(kv::Revision revision) {
@@ -130,8 +136,39 @@ void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_
   }
 }
 
+bool VersionedMap::can_free_replaced() const {
+  return changes() != 0 && kv::revision_of_number(history_->log.front().revision) == compacted() &&
+         (history_->bare != compacted() || history_->bare_changes);
+}
+
+void VersionedMap::free_replaced(std::size_t changes_max) {
+  if (!can_free_replaced()) return;
+  if (std::exchange(history_->bare, compacted()) != compacted()) history_->bare_changes = 0;
+  history_->first_unfreed = compacted();
+  history_->bare_changes =
+      history_->log.drop_replaced(history_->bare_changes.value_or(0), changes_max, [this](const Item& item) {
+        history_->freed_bytes += item.key().size() + item.value_size();
+        history_->unfreed_bytes -= item.key().size() + item.value_size();
+      });
+}
+
+// One entry may delete a key and then put it again. The previous item is the one before the entry.
+const CowMap::Item* VersionedMap::previous_of(const ChangeLog::Change& change) const {
+  const bool is_creation = change.now->create_revision() == change.revision;
+  if (is_creation || kv::revision_of_number(change.revision) <= history_->bare) return nullptr;
+  return Item::at(change.before, change.revision - 1);
+}
+
 void VersionedMap::add_first(const CowMap::NewItem& item) {
-  if (const Item* before = now_.exchange(item).before) Item::drop(before);
+  const auto [now, before] = now_.exchange(item);
+  has_had_large_values_ |= now->large() != nullptr;
+  if (before != nullptr) Item::drop(before);
+}
+
+void VersionedMap::add_deletion(BytesView key) {
+  const auto [now, before] =
+      history_->deleted.exchange({.key = key, .revision = changing_, .keeps_past = true, .is_deletion = true});
+  add_change(now, before);
 }
 
 void VersionedMap::set_numbers(const Numbers& numbers, std::deque<Moment> moments) {
@@ -154,7 +191,7 @@ const CowMap::Item* VersionedMap::find(BytesView key, kv::Revision revision) con
 }
 
 std::uint64_t VersionedMap::database_bytes() const {
-  return now_.database_bytes() + (history_ == nullptr ? 0 : history_->database_bytes);
+  return now_.database_bytes() + (history_ == nullptr ? 0 : history_->sizes.database);
 }
 
 // Counts the current keys, minus those created after the revision, plus those deleted after it.

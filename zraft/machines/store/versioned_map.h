@@ -16,7 +16,8 @@
 //
 // After a compaction, memory is freed in small steps with the next entries. The law: revisions from compacted() on
 // can be read. No command, digest or snapshot depends on older revisions, or on how many of them are freed already.
-// Only watches and held states read older ones, from first_unfreed() on.
+// Only watches and held states read older ones, from first_unfreed() on. Since version 11 of the group, this holds for
+// the items that the compacted revision has replaced too.
 //
 // A copy shares the keys and their history, and can be read on another thread.
 #pragma once
@@ -35,8 +36,6 @@
 
 namespace zraft::machines {
 
-constexpr std::uint64_t change_bytes = 128;  // bytes that a change counts besides the replaced key and value
-
 class VersionedMap {
  public:
   using Item = CowMap::Item;
@@ -48,7 +47,8 @@ class VersionedMap {
   };
 
   VersionedMap() = default;
-  explicit VersionedMap(CowMap now) : now_(std::move(now)) {}
+  explicit VersionedMap(CowMap now)
+      : now_(std::move(now)), has_had_large_values_(now_.quota_bytes().bytes != now_.quota_bytes().memory) {}
   VersionedMap(VersionedMap&&) = default;
   VersionedMap& operator=(VersionedMap&&) = default;
   [[nodiscard]] VersionedMap copy();
@@ -71,11 +71,15 @@ class VersionedMap {
   // `buffer`: see CowMap::NewItem.
   std::optional<std::uint64_t> put(BytesView key, BytesView value, std::uint64_t owner,
                                    std::shared_ptr<const void> buffer = {});
+  std::optional<std::uint64_t> put(CowMap::NewItem item);  // sets its revision
   std::optional<std::uint64_t> erase(BytesView key);
+  [[nodiscard]] bool has_had_large_values() const { return has_had_large_values_; }
 
   [[nodiscard]] const CowMap& now() const { return now_; }
   // Returns the least size of a database of etcd with these keys, and the history since compacted().
   [[nodiscard]] std::uint64_t database_bytes() const;
+  // The memory of the history since compacted(), without large values. It is equal at all members.
+  [[nodiscard]] std::uint64_t history_memory() const { return history_ == nullptr ? 0 : history_->sizes.memory; }
 
   // --- revisions; without a history, everything was written in the first one ---
 
@@ -111,6 +115,12 @@ class VersionedMap {
   [[nodiscard]] std::uint64_t unfreed_bytes() const { return history_ == nullptr ? 0 : history_->unfreed_bytes; }
   [[nodiscard]] std::uint64_t freed_bytes() const { return history_ == nullptr ? 0 : history_->freed_bytes; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
+  // Frees the items that at most `changes_max` changes of the compacted revision have replaced, once all earlier
+  // changes are freed. Watches then get these changes without their previous values, as in etcd.
+  void free_replaced(std::size_t changes_max);
+  [[nodiscard]] bool can_free_replaced() const;
+  // The item that a watch reports as the previous one. Null: there is none, or it is freed.
+  [[nodiscard]] const Item* previous_of(const ChangeLog::Change& change) const;
 
   // --- for snapshots (history_file.h) ---
 
@@ -127,8 +137,17 @@ class VersionedMap {
   void visit_first_state(Visit visit) const {
     this->visit({{}, kv::no_end}, first_state(), visit);
   }
+  // The same without the items that the compacted revision has replaced.
+  template <class Visit>
+  void visit_lasting_state(Visit visit) const {
+    const kv::Revision first = first_state() + 1;
+    this->visit({{}, kv::no_end}, first,
+                [&](const Item& item) { return item.revision() == kv::number_of(first) || visit(item); });
+  }
   // To restore a map, call add_first() for each item of the first state, then put() or erase() for each change.
   void add_first(const CowMap::NewItem& item);
+  // For a change of the compacted revision that deletes a key which the lasting state lacks.
+  void add_deletion(BytesView key);
   void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
 
  private:
@@ -138,9 +157,11 @@ class VersionedMap {
     Numbers numbers;
     std::deque<Moment> moments;
     kv::Revision first_unfreed = -1;
-    std::uint64_t unfreed_bytes = 0;   // total size of the changes in `log`
-    std::uint64_t freed_bytes = 0;     // and of those that have left it
-    std::uint64_t database_bytes = 0;  // of the changes after the compacted revision
+    std::uint64_t unfreed_bytes = 0;               // total size of the changes in `log`
+    std::uint64_t freed_bytes = 0;                 // and of those that have left it
+    ChangeLog::Sizes sizes = {};                   // of the changes after the compacted revision
+    kv::Revision bare = -1;                        // free_replaced() has begun with this revision
+    std::optional<std::size_t> bare_changes = {};  // and has passed so many of its changes; empty: all
   };
 
   void add_change(const Item* now, const Item* before);
@@ -150,6 +171,7 @@ class VersionedMap {
   std::unique_ptr<History> history_;
   std::uint64_t changing_ = 0;  // the revision of begin_change()
   bool counts_unfreed_ = false;
+  bool has_had_large_values_ = false;
 };
 
 template <class Visit>

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Items that outlive their map: those of a part, while it is written or read.
+#pragma once
+
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "zraft/machines/store/cow_map.h"
+
+namespace zraft::machines {
+
+// Holds a reference to each of its items.
+class HeldItems {
+ public:
+  HeldItems() = default;
+  HeldItems(const HeldItems&) = delete;
+  HeldItems& operator=(const HeldItems&) = delete;
+  HeldItems(HeldItems&& other) noexcept : items_(std::exchange(other.items_, {})), next_(other.next_) {}
+  HeldItems& operator=(HeldItems&&) = delete;
+  ~HeldItems() {
+    while (const CowMap::Item* item = take_next()) CowMap::Item::drop(item);
+  }
+
+  void add(const CowMap::Item* item) { items_.push_back(item); }  // takes over a reference
+  // Passes the oldest reference to the caller. Returns null if no reference is left.
+  [[nodiscard]] const CowMap::Item* take_next() { return next_ < items_.size() ? items_[next_++] : nullptr; }
+  [[nodiscard]] std::span<const CowMap::Item* const> all() const { return std::span(items_).subspan(next_); }
+
+ private:
+  std::vector<const CowMap::Item*> items_;
+  std::size_t next_ = 0;
+};
+
+}  // namespace zraft::machines

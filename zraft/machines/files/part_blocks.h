@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes and reads the header, the blocks and the numbers of the files in part_files.h, one block at a time.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "zraft/base/checksum.h"
+#include "zraft/base/codec.h"
+#include "zraft/machines/files/kv_file.h"
+#include "zraft/machines/files/part_files.h"
+#include "zraft/machines/files/part_plan.h"
+
+namespace zraft::machines {
+
+// After an error of the writer, nothing more is written, and end() returns the error.
+class BlockWriter {
+ public:
+  BlockWriter(node::SnapshotWriter& writer, const std::string& file, std::uint16_t version)
+      : writer_(writer), state_(writer.begin(file)) {
+    Bytes header(part_file_magic);
+    Encoder(header).u16(version);
+    append(header);
+  }
+
+  void number(std::uint64_t value) {
+    for (; value > 0x7f; value >>= 7) block_ += static_cast<char>(value | 0x80);
+    block_ += static_cast<char>(value);
+  }
+  void checksum(std::uint32_t value) { Encoder(block_).u32(value); }
+  void raw(BytesView bytes) { block_ += bytes; }
+  void text(BytesView bytes) {
+    number(bytes.size());
+    raw(bytes);
+  }
+  void end_record() {
+    if (block_.size() >= kv_block_bytes) flush();
+  }
+  Result<> end() {
+    if (!block_.empty()) flush();
+    return state_;
+  }
+
+  // Writes bytes outside the blocks.
+  void append(BytesView bytes) {
+    if (state_) state_ = writer_.append(bytes);
+    size_ += bytes.size();
+  }
+  [[nodiscard]] std::uint64_t size() const { return size_; }
+
+ private:
+  void flush() {
+    checksum_ = crc32c(block_, checksum_);
+    Bytes head;
+    Encoder(head).u32(static_cast<std::uint32_t>(block_.size()));
+    Encoder(head).u32(checksum_);
+    append(head);
+    append(block_);
+    block_.clear();
+  }
+
+  node::SnapshotWriter& writer_;
+  Result<> state_;
+  Bytes block_;
+  std::uint32_t checksum_ = 0;
+  std::uint64_t size_ = 0;
+};
+
+class BlockReader {
+ public:
+  BlockReader(node::SnapshotReader& reader, std::string file) : reader_(reader), file_(std::move(file)) {}
+
+  Result<> open() {
+    const Result<std::uint64_t> size = reader_.size(file_);
+    if (!size) return size.error().code == Code::not_found ? corrupt("it is missing") : fail(size);
+    size_ = *size;
+    const Result<Bytes> header = take(part_header_size);
+    if (!header) return fail(header);
+    Decoder decoder(*header);
+    if (decoder.raw(part_file_magic.size()) != part_file_magic) return corrupt("its magic number is wrong");
+    version_ = decoder.u16();
+    if (version_ == part_file_version || version_ == part_file_version_with_values) return {};
+    return fail(Code::unsupported, "the file " + file_ + " of the snapshot has version " + std::to_string(version_) +
+                                       ": run a newer build");
+  }
+
+  [[nodiscard]] std::uint16_t version() const { return version_; }
+
+  // The blocks end so many bytes before the file does. Returns that offset.
+  std::uint64_t end_before(std::uint64_t bytes) {
+    if (bytes > size_ - offset_) in_.fail();
+    return size_ -= failed() ? 0 : bytes;
+  }
+
+  // Reads the next block if necessary. The views of earlier records become invalid.
+  Result<> begin_record() {
+    if (failed()) return invalid_record();
+    if (in_.left() != 0) return {};
+    const Result<Bytes> head = take(block_head_size);
+    if (!head) return fail(head);
+    Decoder decoder(*head);
+    const std::size_t length = decoder.u32();
+    if (length == 0 || length > kv_block_bytes_max) return corrupt("a block has an invalid length");
+    Result<Bytes> block = take(length);
+    if (!block) return fail(block);
+    block_ = std::move(*block);
+    in_ = Decoder(block_);
+    checksum_ = crc32c(block_, checksum_);
+    if (decoder.u32() != checksum_) return corrupt("invalid checksum");
+    return {};
+  }
+  std::uint64_t number() {
+    std::uint64_t value = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+      const std::uint8_t byte = in_.u8();
+      value |= std::uint64_t{byte & 0x7fU} << shift;
+      if (byte <= 0x7f) return value;
+    }
+    in_.fail();
+    return 0;
+  }
+  std::uint32_t checksum() { return in_.u32(); }
+  BytesView raw(std::uint64_t size) { return in_.raw(size); }
+  BytesView text() { return raw(number()); }
+  // Reads the revision that follows `before` in the part.
+  std::uint64_t revision_after(std::uint64_t before, const PartName& name) {
+    const std::uint64_t step = number();
+    if (step > name.last - before) in_.fail();
+    return failed() ? before : before + step;
+  }
+  [[nodiscard]] bool failed() const { return in_.failed(); }
+  [[nodiscard]] Result<> end() const {
+    if (failed()) return invalid_record();
+    if (in_.left() != 0 || offset_ != size_) return corrupt("there is data after its end");
+    return {};
+  }
+
+  [[nodiscard]] std::unexpected<Error> invalid_record() const { return corrupt("a block contains an invalid record"); }
+  [[nodiscard]] std::unexpected<Error> corrupt(std::string_view what) const {
+    return fail(Code::corrupt, "the file " + file_ + " of the snapshot: " + std::string(what) + ", before offset " +
+                                   std::to_string(offset_) + ": fetch or take another snapshot");
+  }
+
+ private:
+  static constexpr std::size_t part_header_size = 8 + 2;
+  static constexpr std::size_t block_head_size = 4 + 4;
+
+  Result<Bytes> take(std::size_t length) {
+    if (length > size_ - offset_) return corrupt("it ends too early");
+    Result<Bytes> bytes = reader_.read(file_, offset_, length);
+    if (bytes && bytes->size() != length) return corrupt("it is shorter than expected");
+    offset_ += length;
+    return bytes;
+  }
+
+  node::SnapshotReader& reader_;
+  const std::string file_;
+  std::uint16_t version_ = 0;
+  std::uint64_t size_ = 0;
+  std::uint64_t offset_ = 0;
+  Bytes block_;
+  Decoder in_{{}};  // the rest of block_
+  std::uint32_t checksum_ = 0;
+};
+
+}  // namespace zraft::machines

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads the files described in part_files.h. Large values stay in their parts.
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/machines/files/held_items.h"
+#include "zraft/machines/files/part_blocks.h"
+#include "zraft/machines/store/value_disk.h"
+
+namespace zraft::machines {
+namespace {
+
+// What all parts of one restore have in common.
+struct Restoring {
+  std::shared_ptr<ValueDisk> disk;
+  bool has_values_on_disk = false;
+  std::optional<std::uint64_t> first_change;  // see first_change_of()
+};
+
+struct ListedPart {
+  using Listed = std::pair<std::uint64_t, Bytes>;  // revision and key
+
+  PartName name;
+  bool has_list = false;
+  std::vector<Listed> list = {};  // sorted
+};
+struct PartTable {
+  std::uint16_t version = 0;
+  std::uint64_t keys = 0;
+  std::vector<ListedPart> parts = {};
+};
+
+Result<ListedPart> read_listed_part(BlockReader& in) {
+  if (const Result<> begun = in.begin_record(); !begun) return fail(begun);
+  ListedPart part{.name = {.first = in.number(), .last = in.number(), .records = in.number()}};
+  const std::uint64_t listed = in.number();
+  if (part.name.last < part.name.first) return in.invalid_record();
+  part.has_list = listed != 0;
+  std::uint64_t revision = part.name.first;
+  for (std::uint64_t count = 1; count < listed; ++count) {
+    if (const Result<> begun = in.begin_record(); !begun) return fail(begun);
+    revision = in.revision_after(revision, part.name);
+    const BytesView before = part.list.empty() ? BytesView() : part.list.back().second;
+    const std::uint64_t same = in.version() == part_file_version ? 0 : in.number();
+    if (same > before.size()) return in.invalid_record();
+    ListedPart::Listed next(revision, before.substr(0, same));
+    next.second += in.text();
+    if (!part.list.empty() && next <= part.list.back()) return in.invalid_record();
+    part.list.push_back(std::move(next));
+  }
+  return part;
+}
+
+Result<PartTable> read_part_table(node::SnapshotReader& reader) {
+  BlockReader in(reader, table_file_name);
+  if (const Result<> opened = in.open(); !opened) return fail(opened);
+  if (const Result<> begun = in.begin_record(); !begun) return fail(begun);
+  PartTable table{.version = in.version(), .keys = in.number()};
+  for (std::uint64_t left = in.number(); left > 0; --left) {
+    Result<ListedPart> part = read_listed_part(in);
+    if (!part) return fail(part);
+    if (!table.parts.empty() && part->name.first <= table.parts.back().name.last) return in.invalid_record();
+    table.parts.push_back(std::move(*part));
+  }
+  if (const Result<> ended = in.end(); !ended) return fail(ended);
+  const auto is_part = [](const std::string& file) { return file.starts_with(node::snapshot_part_prefix); };
+  if (std::cmp_not_equal(std::ranges::count_if(reader.files(), is_part), table.parts.size())) {
+    return in.corrupt("the number of parts is wrong");
+  }
+  return table;
+}
+
+// The large values at the end of a part.
+class PartValues {
+ public:
+  // Reads their size from the first block.
+  Result<> open(BlockReader& in, const std::string& name, const Restoring& restoring, node::SnapshotReader& reader) {
+    if (in.version() == part_file_version) return {};
+    if (Result<> begun = in.begin_record(); !begun) return begun;
+    left_ = in.number();
+    next_ = in.end_before(left_);
+    if (in.failed() || !restoring.has_values_on_disk) return in.invalid_record();
+    auto opened = reader.open_part(name);
+    if (opened) place_.file = std::make_shared<const ValueFile>(restoring.disk, name, std::move(*opened));
+    return opened || opened.error().code == Code::unsupported ? Result<>() : fail(opened);
+  }
+
+  // Reads the rest of a value's place from its record. The item is valid until the next call. Returns false if the
+  // file has no such value.
+  bool take(BlockReader& in, std::uint64_t size, CowMap::NewItem& item) {
+    item.head = in.checksum();
+    place_.checksum = in.checksum();
+    if (size > std::min<std::uint64_t>(left_, kv_block_bytes_max)) return false;
+    place_.size = static_cast<std::uint32_t>(size);
+    place_.offset = std::exchange(next_, next_ + size);
+    left_ -= size;
+    item.place = &place_;
+    return true;
+  }
+
+  // If the part cannot stay open, the item needs its value now.
+  Result<> complete(const BlockReader& in, const std::string& name, node::SnapshotReader& reader,
+                    CowMap::NewItem& item) {
+    if (item.place == nullptr || place_.file != nullptr) return {};
+    Result<Bytes> read = reader.read(name, place_.offset, place_.size);
+    if (!read) return fail(read);
+    if (read->size() != place_.size || crc32c(*read) != place_.checksum) return in.corrupt("a value is damaged");
+    item.value = value_ = std::move(*read);
+    item.place = nullptr;
+    return {};
+  }
+
+  [[nodiscard]] bool is_at_end() const { return left_ == 0; }
+
+ private:
+  ValuePlace place_;
+  std::uint64_t next_ = 0;
+  std::uint64_t left_ = 0;
+  Bytes value_;
+};
+
+std::optional<CowMap::NewItem> read_part_record(BlockReader& in, std::uint64_t revision, PartValues& values) {
+  CowMap::NewItem item{.key = in.text(), .revision = revision, .value = {}};
+  const std::uint64_t length = in.number();
+  item.is_deletion = length == 0;
+  if (item.is_deletion) return item;
+  if (in.version() == part_file_version || length - 1 <= small_value_bytes) {
+    item.value = in.raw(length - 1);
+  } else if (!values.take(in, length - 1, item)) {
+    return std::nullopt;
+  }
+  item.create_revision = revision - in.number();
+  item.writes = in.number();
+  item.owner = in.number();
+  return item;
+}
+
+bool has_possible_past(const CowMap::NewItem& item) {
+  return item.create_revision != 0 && item.create_revision <= item.revision && item.writes != 0;
+}
+
+// Passes the records that count to `take`, which returns false for an impossible one. A transaction can write a key
+// twice, and then `take` gets both records.
+Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restoring& restoring,
+                   const std::function<bool(const CowMap::NewItem&)>& take) {
+  const std::string name = part.name.text();
+  const std::optional<std::uint64_t> first_change = restoring.first_change;
+  BlockReader in(reader, name);
+  PartValues values;
+  if (Result<> opened = in.open(); !opened) return opened;
+  if (Result<> opened = values.open(in, name, restoring, reader); !opened) return opened;
+  const auto view_of_listed = [](const ListedPart::Listed& one) { return std::pair(one.first, BytesView(one.second)); };
+  std::vector<bool> is_found(part.list.size());
+  std::uint64_t revision = part.name.first;
+  for (std::uint64_t count = 0; count < part.name.records; ++count) {
+    if (Result<> begun = in.begin_record(); !begun) return begun;
+    revision = in.revision_after(revision, part.name);
+    std::optional<CowMap::NewItem> record = read_part_record(in, revision, values);
+    if (!record || in.failed() || record->key.empty()) return in.invalid_record();
+    CowMap::NewItem& item = *record;
+    item.keeps_past = first_change.has_value();
+    const bool is_change = first_change && revision >= *first_change;
+    if (!is_change && part.has_list) {
+      const std::pair wanted(revision, item.key);
+      const auto listed = std::ranges::lower_bound(part.list, wanted, {}, view_of_listed);
+      if (item.is_deletion || listed == part.list.end() || view_of_listed(*listed) != wanted) continue;
+      is_found[static_cast<std::size_t>(listed - part.list.begin())] = true;
+    }
+    if (!is_change && (item.is_deletion || (item.keeps_past && !has_possible_past(item)))) return in.invalid_record();
+    if (Result<> completed = values.complete(in, name, reader, item); !completed) return completed;
+    if (!take(item)) return in.invalid_record();
+  }
+  if (std::ranges::count(is_found, false) != 0) return in.corrupt("it lacks a record that the table lists");
+  return values.is_at_end() ? in.end() : in.corrupt("it has more values than records");
+}
+
+// Reads parts without changes. Allocating the items takes most of the time, so several threads do it.
+Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
+                          node::SnapshotReader& reader) {
+  std::vector<HeldItems> items(parts.size());
+  std::vector<Result<>> outcomes(parts.size());
+  reader.in_parallel(parts.size(), [&](std::size_t number, node::SnapshotReader& own) {
+    outcomes[number] = read_part(own, std::move(parts[number]), restoring, [&](const CowMap::NewItem& item) {
+      items[number].add(CowMap::Item::make(item, nullptr));
+      return true;
+    });
+  });
+  for (std::size_t number = 0; number < parts.size(); ++number) {
+    if (!outcomes[number]) return outcomes[number];
+    while (const CowMap::Item* item = items[number].take_next()) {
+      values.add_first({.key = item->key(), .value = {}, .made = item});
+    }
+  }
+  return {};
+}
+
+// Requires: `values` has a history. Since version 11, the changes of the compacted revision may lack the items that
+// they replace. So these changes bring their own past.
+Result<> read_changes(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
+                      node::SnapshotReader& reader) {
+  const VersionedMap::Numbers numbers = values.numbers();
+  const auto take = [&](CowMap::NewItem item) {
+    if (item.revision < restoring.first_change) {
+      values.add_first(item);
+      return true;
+    }
+    if (std::cmp_greater(item.revision, numbers.revision.value)) return false;
+    const bool is_bare = restoring.has_values_on_disk && item.revision == restoring.first_change;
+    values.begin_change(item.revision);
+    if (item.is_deletion) {
+      if (values.erase(item.key)) return true;
+      if (is_bare) values.add_deletion(item.key);
+      return is_bare;
+    }
+    if (is_bare && !has_possible_past(item)) return false;
+    if (!is_bare) item.create_revision = item.writes = 0;
+    values.put(std::move(item));
+    return true;
+  };
+  for (ListedPart& part : parts) {
+    if (Result<> read = read_part(reader, std::move(part), restoring, take); !read) return read;
+  }
+  values.set_numbers(numbers, std::move(values.moments()));  // the changes were counted a second time
+  return {};
+}
+
+}  // namespace
+
+Result<ReadParts> read_part_files(VersionedMap values, node::SnapshotReader& reader, std::shared_ptr<ValueDisk> disk) {
+  Result<PartTable> table = read_part_table(reader);
+  if (!table) return fail(table);
+  const std::optional<std::uint64_t> first_change = first_change_of(values);
+  const Restoring restoring{std::move(disk), table->version == part_file_version_with_values, first_change};
+  const auto with_changes = std::ranges::partition_point(
+      table->parts, [&](const ListedPart& part) { return !first_change || part.name.last < *first_change; });
+  Result<> read = read_first_state({table->parts.begin(), with_changes}, restoring, values, reader);
+  if (read && first_change) read = read_changes({with_changes, table->parts.end()}, restoring, values, reader);
+  if (!read) return fail(read);
+  if (values.now().size() == table->keys) return ReadParts{std::move(values), restoring.has_values_on_disk};
+  return BlockReader(reader, table_file_name).corrupt("the number of keys is wrong");
+}
+
+}  // namespace zraft::machines

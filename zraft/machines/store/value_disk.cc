@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See value_disk.h.
+#include "zraft/machines/store/value_disk.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/base/checksum.h"
+
+namespace zraft::machines {
+namespace {
+
+constexpr std::uint64_t read_gap_max = 8 << 10;  // reading this much in vain is faster than a second read
+constexpr std::uint64_t joined_read_max = 256 << 10;
+
+// The first places of a list, as far as one read covers them.
+struct Stretch {
+  std::span<const ValuePlace> places;
+  std::uint64_t offset = 0;
+  std::size_t length = 0;
+};
+
+Stretch take_stretch(std::span<const ValuePlace>& rest) {
+  const ValuePlace& first = rest.front();
+  std::uint64_t end = first.offset + first.size;
+  std::size_t count = 1;
+  for (const ValuePlace& next : rest.subspan(1)) {
+    const bool is_near = next.file == first.file && next.offset <= end + read_gap_max;
+    if (!is_near || next.offset + next.size > first.offset + joined_read_max) break;
+    end = std::max(end, next.offset + next.size);
+    ++count;
+  }
+  return {std::exchange(rest, rest.subspan(count)).first(count), first.offset, end - first.offset};
+}
+
+std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& why) {
+  const Error error{Code::io, "cannot read a value at byte " + std::to_string(place.offset) + " of the file " +
+                                  place.file->name() + " of the snapshot: " + why +
+                                  ". The member checks its snapshot, and fetches another one if it is damaged"};
+  place.file->disk().fail(error);
+  return std::unexpected(error);
+}
+
+}  // namespace
+
+void ValueDisk::fail(const Error& why) {
+  const std::scoped_lock lock(mutex_);
+  if (!failure_) failure_ = why;
+  has_failed_ = true;
+}
+
+std::optional<Error> ValueDisk::failure() const {
+  if (!has_failed_) return std::nullopt;
+  const std::scoped_lock lock(mutex_);
+  return failure_;
+}
+
+void ValueDisk::retire(std::shared_ptr<const node::OpenPart> part) {
+  const std::scoped_lock lock(mutex_);
+  retired_.push_back(std::move(part));
+  has_retired_ = true;
+}
+
+std::vector<std::shared_ptr<const node::OpenPart>> ValueDisk::take_retired() {
+  if (!has_retired_) return {};
+  const std::scoped_lock lock(mutex_);
+  has_retired_ = false;
+  return std::exchange(retired_, {});
+}
+
+ValueFile::ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part)
+    : disk_(std::move(disk)), name_(std::move(name)), part_(std::move(part)), number_(disk_->cache().number_file()) {}
+
+void announce_values(std::span<const ValuePlace> places) {
+  while (!places.empty()) {
+    const Stretch stretch = take_stretch(places);
+    stretch.places.front().file->part().announce(stretch.offset, stretch.length);
+  }
+}
+
+Result<Pieces> read_values(std::span<const ValuePlace> places) {
+  Pieces values;
+  values.reserve(places.size());
+  while (!places.empty()) {
+    const Stretch stretch = take_stretch(places);
+    const ValuePlace& first = stretch.places.front();
+    Result<Bytes> bytes = first.file->part().read(stretch.offset, stretch.length);
+    if (!bytes) return lost_value(first, bytes.error().text);
+    if (bytes->size() != stretch.length) return lost_value(first, "the file is too short");
+    std::size_t used = 0;
+    for (const ValuePlace& place : stretch.places) used += place.size;
+    const bool is_mostly_gaps = used < stretch.length / 2;
+    const Piece all = piece_of(std::move(*bytes));
+    for (const ValuePlace& place : stretch.places) {
+      const BytesView value = all.bytes.substr(place.offset - stretch.offset, place.size);
+      if (crc32c(value) != place.checksum) return lost_value(place, "its checksum is wrong");
+      values.push_back(is_mostly_gaps ? piece_of(Bytes(value)) : Piece{all.owner, value});
+    }
+  }
+  return values;
+}
+
+}  // namespace zraft::machines

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The files that hold the large values of one store (large_value.h), and the only code that reads them. Each value is
+// verified. The first read that fails is remembered, and the member then stops: its answers and writes may lack that
+// value, so check failure() before any of them leaves the store. Thread-safe.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "zraft/machines/store/large_value.h"
+#include "zraft/machines/store/value_cache.h"
+#include "zraft/node/state_machine.h"
+
+namespace zraft::machines {
+
+class ValueDisk {
+ public:
+  explicit ValueDisk(std::shared_ptr<ValueCache> cache = std::make_shared<ValueCache>(0)) : cache_(std::move(cache)) {}
+
+  [[nodiscard]] ValueCache& cache() const { return *cache_; }
+
+  void fail(const Error& why);
+  [[nodiscard]] std::optional<Error> failure() const;
+
+  // Closing the last descriptor of a removed file blocks while the system frees it, and a value may be dropped on the
+  // loop. So files wait here until a worker takes them.
+  void retire(std::shared_ptr<const node::OpenPart> part);
+  [[nodiscard]] std::vector<std::shared_ptr<const node::OpenPart>> take_retired();
+
+  // Whether the last snapshot has left sparse parts to the next one (part_plan.h).
+  void set_waste(bool has_waste) { has_waste_ = has_waste; }
+  [[nodiscard]] bool has_waste() const { return has_waste_; }
+
+ private:
+  const std::shared_ptr<ValueCache> cache_;
+  mutable std::mutex mutex_;
+  std::optional<Error> failure_;
+  std::vector<std::shared_ptr<const node::OpenPart>> retired_;
+  std::atomic<bool> has_failed_ = false;  // this and the next one save the lock
+  std::atomic<bool> has_retired_ = false;
+  std::atomic<bool> has_waste_ = false;
+};
+
+// Stays open as long as a value refers to it, also when its snapshot is removed.
+class ValueFile {
+ public:
+  ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part);
+  ~ValueFile() { disk_->retire(std::move(part_)); }
+  ValueFile(const ValueFile&) = delete;
+  ValueFile& operator=(const ValueFile&) = delete;
+
+  [[nodiscard]] ValueDisk& disk() const { return *disk_; }
+  [[nodiscard]] const std::string& name() const { return name_; }
+  [[nodiscard]] const node::OpenPart& part() const { return *part_; }
+  [[nodiscard]] std::uint64_t number() const { return number_; }
+
+ private:
+  const std::shared_ptr<ValueDisk> disk_;
+  const std::string name_;
+  std::shared_ptr<const node::OpenPart> part_;
+  const std::uint64_t number_;
+};
+
+[[nodiscard]] inline ValueCache::Key key_of(const ValuePlace& place) { return {place.file->number(), place.offset}; }
+
+// Both functions block, and join neighbours into one read. Requires: the places are sorted by key_of().
+// Lets the disk begin with all reads at once.
+void announce_values(std::span<const ValuePlace> places);
+// Returns the values in the same order. Errors: io, which is the failure() of their disk from then on.
+[[nodiscard]] Result<Pieces> read_values(std::span<const ValuePlace> places);
+
+}  // namespace zraft::machines
