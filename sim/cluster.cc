@@ -453,6 +453,7 @@ void Cluster::count(RunResult& result) const {
     result.faults += disk.stalls + disk.failures + disk.torn;
     counts["disk writes"] += disk.writes;
     counts["disk stalls"] += disk.stalls;
+    counts["reads of values from the disk"] += disk.value_reads;
     counts["disk failures"] += disk.failures;
     counts["files torn"] += disk.torn;
     counts["sectors lost"] += disk.lost_sectors;

@@ -318,6 +318,7 @@ bool Cluster::has_converged(const Group& group) const {
   const host::Group& first = *members.front();
   const RaftChecker& checker = checkers_.at(group.id);
   const auto digest_of = [](const host::Group& peer) {
+    const Inspection inspection;
     return std::pair(dynamic_cast<const machines::MemoryKv&>(peer.machine()).digest(), peer.machine().state_digest());
   };
   return std::ranges::all_of(members, [&](const auto* peer) {

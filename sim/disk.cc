@@ -50,6 +50,12 @@ Result<> Disk::begin_call(Process process, std::uint64_t fail_ppm, const std::st
   return {};
 }
 
+Result<> Disk::begin_value_read(Process process, const std::string& what) {
+  CHECK(!settings().checks_value_reads || world_.is_on_worker(), "I67: a loop reads values from the disk");
+  ++counts_.value_reads;
+  return begin_call(process, std::exchange(fails_value_read_, false) ? 1'000'000 : settings().fail_read_ppm, what);
+}
+
 Result<> Disk::begin_open(Process process, std::uint64_t fail_ppm, const std::string& what) {
   if (Result<> begun = begin_call(process, fail_ppm, what); !begun) return begun;
   if (is_out_of_descriptors_) return fail(Code::busy, what + ": too many open files");
@@ -372,6 +378,7 @@ void Disk::flip(const std::string& path, std::uint64_t offset, unsigned bit) {
   const InodePtr inode = find(path);
   CHECK(inode && offset < inode->seen.size(), "there is no byte to damage");
   const auto mask = static_cast<char>(1U << bit);
+  inode->unflipped.emplace(offset, inode->seen[offset]);
   inode->seen[offset] = static_cast<char>(inode->seen[offset] ^ mask);
   if (offset < inode->durable.size()) inode->durable[offset] = static_cast<char>(inode->durable[offset] ^ mask);
 }

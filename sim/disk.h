@@ -43,12 +43,14 @@ struct DiskSettings {
   std::uint64_t zero_ppm = 0;        // lost sectors that read as zeros, if they were never durable under this name
   // Name changes are lost only from the newest backwards, as on a journaling file system.
   bool is_journaled = true;
+  bool checks_value_reads = false;  // I67: only workers read the values of a store from the disk
 };
 
 struct DiskCounts {
   std::uint64_t writes = 0;
   std::uint64_t bytes = 0;
   std::uint64_t all_bytes = 0;  // with those of blocking writes
+  std::uint64_t value_reads = 0;
   std::uint64_t stalls = 0;
   std::uint64_t failures = 0;
   std::uint64_t torn = 0;  // power failures that found unsynced sectors
@@ -67,6 +69,7 @@ class Disk {
     // Of dirty sectors: their earlier contents since the last sync, oldest first. The newest are in `seen`.
     std::map<std::uint64_t, std::vector<Bytes>> overwritten;
     std::vector<bool> was_durable;  // by sector: it was synced under this name
+    std::map<std::uint64_t, char> unflipped;  // by offset: the byte before flip()
     bool is_stale = false;          // `seen` may differ from `durable` in sectors that are not dirty
 
     void clean_from(std::uint64_t sector);  // it and the later ones are no longer dirty
@@ -107,6 +110,9 @@ class Disk {
   [[nodiscard]] World& world() { return world_; }
   // Counts a call. Errors: io (the process has ended, or the call was chosen to fail).
   [[nodiscard]] Result<> begin_call(Process process, std::uint64_t fail_ppm, const std::string& what);
+  // The same for a read of values from a part.
+  [[nodiscard]] Result<> begin_value_read(Process process, const std::string& what);
+  void fail_next_value_read(bool fails = true) { fails_value_read_ = fails; }
   // The same for a call that needs a file descriptor. Errors: also busy, if none is free.
   [[nodiscard]] Result<> begin_open(Process process, std::uint64_t fail_ppm, const std::string& what);
   [[nodiscard]] InodePtr find(const std::string& path) const;
@@ -160,6 +166,7 @@ class Disk {
   DiskSettings settings_;
   DiskCounts counts_;
   bool is_full_ = false;
+  bool fails_value_read_ = false;
   bool is_out_of_descriptors_ = false;
   Gate gate_;
   Mirror* mirror_ = nullptr;

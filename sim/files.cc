@@ -7,6 +7,8 @@
 
 #include "sim/disk.h"
 #include "sim/mirror.h"
+#include "zraft/node/state_machine.h"
+#include "zraft/storage/snapshot_format.h"
 
 namespace zraft::sim {
 
@@ -49,7 +51,12 @@ class SimFile : public File {
   }
 
   Result<Bytes> read(std::uint64_t offset, std::size_t length) override {
-    if (const Result<> begun = begin(disk_.settings().fail_read_ppm, "read"); !begun) return fail(begun);
+    if (Inspection::is_on()) return undamaged(offset, length);
+    // All other readers of a part take whole chunks.
+    const bool is_of_values = offset % storage::snapshot_chunk_size != 0 && path_.contains(node::snapshot_part_prefix);
+    const Result<> begun = is_of_values ? disk_.begin_value_read(process_, "read of " + path_)
+                                        : begin(disk_.settings().fail_read_ppm, "read");
+    if (!begun) return fail(begun);
     if (offset >= inode_->seen.size()) return Bytes{};
     return inode_->seen.substr(offset, length);
   }
@@ -92,6 +99,13 @@ class SimFile : public File {
  private:
   [[nodiscard]] Result<> begin(std::uint64_t fail_ppm, const std::string& what) {
     return disk_.begin_call(process_, fail_ppm, what + " of " + path_);
+  }
+  [[nodiscard]] Bytes undamaged(std::uint64_t offset, std::size_t length) const {
+    Bytes bytes = inode_->seen.substr(std::min<std::size_t>(offset, inode_->seen.size()), length);
+    for (const auto& [at, byte] : inode_->unflipped) {
+      if (at - offset < bytes.size()) bytes[at - offset] = byte;
+    }
+    return bytes;
   }
   [[nodiscard]] Result<> no_space() const { return fail(Code::no_space, path_ + ": no space left on device"); }
 

@@ -19,7 +19,7 @@ template <class Kv>
 class FragileKv final : public Kv {
  public:
   FragileKv(const KvOptions& options, std::function<void()> work)
-      : Kv(options.limits, options.revisions),
+      : Kv(options.limits, options.revisions, machines::make_value_cache(options.cache_bytes)),
         may_block_(options.has_blocking_machines),
         work_(std::move(work)),
         distort_(options.distort) {}
@@ -67,9 +67,13 @@ void KvMachines::on_group(raft::GroupId group, raft::Index begins_after) {
 
 void KvMachines::on_applied(SimHost& host, const directories::CatalogueEntry& peer, const raft::Record& record,
                             const node::Outcome& outcome) {
-  if (revisions_ != nullptr) (*revisions_)[peer.group_id].on_applied(peer.self, record, outcome, world_.now());
-  if (sessions_ == nullptr) return;
   const host::Group* group = host.peer(peer.group_id, peer.self);
+  if (revisions_ != nullptr) {
+    RevisionChecker& checker = (*revisions_)[peer.group_id];
+    if (group != nullptr) checker.learn_restored_version(group->shared_machine()->version());
+    checker.on_applied(peer.self, record, outcome, world_.now());
+  }
+  if (sessions_ == nullptr) return;
   (*sessions_)[peer.group_id].on_applied(peer.self, record, outcome,
                                          group == nullptr ? nullptr : group->shared_machine().get());
 }

@@ -17,6 +17,7 @@ struct KvOptions {
   Duration command_time{};             // that the others need for a command, on the loop
   machines::Revisions revisions = machines::Revisions::index;
   machines::KvLimits limits = {};
+  std::size_t cache_bytes = 0;  // for the values of each store
   // For tests of the checkers: replaces the commands that the first host applies. Null: it applies those in its log.
   std::function<Bytes(BytesView command)> distort = {};
 };

@@ -37,6 +37,7 @@ void Nemesis::begin() {
   repeat(plan_.full_disk_every, &Nemesis::full_disk);
   repeat(plan_.lost_batches_every, &Nemesis::lose_batches);
   repeat(plan_.flipped_bit_every, &Nemesis::flip_bit);
+  repeat(plan_.failed_value_read_every, &Nemesis::fail_value_read);
   repeat(plan_.hung_log_every, &Nemesis::hang_log);
   repeat(plan_.hung_machine_every, &Nemesis::hang_machine);
   repeat(plan_.no_descriptors_every, &Nemesis::take_descriptors);
@@ -326,6 +327,15 @@ void Nemesis::flip_bit() {
   if (path.empty()) return;
   ++counts_["flipped bits"];
   world_.narrate(damaged_->id(), "has a flipped bit in " + path);
+}
+
+void Nemesis::fail_value_read() {
+  SimHost& host = leader_or_any();
+  ++counts_["failing reads of values"];
+  world_.narrate(host.id(), "fails at its next read of values");
+  host.disk().fail_next_value_read();
+  world_.after(Duration::milliseconds(300), the_world, EventKind::world, 12,
+               [&host] { host.disk().fail_next_value_read(false); });
 }
 
 void Nemesis::full_disk() {

@@ -38,6 +38,7 @@ struct FaultPlan {
 
   // A bit flips on a disk. This affects the same host for the whole run, so that a majority stays intact.
   Duration flipped_bit_every{};
+  Duration failed_value_read_every{};  // the next read of a store's values fails on one host
 
   Duration pause_every{};
   Duration pause_max{};
@@ -114,6 +115,7 @@ class Nemesis {
   void forge();
   void lose_batches();
   void flip_bit();
+  void fail_value_read();
   void watch_terms(SimHost& host);
   void end(SimHost& host, Ending ending);
   void restart_later(SimHost& host);

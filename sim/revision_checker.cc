@@ -10,6 +10,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
+#include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/rules/revision_rules.h"
 #include "zraft/session/entry.h"
@@ -43,6 +44,7 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
     return;
   }
   changed_.push_back(sum);
+  if (record.type() == raft::EntryType::version) version_ = std::max(version_, raft::decode_version(record.payload()));
   const std::optional<BytesView> command = command_of(record, outcome);
   ended_.clear();
   retain(record.time());
@@ -54,11 +56,14 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
   }
   retain(record.time());
   check_ended(record.index(), outcome.changes);
-  const bool may_be_full = memory_quota() != 0 && !outcome.changes.empty();
-  const std::uint64_t allowed = may_be_full ? std::max(data_bytes(), memory_quota()) : 0;
+  const std::array<Level, 2> before = outcome.changes.empty() ? std::array<Level, 2>() : levels();
   change_all(record.index(), outcome.changes);
   revision_at_[record.time()] = revision_;
-  if (may_be_full && data_bytes() > allowed) broken("I65: " + where + " has more data than the quota allows");
+  for (std::size_t at = 0; at < before.size(); ++at) {
+    if (before[at].limit != 0 && levels()[at].used > std::max(before[at].used, before[at].limit)) {
+      broken("I65: " + where + " has more data than the quota allows");
+    }
+  }
   const auto is_put = [](const node::Change& one) {
     const auto event = kv::decode_event(one.event);
     return event && std::holds_alternative<kv::PutEvent>(*event);
@@ -71,6 +76,10 @@ void RevisionChecker::on_applied(raft::NodeId member, const raft::Record& record
 void RevisionChecker::begin_after(raft::Index index, bool is_counted) {
   changed_ = ByIndex<std::uint32_t>(index);
   is_counted_ = has_history_ = is_counted;
+}
+
+void RevisionChecker::learn_restored_version(raft::Version version) {
+  if (changed_.base() != raft::Index{} && changed_.last() == changed_.base()) version_ = version;
 }
 
 void RevisionChecker::skip(std::uint64_t revisions) {
@@ -106,18 +115,25 @@ bool RevisionChecker::fits_database(std::uint64_t bytes) const {
   return bytes + leases_.size() * machines::lease_database_bytes <= settings_.chosen_quota;
 }
 
-std::uint64_t RevisionChecker::data_bytes() const {
-  std::int64_t bytes = std::ssize(leases_) * machines::lease_bytes;
+// Since version 11, the default quota limits only the memory. It is twice as large if an operator has chosen a quota.
+std::array<RevisionChecker::Level, 2> RevisionChecker::levels() const {
+  machines::Growth used{std::ssize(leases_) * machines::lease_bytes, std::ssize(leases_) * machines::lease_bytes};
   for (const auto& [key, stored] : keys_)
-    bytes += machines::quota_bytes(key.size(), stored.value.size(), stored.owner != 0);
-  return static_cast<std::uint64_t>(bytes);
+    used += machines::growth_of(key.size(), stored.value.size(), stored.owner != 0);
+  const auto bytes = static_cast<std::uint64_t>(used.bytes);
+  if (version_ < versions::v11) return {Level{bytes, memory_quota()}, Level{}};
+  const std::uint64_t chosen = etcd_rules_.quota ? 0 : settings_.chosen_quota;
+  return {Level{bytes, chosen},
+          Level{static_cast<std::uint64_t>(used.memory), settings_.default_quota * (chosen == 0 ? 1 : 2)}};
 }
 
 // The store measures its history in steps. So once the history may be too large, the model allows any compaction.
 void RevisionChecker::retain(ClusterTime now) {
   using By = kv::Retention::By;
   const auto& [by, amount] = settings_.retention;
-  if (memory_quota() != 0 && changed_bytes_ > memory_quota() / kv::history_share) retained_ = revision_;
+  for (const std::uint64_t quota : {memory_quota(), version_ < versions::v11 ? 0 : settings_.default_quota}) {
+    if (quota != 0 && changed_bytes_ > quota / kv::history_share) retained_ = revision_;
+  }
   const auto revision_before = [this, now](Duration age) {
     const auto young = revision_at_.upper_bound({now.ns - age.ns});
     return young == revision_at_.begin() ? kv::Revision(-1) : std::prev(young)->second;
@@ -154,7 +170,8 @@ void RevisionChecker::on(const kv::GrantLease& grant, kv::Renewal index, Instant
     ++counts_["leases refused by a quota of etcd"];
     return;
   }
-  if (memory_quota() != 0 && data_bytes() + machines::lease_bytes > memory_quota()) {
+  const auto is_full = [](Level level) { return level.limit != 0 && level.used + machines::lease_bytes > level.limit; };
+  if (std::ranges::any_of(levels(), is_full)) {
     ++counts_["leases refused by the quota"];
     return;
   }

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -37,6 +38,8 @@ class RevisionChecker {
 
   // The log of a restored group begins after this index. Requires: no other call came before.
   void begin_after(raft::Index index, bool is_counted = false);
+  // A restored group has its version from the backup, and not from an entry. Counts only before the first entry.
+  void learn_restored_version(raft::Version version);
   // Records that a restore has skipped this number of counted revisions.
   void skip(std::uint64_t revisions);
   // Called when a member has applied this entry.
@@ -80,7 +83,12 @@ class RevisionChecker {
   void change(kv::Revision revision, const node::Change& change);
   void check_ended(raft::Index index, const std::vector<node::Change>& changes);
   void retain(ClusterTime now);
-  [[nodiscard]] std::uint64_t data_bytes() const;
+  // What a quota counts, and its size. 0: no limit.
+  struct Level {
+    std::uint64_t used = 0;
+    std::uint64_t limit = 0;
+  };
+  [[nodiscard]] std::array<Level, 2> levels() const;  // of the whole size, and of the memory
   // Whether a quota of etcd has room for these bytes. Requires: the quota is ample, or only clients have compacted.
   [[nodiscard]] bool fits_database(std::uint64_t bytes) const;
   void broken(std::string law) { broken_.push_back(std::move(law)); }
@@ -98,6 +106,7 @@ class RevisionChecker {
   std::uint64_t changed_bytes_ = 0;  // an upper bound for the size of all changes
   kv::StoreSettings settings_;
   kv::EtcdRules etcd_rules_;
+  raft::Version version_ = 0;
   bool is_counted_ = false;
   bool has_history_ = false;
   std::set<std::pair<node::SessionId, std::uint64_t>> written_;  // session and sequence of the writes that were applied

@@ -296,6 +296,20 @@ void draw_version(Dice dice, Scenario& s) {
   if (s.version < versions::v5) s.revisions = {};
 }
 
+// In two thirds of the runs, values are so large that they leave the memory. The cache holds a few of them, or none.
+void draw_values(Dice dice, Scenario& s) {
+  s.host.disk.checks_value_reads = true;
+  if (s.client.value_bytes_max == 100 && s.host.host.uncommitted_bytes_max >= 4'000 && dice.even()) {
+    constexpr std::size_t factor = 7;
+    s.client.value_bytes_max *= factor;
+    s.store.limits.snapshot_part_bytes *= factor / 2;
+    s.revisions.front_end.quota_max *= 2;
+    s.host.host.quota_bytes *= 2;
+  }
+  s.store.cache_bytes = dice.up_to(8) * (s.client.value_bytes_max + 200);
+  if (s.client.value_bytes_max > 100 && dice.one_in(3)) s.faults.failed_value_read_every = dice.ms(300, 4'000);
+}
+
 // The other clients have no users, so the store would deny all their requests.
 void draw_users(Dice dice, Scenario& s) {
   s.has_users = dice.one_in(8) && s.version >= versions::v10 && s.sessions.clients == 0;
@@ -415,6 +429,7 @@ Scenario draw_session_scenario(std::uint64_t seed) {
 Scenario with_version_and_users(Scenario s) {
   draw_version(Dice(Random(s.seed ^ 0x7e251)), s);
   draw_users(Dice(Random(s.seed ^ 0x05e25)), s);
+  draw_values(Dice(Random(s.seed ^ 0x7a15e)), s);
   return s;
 }
 
@@ -455,6 +470,7 @@ std::string describe(const Scenario& s) {
   add("full disks", s.faults.full_disk_every);
   add("lost batches", s.faults.lost_batches_every);
   add("flipped bits", s.faults.flipped_bit_every);
+  add("failing reads of values", s.faults.failed_value_read_every);
   if (s.store.has_blocking_machines) text += ", machines that block";
   if (!s.store.has_blocking_machines && s.store.command_time > Duration{}) {
     text += ", " + shown(s.store.command_time) + " for a command";

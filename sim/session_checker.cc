@@ -5,6 +5,7 @@
 
 #include <variant>
 
+#include "sim/world.h"
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
 
@@ -34,6 +35,7 @@ const IndexedKv& keys_of(const session::SessionMachine& machine) {
 }
 
 std::uint64_t digest_of(const session::SessionMachine& machine) {
+  const Inspection inspection;
   return keys_of(machine).digest() ^ (std::uint64_t{crc32c(machine.table().encode())} << 16);
 }
 
@@ -154,6 +156,7 @@ void SessionChecker::check_sessions(const std::string& where, const session::Ses
 }
 
 void SessionChecker::check_keys(const std::string& where, const session::SessionMachine& machine) {
+  const Inspection inspection;
   const auto answer = machine.query(kv::encode(kv::Query(kv::Scan{})));
   const auto page = answer ? kv::decode_answer(answer->result) : fail(answer);
   CHECK(page && std::holds_alternative<kv::Page>(*page), "a scan of all keys was not answered");

@@ -20,7 +20,9 @@ class SimWorker : public node::Worker {
 
   void run(Task work, Task then) override {
     Task job = [this, work = std::move(work), then = std::move(then)]() mutable {
+      world_.set_on_worker(true);
       work();
+      world_.set_on_worker(false);
       world_.at(world_.now(), process_, EventKind::worker, 1, std::move(then));
     };
     world_.after(draw_exponential(random_, mean_), process_, EventKind::worker, 0,

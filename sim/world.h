@@ -48,6 +48,21 @@ struct EventId {
   std::uint64_t value = 0;  // 0: no event
 };
 
+// While an object of this class exists, a checker reads a state machine. It sees a disk without faults, and leaves no
+// trace.
+class Inspection {
+ public:
+  Inspection() { ++depth; }
+  ~Inspection() { --depth; }
+  Inspection(const Inspection&) = delete;
+  Inspection& operator=(const Inspection&) = delete;
+
+  [[nodiscard]] static bool is_on() { return depth != 0; }
+
+ private:
+  static inline thread_local int depth = 0;
+};
+
 class World {
  public:
   using Narrator = std::function<void(std::string_view line)>;
@@ -95,6 +110,10 @@ class World {
 
   // Called after each event of a host, to check the laws of the cluster. It must not change anything.
   void set_onlooker(std::function<void(HostId)> onlooker) { onlooker_ = std::move(onlooker); }
+
+  // Whether the present code is the task of a worker.
+  void set_on_worker(bool is_on_worker) { is_on_worker_ = is_on_worker; }
+  [[nodiscard]] bool is_on_worker() const { return is_on_worker_; }
 
   // --- the trace, which is identical in every run of a seed ---
   void trace(std::uint64_t word) {
@@ -161,6 +180,7 @@ class World {
   std::uint64_t next_order_ = 1;
   std::uint64_t events_ = 0;
   std::uint64_t trace_hash_ = 0xcbf29ce484222325;
+  bool is_on_worker_ = false;
   Narrator narrator_;
   std::function<void(HostId)> onlooker_;
 };

@@ -62,10 +62,10 @@ class StoresOfHosts : public ::testing::Test {
     first_.run(Duration::milliseconds(20));
     return kv::decode_outcome(std::get<net::Data>(first_.propose(group, kv::encode(command)).body).data).value();
   }
-  // Returns the number of values of 2,000 bytes that the group has accepted.
+  // Returns the number of keys that the group has accepted. Each takes 2,000 bytes of memory.
   int fill(const std::string& group = "kv", int values_max = 1'000) {
     for (int number = 0; number < values_max; ++number) {
-      const kv::Outcome outcome = write(kv::Put{std::to_string(number), Bytes(2'000, 'v')}, group);
+      const kv::Outcome outcome = write(kv::Put{std::to_string(number) + Bytes(2'000, 'k'), ""}, group);
       if (std::holds_alternative<kv::Refused>(outcome)) return number;
     }
     return values_max;
@@ -83,6 +83,78 @@ TEST_F(StoresOfHosts, TheMemberWithTheLeastMemoryDecides) {
     EXPECT_LE(status(n).data_bytes, status(n).quota_bytes);
     EXPECT_EQ(std::ranges::count_if(host(n).said, [](const auto& line) { return has(line, "of its quota"); }), 1);
   }
+}
+
+class ValuesOfHosts : public StoresOfHosts {
+ protected:
+  ValuesOfHosts() {
+    for (int number = 0; number < 300; ++number) write(kv::Put{std::to_string(number), value_});
+    for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(host(n).told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  }
+  // Errors: those of the member.
+  Result<Bytes> get(std::size_t n, const Bytes& key) {
+    const net::Reply reply = host(n).told(
+        net::Query{.group = "kv", .consistency = net::Consistency::stale, .data = kv::encode(kv::Query(kv::Get{key}))});
+    if (reply.error.code != Code::ok) return std::unexpected(reply.error);
+    return std::get<kv::Found>(kv::decode_answer(std::get<net::Data>(reply.body).data).value()).value;
+  }
+  void damage_last_value(std::size_t n) {
+    const std::string part = host(n).paths("zraft.part-").back();
+    host(n).disk.flip(part, host(n).content(part).size() - 1, 0);
+  }
+
+  const Bytes value_ = Bytes(2'000, 'v');  // 300 are three times the memory of the third host
+};
+
+TEST_F(ValuesOfHosts, AMemberThatFindsADamagedValueRepairsItselfFromTheOthers) {
+  damage_last_value(3);
+  host(3).restart();
+  EXPECT_EQ(get(3, "0"), value_);
+  EXPECT_EQ(get(3, "299").error().code, Code::stopped);
+  first_.run(Duration::seconds(10));
+  EXPECT_EQ(get(3, "299"), value_);
+}
+
+TEST_F(ValuesOfHosts, AMemberGoesOnAfterAReadThatFailedOnce) {
+  host(2).end();
+  host(1).end();
+  host(3).disk.fail_next_value_read();
+  EXPECT_EQ(get(3, "7").error().code, Code::stopped);
+  first_.run(Duration::seconds(3));
+  EXPECT_EQ(get(3, "7"), value_);
+}
+
+TEST_F(ValuesOfHosts, AMissingPartIsWrittenAgainFromItsOpenFile) {
+  host(3).disk.unlink(host(3).paths("zraft.part-").back());
+  write(kv::Put{"next", ""});
+  first_.run(Duration::seconds(1));
+  EXPECT_EQ(host(3).told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  host(3).restart();
+  EXPECT_EQ(get(3, "299"), value_);
+}
+
+TEST(StoreOfALoneHost, AFullDiskRefusesPutsWithNoSpaceAndTakesDeletions) {
+  HostWorld world;
+  world.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
+  world.options.max_segment_size = 64 << 10;
+  world.must_start();
+  net::StartPeer start = lone_peer("kv");
+  start.backend = "memory";
+  start.version = versions::newest;
+  ASSERT_EQ(world.told(start).error.code, Code::ok);
+  const auto write = [&world](const kv::Command& command) {
+    world.run(Duration::milliseconds(100));
+    return world.propose("kv", kv::encode(command)).error.code;
+  };
+  ASSERT_EQ(write(kv::Put{"k", "v"}), Code::ok);
+  world.disk.set_full(true);
+  Code code = Code::ok;
+  for (int left = 100; left > 0 && code != Code::no_space; --left) code = write(kv::Put{"k", Bytes(4'000, 'v')});
+  EXPECT_EQ(code, Code::no_space);
+  EXPECT_EQ(write(kv::Delete{"k"}), Code::ok);
+  world.disk.set_full(false);
+  world.run(Duration::seconds(3));
+  EXPECT_EQ(write(kv::Put{"k", "v"}), Code::ok);
 }
 
 TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {

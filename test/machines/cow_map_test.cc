@@ -31,7 +31,7 @@ Model contents(const CowMap& map) {
   Model found;
   for (auto cursor = map.begin(); cursor.item() != nullptr; cursor.advance()) {
     const CowMap::Item& item = *cursor.item();
-    found.emplace_hint(found.end(), Bytes(item.key()), Held{item.revision(), Bytes(item.value()), item.owner()});
+    found.emplace_hint(found.end(), Bytes(item.key()), Held{item.revision(), Bytes(item.value_in_memory().bytes), item.owner()});
   }
   return found;
 }
@@ -46,7 +46,7 @@ void expect_holds(const CowMap& map, const Model& model) {
     ASSERT_TRUE(expected != model.end());
     ASSERT_EQ(cursor.item()->key(), expected->first);
     ASSERT_EQ(cursor.item()->revision(), expected->second.version);
-    ASSERT_EQ(cursor.item()->value(), expected->second.value);
+    ASSERT_EQ(cursor.item()->value_in_memory().bytes, expected->second.value);
     ASSERT_EQ(cursor.item()->owner(), expected->second.owner);
   }
   ASSERT_TRUE(expected == model.end());
@@ -175,8 +175,8 @@ TEST(CowMap, BothCopiesCanBeChanged) {
   other.put("1", 3, "other");
   one.erase("2");
   other.erase("3");
-  EXPECT_EQ(one.find("1")->value(), "one");
-  EXPECT_EQ(other.find("1")->value(), "other");
+  EXPECT_EQ(one.find("1")->value_in_memory().bytes, "one");
+  EXPECT_EQ(other.find("1")->value_in_memory().bytes, "other");
   EXPECT_EQ(one.find("2"), nullptr);
   EXPECT_EQ(other.find("3"), nullptr);
   EXPECT_EQ(one.size(), 999U);

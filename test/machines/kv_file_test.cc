@@ -89,7 +89,7 @@ TEST(KvFile, DecodesWhatItEncoded) {
   EXPECT_EQ(values->find("a")->revision(), 513U);
   EXPECT_EQ(values->find("a")->owner(), 258U);
   EXPECT_EQ(values->find("b")->owner(), 0U);
-  EXPECT_EQ(values->find("b")->value(), "vw");
+  EXPECT_EQ(values->find("b")->small_value(), "vw");
   EXPECT_EQ(file_of(*values), file);
   EXPECT_EQ(read_file(file_of(CowMap()))->size(), 0U);
 }

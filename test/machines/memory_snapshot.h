@@ -4,6 +4,8 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -13,6 +15,31 @@
 namespace zraft::test {
 
 using SnapshotFiles = std::map<std::string, Bytes>;
+
+// Counts the reads of the parts that a store keeps open, and can spoil them.
+struct PartReads {
+  std::atomic<int> open = 0;
+  std::atomic<int> reads = 0;
+  std::function<Result<Bytes>(Bytes)> spoil;  // may be null
+};
+
+class MemoryPart final : public node::OpenPart {
+ public:
+  MemoryPart(Bytes content, PartReads& reads) : content_(std::move(content)), reads_(reads) { ++reads_.open; }
+  ~MemoryPart() override { --reads_.open; }
+  MemoryPart(const MemoryPart&) = delete;
+  MemoryPart& operator=(const MemoryPart&) = delete;
+
+  [[nodiscard]] Result<Bytes> read(std::uint64_t offset, std::size_t length) const override {
+    ++reads_.reads;
+    Bytes bytes = content_.substr(std::min<std::size_t>(offset, content_.size()), length);
+    return reads_.spoil ? reads_.spoil(std::move(bytes)) : bytes;
+  }
+
+ private:
+  const Bytes content_;
+  PartReads& reads_;
+};
 
 class MemorySnapshotWriter final : public node::SnapshotWriter {
  public:
@@ -39,6 +66,16 @@ class MemorySnapshotWriter final : public node::SnapshotWriter {
     return may_share;
   }
 
+  void open_part_later(const std::string& part, PartOpened opened) override {
+    wanted_.emplace_back(part, std::move(opened));
+  }
+  [[nodiscard]] std::uint64_t free_disk_space() override { return free_bytes; }
+  // The snapshot is durable.
+  void open_parts(PartReads& reads) {
+    for (auto& [part, opened] : std::exchange(wanted_, {})) opened(std::make_shared<MemoryPart>(files.at(part), reads));
+  }
+
+  std::uint64_t free_bytes = UINT64_MAX;
   SnapshotFiles earlier;
   bool may_share = true;
   std::size_t shared_bytes = 0;
@@ -47,11 +84,18 @@ class MemorySnapshotWriter final : public node::SnapshotWriter {
 
  private:
   Bytes* current_ = nullptr;
+  std::vector<std::pair<std::string, PartOpened>> wanted_;
 };
 
 class MemorySnapshotReader final : public node::SnapshotReader {
  public:
-  explicit MemorySnapshotReader(const SnapshotFiles& files) : files_(files) {}
+  // Without `reads`, parts cannot stay open.
+  explicit MemorySnapshotReader(const SnapshotFiles& files, PartReads* reads = nullptr) : files_(files), reads_(reads) {}
+
+  Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& part) override {
+    if (reads_ == nullptr) return SnapshotReader::open_part(part);
+    return std::make_shared<MemoryPart>(files_.at(part), *reads_);
+  }
 
   [[nodiscard]] std::vector<std::string> files() const override {
     std::vector<std::string> names;
@@ -66,12 +110,16 @@ class MemorySnapshotReader final : public node::SnapshotReader {
   Result<Bytes> read(const std::string& file, std::uint64_t offset, std::size_t length) override {
     const auto at = files_.find(file);
     if (at == files_.end() || offset > at->second.size()) return fail(Code::not_found, "there is no " + file);
+    read_bytes += std::min<std::size_t>(length, at->second.size() - offset);
     return at->second.substr(static_cast<std::size_t>(offset), length);
   }
   Result<std::string> directory() override { return fail(Code::unsupported, "these files are in memory"); }
 
+  std::size_t read_bytes = 0;
+
  private:
   const SnapshotFiles& files_;
+  PartReads* reads_;
 };
 
 }  // namespace zraft::test

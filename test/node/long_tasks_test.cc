@@ -9,6 +9,19 @@
 namespace zraft::node::test {
 namespace {
 
+class FakeFetch final : public Fetch {
+ public:
+  FakeFetch(std::uint64_t bytes, std::function<void()> work) : bytes_(bytes), work_(std::move(work)) {}
+  [[nodiscard]] std::uint64_t bytes() const override { return bytes_; }
+  [[nodiscard]] std::size_t values() const override { return 1; }
+  void announce() const override {}
+  void run() override { work_(); }
+
+ private:
+  std::uint64_t bytes_;
+  std::function<void()> work_;
+};
+
 // Its state is the text of all commands. It notes what runs on the worker.
 class MachineWithLongTasks final : public Machine, public LargeState {
  public:
@@ -21,7 +34,21 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   }
   [[nodiscard]] Result<Queried> query(BytesView query) const override {
     note(query);
+    misses_ = query == "restless" || ((query == "cold" || query == "huge") && !has_fetched_);
+    missed_bytes_ = query == "huge" ? 1 << 30 : 1'000;
     return Queried{state_};
+  }
+  void begin_trial(std::shared_ptr<Fetch> fetched) override { has_fetched_ = fetched != nullptr; }
+  [[nodiscard]] std::shared_ptr<Fetch> end_trial() override {
+    if (!misses_) return nullptr;
+    return std::make_shared<FakeFetch>(missed_bytes_, [this] {
+      note("+");
+      failure_ = read_error;
+    });
+  }
+  [[nodiscard]] std::optional<Error> failure() const override { return failure_; }
+  [[nodiscard]] Task take_chore() override {
+    return std::exchange(has_chore, false) ? Task([this] { note("chore"); }) : nullptr;
   }
   [[nodiscard]] FrozenQuery freeze(BytesView query) override {
     if (query == "LIVE") return nullptr;
@@ -48,11 +75,17 @@ class MachineWithLongTasks final : public Machine, public LargeState {
     StateUsage usage;
     usage.data_bytes = state_.size();
     usage.snapshot_work = snapshot_work;
+    usage.snapshot_after = snapshot_after;
+    usage.stored_bytes = stored_bytes;
     return usage;
   }
 
   mutable std::string on_worker;
   std::optional<std::uint64_t> snapshot_work;
+  std::optional<std::uint64_t> snapshot_after;
+  std::optional<std::uint64_t> stored_bytes;
+  std::optional<Error> read_error;
+  bool has_chore = false;
 
  private:
   void note(BytesView task) const {
@@ -61,6 +94,10 @@ class MachineWithLongTasks final : public Machine, public LargeState {
 
   const Place& place_;
   Bytes state_;
+  std::optional<Error> failure_;
+  bool has_fetched_ = false;
+  mutable bool misses_ = false;
+  mutable std::uint64_t missed_bytes_ = 0;
 };
 
 class LongTasks : public MachineRunnerBench {
@@ -115,6 +152,58 @@ TEST_F(LongTasks, CommandsAndShortQueriesPassLongQueries) {
   EXPECT_EQ(answers, (Texts{"r: ab@2", "P: a@1", "Q: ab@2"}));
   EXPECT_EQ(large_->on_worker, "PQ");
   EXPECT_EQ(worker.most_at_once, 1);
+}
+
+TEST_F(LongTasks, CommandsAndOtherQueriesPassAQueryThatWaitsForTheDisk) {
+  for (int i = 0; i < 10; ++i) ask_until("cold");
+  feed("a");
+  ask_until("q");
+  EXPECT_EQ(answers, Texts{"q: a@1"});
+  EXPECT_EQ(runner->questions(), 10U);
+  loop.run();
+  EXPECT_EQ(std::ranges::count(answers, "cold: a@1"), 10);
+  EXPECT_EQ(large_->on_worker, std::string(10, '+'));
+  EXPECT_EQ(worker.jobs, 3) << "those that wait share a job";
+}
+
+TEST_F(LongTasks, AQueryThatNeedsMuchOrKeepsMissingValuesIsLong) {
+  ask_until("huge");
+  loop.run();
+  ask_until("restless");
+  loop.run();
+  EXPECT_EQ(answers, (Texts{"huge: @0", "restless: @0"}));
+  EXPECT_EQ(large_->on_worker, "huge++restless");
+}
+
+TEST_F(LongTasks, AFailedReadStopsTheMemberAndEndsAllQueries) {
+  large_->read_error = Error{Code::io, "damaged"};
+  for (int i = 0; i < 3; ++i) ask_until("cold");
+  loop.run();
+  ASSERT_EQ(broken.size(), 1U);
+  EXPECT_EQ(broken[0].code, Code::io);
+  EXPECT_EQ(answers, Texts(3, "cold: stopped"));
+}
+
+TEST_F(LongTasks, FilesAreClosedOnTheWorker) {
+  large_->has_chore = true;
+  feed_and_run("a");
+  EXPECT_EQ(large_->on_worker, "chore");
+}
+
+TEST_F(LongTasks, ASnapshotIsDueWhenItFreesMemoryOrDisk) {
+  constexpr std::uint64_t large = std::uint64_t{100} << 20;
+  large_->snapshot_after = 3 * entry_bytes;
+  large_->stored_bytes = snapshots.size = large;
+  make_runner();
+  for (int i = 0; i < 4; ++i) feed_and_run("x");
+  EXPECT_EQ(saved, Indices{3});
+  large_->snapshot_after.reset();
+  large_->stored_bytes = large / 4 * 3;
+  feed_and_run("x");
+  EXPECT_EQ(saved, Indices{3});
+  large_->stored_bytes = large / 2;
+  for (int i = 0; i < 4; ++i) feed_and_run("x");
+  EXPECT_EQ(saved, (Indices{3, 6})) << "once, although this snapshot is no smaller";
 }
 
 TEST_F(LongTasks, CommandsWaitForALongQueryWithoutACopy) {

@@ -1,0 +1,379 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Large values leave the memory with a snapshot. No result shows that, and no damage becomes a result.
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <string>
+#include <thread>
+
+#include "test/machines/member.h"
+#include "zraft/base/random.h"
+#include "zraft/node/large_state.h"
+
+namespace zraft::machines::test {
+namespace {
+
+using zraft::test::MemorySnapshotReader;
+using zraft::test::MemorySnapshotWriter;
+using zraft::test::PartReads;
+using zraft::test::SnapshotFiles;
+
+Bytes value_of(std::uint64_t number, std::size_t size = 1'000) {
+  Bytes value = std::to_string(number);
+  value.resize(size, static_cast<char>('a' + number % 26));
+  return value;
+}
+
+struct WithReads {
+  PartReads disk;
+};
+
+// Its snapshots become durable, so that its values leave the memory.
+class DiskMember : public WithReads, public Member {
+ public:
+  explicit DiskMember(Revisions revisions = Revisions::counted) : Member(revisions, {.snapshot_part_bytes = 8'000}) {}
+
+  node::LargeState& state() { return *machine.large_state(); }
+
+  // Returns the bytes that the snapshot has written.
+  std::size_t save(std::uint64_t free_bytes = UINT64_MAX) { return save_with(machine.snapshot().value(), free_bytes); }
+  std::size_t save_with(node::SnapshotTask task, std::uint64_t free_bytes = UINT64_MAX) {
+    MemorySnapshotWriter writer;
+    writer.earlier = files;
+    writer.free_bytes = free_bytes;
+    EXPECT_TRUE(task(writer).has_value());
+    writer.open_parts(disk);
+    files = writer.files;
+    return size() - writer.shared_bytes;
+  }
+  // Returns the bytes that the restore has read.
+  std::size_t restart() {
+    save();
+    MemorySnapshotReader reader(files, &disk);
+    EXPECT_TRUE(machine.restore(reader).has_value());
+    return reader.read_bytes;
+  }
+  [[nodiscard]] std::size_t size() const {
+    std::size_t bytes = 0;
+    for (const auto& [name, content] : files) bytes += content.size();
+    return bytes;
+  }
+  int open_files() {
+    if (auto chore = state().take_chore()) chore();
+    return disk.open;
+  }
+  void put_keys(int count) {
+    for (int key = 0; key < count; ++key) run(put(std::to_string(key), value_of(index)));
+  }
+  void wait(Duration pause) {
+    time = time + pause;
+    apply(RevisionCommand(KeepHistory{}));
+  }
+
+  // Answers as the node does. No trial may read the disk.
+  Result<node::Queried> ask_in_trials(const Bytes& query) {
+    for (std::shared_ptr<node::Fetch> fetch;; fetch->run()) {
+      const int reads = disk.reads;
+      state().begin_trial(fetch);
+      Result<node::Queried> answer = machine.query(query);
+      fetch = state().end_trial();
+      EXPECT_EQ(disk.reads, reads);
+      if (fetch == nullptr || !answer) return answer;
+    }
+  }
+
+  SnapshotFiles files;
+};
+
+// Commands and queries that need values in every possible way.
+class Requests {
+ public:
+  explicit Requests(std::uint64_t seed) : random_(seed) {}
+
+  Bytes command(const StoreStatus& now) {
+    switch (random_.below(12)) {
+      case 0: return encode(RevisionCommand(Compact{now.revision - random_.between(0, 3)}));
+      case 1: return encode(kv::Command(CompareAndPut{key(), value(), value()}));
+      case 2: return encode(kv::Command(Transaction().put("k1", value()).remove("k1").put(key(), value())));
+      case 3:
+      case 4: return encode(RevisionCommand(put(key(), value())));
+      default: return encode(RevisionCommand(txn(now, 1)));
+    }
+  }
+  Bytes query(const StoreStatus& now) {
+    switch (random_.below(5)) {
+      case 0: return encode(kv::Query(Get{key()}));
+      case 1: return encode(kv::Query(Scan{}));
+      case 2: return encode(RevisionQuery(ReadChanges{.from = now.compacted + 1, .keys = all, .wants_previous = true}));
+      default: return encode(RevisionQuery(Txn{.comparisons = comparisons(), .then = {{range(now)}}}));
+    }
+  }
+  bool one_in(std::uint64_t count) { return random_.below(count) == 0; }
+
+ private:
+  Bytes key() { return "k" + std::to_string(random_.below(12)); }
+  Bytes value() { return value_of(random_.below(3), 254 + random_.below(5) + (one_in(3) ? 2'000 : 0)); }
+  KeyRange keys() { return one_in(2) ? KeyRange{.key = key()} : KeyRange{.key = key(), .end = key()}; }
+  RangeOperation range(const StoreStatus& now) {
+    return {.keys = keys(),
+            .revision = one_in(2) ? 0 : now.revision - random_.between(0, 6),
+            .limit = random_.between(0, 3),
+            .sorted_by = one_in(3) ? RangeOperation::SortedBy::value : RangeOperation::SortedBy::key,
+            .without_values = one_in(4)};
+  }
+  std::vector<Comparison> comparisons() {
+    if (one_in(2)) return {};
+    return {{.keys = keys(), .of = Comparison::Of::value, .is = Comparison::Is::less, .value = value()}};
+  }
+  Txn txn(const StoreStatus& now, int depth) {  // NOLINT(misc-no-recursion): `depth` limits it
+    Txn made{.comparisons = comparisons()};
+    for (std::uint64_t left = random_.below(6); left > 0; --left) {
+      auto& what = (one_in(2) ? made.then : made.otherwise).emplace_back().what;
+      const std::uint64_t kind = random_.below(depth > 0 ? 7 : 6);
+      if (kind < 2) what = range(now);
+      if (kind == 2) what = DeleteOperation{.keys = keys(), .wants_previous = one_in(2)};
+      if (kind > 2) what = PutOperation{key(), value(), 0, one_in(6), false, one_in(2)};
+      if (kind == 6) what = txn(now, depth - 1);
+    }
+    return made;
+  }
+
+  Random random_;
+};
+
+TEST(ValuesOnDisk, ChangeNoResultAndAreNeverReadOnTheLoop) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    SCOPED_TRACE(seed);
+    const Revisions revisions = seed % 2 == 0 ? Revisions::counted : Revisions::index;
+    Member model(revisions);
+    DiskMember member(revisions);
+    Requests requests(seed);
+    for (int step = 0; step < 300; ++step) {
+      const Bytes command = requests.command(model.status());
+      const bool is_long = member.state().is_long_command(command);
+      if (requests.one_in(6)) member.save();  // between the estimate and the command
+      const int reads = member.disk.reads;
+      ASSERT_EQ(member.apply(command), model.apply(command));
+      ASSERT_TRUE(is_long || member.disk.reads == reads);
+      if (requests.one_in(20)) member.state().tidy();
+      if (requests.one_in(40)) member.restart();
+      const Bytes query = requests.query(model.status());
+      ASSERT_EQ(member.ask_in_trials(query).value().result, model.machine.query(query).value().result);
+      ASSERT_EQ(member.machine.state_digest(), model.machine.state_digest());
+      ASSERT_EQ(member.state().usage().memory_bytes, model.machine.large_state()->usage().memory_bytes);
+      ASSERT_EQ(member.status(), model.status());
+    }
+    EXPECT_GT(member.disk.reads, 50);
+    EXPECT_TRUE(files_of(member.machine) == files_of(model.machine));
+  }
+}
+
+TEST(ValuesOnDisk, LeaveTheMemoryOnlyWhenTheirSnapshotIsDurableAndTheGroupHasVersionEleven) {
+  for (const std::uint16_t version : {versions::v10, versions::v11}) {
+    DiskMember member;
+    member.version = version;
+    member.begin_entry();
+    auto command = std::make_shared<const Bytes>(encode(kv::Command(Put{"k", value_of(1, 5'000)})));
+    member.machine.apply({.index = {member.index}, .time = {}, .data = *command, .buffer = command});
+    static_cast<void>(files_of(member.machine));
+    EXPECT_EQ(command.use_count(), 2);
+    member.save();
+    EXPECT_EQ(command.use_count(), version == versions::v10 ? 2 : 1);
+    member.version = versions::v11;
+    member.begin_entry();
+    member.save();
+    EXPECT_EQ(command.use_count(), 1) << "the part of version 10 is written again";
+    EXPECT_EQ(member.read({.keys = all}).items.at(0).value, value_of(1, 5'000));
+  }
+}
+
+TEST(ValuesOnDisk, AreNotReadByARestoreAnOverwriteOrADeletion) {
+  DiskMember member;
+  member.put_keys(100);
+  EXPECT_LT(member.restart(), 5'000U);
+  member.put_keys(50);
+  member.run(erase(all));
+  EXPECT_LT(member.save(), 55'000U);
+  EXPECT_EQ(member.disk.reads, 0);
+}
+
+TEST(ValuesOnDisk, NeighboursShareAReadAndOnlyRepeatedReadsOfFewFillTheCache) {
+  DiskMember member;
+  member.put_keys(70);
+  member.save();
+  const Bytes list = encode(RevisionQuery(Txn{.then = {{RangeOperation{.keys = all}}}}));
+  for (int round = 1; round <= 3; ++round) {
+    ASSERT_TRUE(member.ask_in_trials(list).has_value());
+    EXPECT_EQ(member.disk.reads, round * member.open_files());
+  }
+  member.disk.reads = 0;
+  for (int round = 0; round < 5; ++round) ASSERT_TRUE(member.ask_in_trials(encode(kv::Query(Get{"7"}))).has_value());
+  EXPECT_EQ(member.disk.reads, 2);
+}
+
+TEST(ValuesOnDisk, ADamagedOneEndsTheMemberAndIsNeverAResult) {
+  const std::vector<std::function<Result<Bytes>(Bytes)>> damages{
+      [](Bytes bytes) { return bytes.back() ^= 1, bytes; }, [](const Bytes& bytes) { return bytes.substr(1); },
+      [](const Bytes&) { return Result<Bytes>(fail(Code::io, "input/output error")); }};
+  const Bytes get = encode(kv::Query(Get{"0"}));
+  const std::vector<std::function<bool(DiskMember&)>> fails{
+      [&](DiskMember& member) { return !member.ask_in_trials(get); },
+      [&](DiskMember& member) { return !member.machine.query(get); },
+      [](DiskMember& member) {
+        const Bytes swap = encode(kv::Command(CompareAndPut{"0", "", "wrong"}));
+        return member.machine.apply({.index = {1'000}, .time = {}, .data = swap}).failure.has_value();
+      },
+      [](DiskMember& member) {
+        MemorySnapshotWriter writer;
+        return !member.machine.snapshot().value()(writer);
+      }};
+  for (const auto& damage : damages) {
+    for (const auto& has_failed : fails) {
+      DiskMember member;
+      member.put_keys(1);
+      member.save();
+      member.disk.spoil = damage;
+      EXPECT_TRUE(has_failed(member));
+      EXPECT_EQ(member.state().failure().value_or(Error{}).code, Code::io);
+      member.disk.spoil = nullptr;
+      for (const auto& again : fails) EXPECT_TRUE(again(member)) << "the state may be wrong by now";
+    }
+  }
+}
+
+TEST(ValuesOnDisk, ACompactionAtADeletionFreesThemSoonWithoutAnotherCall) {
+  DiskMember member;
+  member.put_keys(100);
+  member.save();
+  const Revision deletion = member.run(erase(all)).revision;
+  member.apply(RevisionCommand(Compact{deletion}));
+  const ReadChanges watch{.from = deletion, .keys = all, .wants_previous = true};
+  EXPECT_TRUE(std::get<Changes>(member.ask(watch)).changes.at(99).previous.has_value());
+  EXPECT_LT(member.state().usage().stored_bytes.value_or(UINT64_MAX), 100U);
+  member.save();
+  EXPECT_LT(member.size(), 2'000U);
+
+  const ClusterTime due = member.state().usage().upkeep_at.value_or(ClusterTime{INT64_MAX});
+  ASSERT_LE(due.ns, (member.time + Duration::seconds(10)).ns);
+  member.wait(Duration::seconds(10));
+  EXPECT_EQ(member.open_files(), 0);
+  EXPECT_EQ(member.state().usage().upkeep_at, std::nullopt);
+  const RevisionAnswer events = member.ask(watch);
+  EXPECT_EQ(std::get<Changes>(events).changes.size(), 100U);
+  EXPECT_EQ(std::get<Changes>(events).changes.at(99).previous, std::nullopt) << "as in etcd";
+  member.restart();
+  EXPECT_EQ(member.ask(watch), events);
+}
+
+TEST(ValuesOnDisk, AHeldStateKeepsThePartsThatSnapshotsHaveDropped) {
+  DiskMember member;
+  member.put_keys(20);
+  member.save();
+  const Txn list{.then = {{RangeOperation{.keys = all}}}};
+  const RevisionAnswer before = member.ask(list);
+  static_cast<void>(member.ask(Hold{.id = 1, .step = Hold::Step::freeze}));
+  member.apply(RevisionCommand(Compact{member.run(erase(all)).revision}));
+  member.wait(Duration::seconds(10));
+  member.save();
+  EXPECT_EQ(member.ask(Hold{.id = 1, .step = Hold::Step::read, .operations = list}), before);
+  static_cast<void>(member.ask(Hold{.id = 1, .step = Hold::Step::release}));
+  member.wait(Duration::seconds(1));
+  EXPECT_EQ(member.open_files(), 0);
+}
+
+class SparseParts : public testing::Test {
+ protected:
+  // Two of three values are gone, in all parts.
+  SparseParts() {
+    member_.put_keys(300);
+    member_.save();
+    for (int key = 0; key < 300; ++key) {
+      if (key % 3 != 0) member_.run(erase({.key = std::to_string(key)}));
+    }
+    member_.apply(RevisionCommand(Compact{member_.status().revision}));
+  }
+  DiskMember member_;
+};
+
+TEST_F(SparseParts, AreRewrittenAFewAtATime) {
+  int snapshots = 0;
+  for (bool goes_on = true; goes_on && snapshots < 100; ++snapshots) {
+    EXPECT_LT(member_.save(), 15'000U);
+    goes_on = member_.state().usage().has_waste;
+    EXPECT_TRUE(!goes_on || member_.state().usage().upkeep_at) << "the next snapshot needs an entry";
+    member_.wait(Duration::seconds(1));
+  }
+  EXPECT_GT(snapshots, 5);
+  EXPECT_LT(member_.size(), 160'000U);
+}
+
+TEST_F(SparseParts, AreAllRewrittenAfterTidyingAsFarAsTheDiskAllows) {
+  member_.state().tidy();
+  EXPECT_LT(member_.save(20'000), 13'000U);
+  member_.state().tidy();
+  member_.save();
+  EXPECT_LT(member_.size(), 110'000U);
+}
+
+// Meant for ThreadSanitizer: snapshots move the values while the store changes, and while copies of it are read.
+TEST(ValuesOnDisk, MoveWhileOtherThreadsReadThem) {
+  DiskMember member;
+  const Bytes list = encode(RevisionQuery(Txn{.then = {{RangeOperation{.keys = all}}}}));
+  for (int round = 0; round < 30; ++round) {
+    member.put_keys(round % 2 == 0 ? 40 : 30);
+    member.apply(RevisionCommand(Compact{member.status().revision}));
+    member.state().tidy();
+    const Bytes expected = member.machine.query(list).value().result;
+    std::vector<std::jthread> threads;
+    threads.emplace_back(
+        [&member, task = member.machine.snapshot().value()]() mutable { member.save_with(std::move(task)); });
+    threads.emplace_back(
+        [&expected, frozen = member.state().freeze(list)]() mutable { EXPECT_EQ(frozen().value().result, expected); });
+    EXPECT_EQ(member.machine.query(list).value().result, expected);
+    member.put_keys(5);
+  }
+}
+
+TEST(ValuesOnDisk, CountForAChosenQuotaButNotForTheMemory) {
+  const auto fitting = [](const Configure& settings, std::size_t size, int keys = 1'000) {
+    Member member(Revisions::counted);
+    member.apply(RevisionCommand(settings));
+    int puts = 0;
+    const auto fits = [&] {
+      const RevisionOutcome outcome = member.apply(RevisionCommand(put(std::to_string(puts % keys), Bytes(size, 'v'))));
+      return std::holds_alternative<TxnResult>(outcome);
+    };
+    while (puts < 1'000 && fits()) ++puts;
+    const node::StateUsage usage = member.machine.large_state()->usage();
+    EXPECT_EQ(usage.counted_bytes * 100 / usage.quota_bytes >= 95, puts < 1'000)
+        << "the reported quota is the real one";
+    return puts;
+  };
+  EXPECT_EQ(fitting({.default_quota = 100'000}, 256), 269);
+  EXPECT_EQ(fitting({.default_quota = 100'000}, 10'000), 645);
+  EXPECT_EQ(fitting({.chosen_quota = 1'000'000, .default_quota = 100'000}, 10'000), 98);
+  const Configure as_charts_do{.chosen_quota = std::uint64_t{8} << 30,
+                               .default_quota = 200'000,
+                               .retention = Retention{.by = Retention::By::off},
+                               .is_of_etcd = true};
+  EXPECT_EQ(fitting(as_charts_do, 8'000, 100), 1'000);
+  EXPECT_LT(fitting(as_charts_do, 256, 100), 700) << "revisions need memory too";
+}
+
+TEST(ValuesOnDisk, AFullDiskStillTakesWhatFreesIt) {
+  Member member;
+  const auto adds = [&](const auto& command) { return member.machine.large_state()->adds_data(encode(command)); };
+  EXPECT_TRUE(adds(kv::Command(Put{"k", "v"})));
+  EXPECT_TRUE(adds(kv::Command(Transaction().remove("a").put("k", "v"))));
+  EXPECT_TRUE(adds(RevisionCommand(Txn{.otherwise = {{put("k", "v")}}})));
+  EXPECT_TRUE(adds(RevisionCommand(GrantLease{})));
+  EXPECT_FALSE(adds(kv::Command(Delete{"k"})));
+  for (const RevisionCommand& command :
+       std::vector<RevisionCommand>{erase(all), Compact{1}, RevokeLease{1}, RenewLeases{}, KeepHistory{}}) {
+    EXPECT_FALSE(adds(command));
+  }
+}
+
+}  // namespace
+}  // namespace zraft::machines::test
