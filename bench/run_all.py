@@ -27,6 +27,8 @@ COMMANDS = {
     "bench/etcd_costs.py": "bench/etcd_costs.py",
     "bench/snapshot_costs.py": "bench/snapshot_costs.py",
     "bench/large_store.py": "bench/large_store.py",
+    "bench/larger_than_memory.py memory": "bench/larger_than_memory.py memory",
+    "bench/larger_than_memory.py catch_up": "bench/larger_than_memory.py catch_up",
     "bench/swap_pause.py": "bench/swap_pause.py",
     "bench/sqlite_costs.py": "bench/sqlite_costs.py",
 }

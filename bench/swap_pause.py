@@ -4,7 +4,7 @@
 # Measures how long a cluster takes no write when its three members, on one disk, are swapped from etcd to zraft, and
 # compares that with what the rehearsal expects.
 #
-#   bench/swap_pause.py [--keys N ...] [--etcd PROGRAM] [--data DIR] [--write]
+#   bench/swap_pause.py [--keys N ...] [--recipes NAME ...] [--binaries DIR] [--etcd PROGRAM] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -16,13 +16,12 @@ import time
 import clusters
 import results
 from harness import wait
-from large_store import START_MAX, VALUE_BYTES, Etcd
+from large_store import START_MAX, VALUE_BYTES, Etcd, told
 
-ZRAFT = [str(clusters.BIN / "zraftd"), "etcd"]
-RECIPES = {
-    "all together, SIGTERM": (signal.SIGTERM, 0),
-    "all together, SIGKILL": (signal.SIGKILL, 0),
-    "one first, then the others with SIGKILL": (signal.SIGKILL, 1),
+RECIPES = {  # the heading, the signal, and the number of members that are swapped before the pause
+    "term": ("all together, SIGTERM", signal.SIGTERM, 0),
+    "kill": ("all together, SIGKILL", signal.SIGKILL, 0),
+    "one_first": ("one first, then the others with SIGKILL", signal.SIGKILL, 1),
 }
 
 
@@ -34,6 +33,10 @@ class Members(Etcd):
         super().__init__(data, program)
         self.settings = [f"--quota-backend-bytes={4 << 30}"]
 
+    def keep_logs(self) -> None:
+        for node in self.nodes:
+            (self.place.parent / f"swap-{node.name}.log").write_text(node.log())
+
     def wait_until_rehearsed(self, number: int) -> None:
         node = self.nodes[number]
         wait.until(f"{node.log_path} has a verdict", lambda: "verdict" in node.log(), START_MAX)
@@ -42,24 +45,29 @@ class Members(Etcd):
         return self.succeeds("kv/put")
 
 
-def measure(arguments: argparse.Namespace, keys: int, ending: signal.Signals, first: int) -> tuple[str, float]:
+def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[str, float]:
     """Returns the expected and the measured seconds."""
+    heading, ending, first = RECIPES[recipe]
+    zraft = [arguments.binaries / "zraftd", "etcd"]
     with Members(arguments.data, arguments.etcd) as members:
         members.fill(keys)
-        said = clusters.output_of([ZRAFT[0], "rehearse", members.pids()[0]])
-        members.swap(range(3 - first, 3), ZRAFT)
+        said = clusters.output_of([zraft[0], "rehearse", members.pids()[0]])
+        members.swap(range(3 - first, 3), zraft)
         for number in range(3 - first, 3):
             members.wait_until_rehearsed(number)
         members.wait_for_answer()
         begun = time.monotonic()
-        members.swap(range(3 - first), ZRAFT, ending)
+        members.swap(range(3 - first), zraft, ending)
         members.wait_for_answer()
-        return re.findall(r"expect about (\d+) seconds", said)[0], time.monotonic() - begun
+        pause = told(f"{keys} keys, {heading}", time.monotonic() - begun)
+        return re.findall(r"expect about (\d+) seconds", said)[0], pause
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Measure the pause of a swap from etcd to zraft.")
     parser.add_argument("--keys", type=int, nargs="+", default=[10_000, 200_000])
+    parser.add_argument("--recipes", choices=RECIPES, nargs="+", default=list(RECIPES))
+    parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
     parser.add_argument("--etcd", help="the program to swap; default: build it")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
@@ -69,12 +77,13 @@ def main() -> None:
         arguments.etcd = str(clusters.etcd_program())
     rows = []
     for keys in arguments.keys:
-        runs = [measure(arguments, keys, *recipe) for recipe in RECIPES.values()]
+        runs = [measure(arguments, keys, recipe) for recipe in arguments.recipes]
         rows.append([f"{keys * VALUE_BYTES / 1e6:.0f} MB", f"{runs[-1][0]} s", *(f"{run[1]:.1f} s" for run in runs)])
+    headings = [RECIPES[recipe][0] for recipe in arguments.recipes]
     page = f"""{results.machine()}. Three members on one disk, values of 4 KiB. The time from the signal to the first
 write, one run each.
 
-{results.table(["data", "the rehearsal expects", *RECIPES], rows)}"""
+{results.table(["data", "the rehearsal expects", *headings], rows)}"""
     results.report("bench/swap_pause.py", f"{rows[-1][-1]} with {rows[-1][0]}", page, arguments.write)
 
 

@@ -6,6 +6,7 @@
 #   programs      where zraftd is, and how etcd and other programs in Go are built
 #   ports, wait   free ports; polling with a deadline
 #   nodes         one process: zraftd, a program with the flags of etcd, or any other server
+#   memory        caps for the memory of a node, and its peak
 #   cluster       nodes that run while a `with` block does
 #   etcd_cluster  three nodes that serve the etcd API, and their leader
 #   etcd_json     calls of that API in JSON

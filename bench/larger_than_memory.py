@@ -1,0 +1,291 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+#
+# Runs zraft and etcd with the same flags on more data than they have memory, in values of 4 KiB. For each step it
+# reports the time, the peak of the anonymous memory, the size on the disk and the elections. Caps need root.
+#
+#   memory    one node: fill, overwrite a quarter, and start after SIGKILL with a warm and a cold page cache
+#   steps     one node: fill, overwrite, list, get, watch, compact, restart, save a snapshot and restore it.
+#             Needs 2.5 times the data on the disk
+#   catch_up  three members: one is wiped, and catches up under writes
+#
+#   bench/larger_than_memory.py WORK [--gigabytes N] [--cap MIB] [--tenth] [--members N] [--systems LIST]
+#                                    [--binaries DIR] [--data DIR] [--write]
+#
+# mypy: allow-untyped-calls
+import argparse
+import contextlib
+import functools
+import os
+import pathlib
+import shutil
+import sys
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import clusters
+import results
+from harness import programs, wait
+from harness.clients import Clients
+from harness.etcd_json import call, encoded
+from harness.memory import Cap, PeakMemory, drop_from_page_cache
+from harness.nodes import EtcdNode, Server
+
+MIB = 1 << 20
+VALUE_BYTES = 4096
+PATIENCE = 3600  # seconds
+WRITE_RATE = 200  # puts a second while a member catches up
+# etcd reads all events that a watch lacks into memory for each batch that it sends.
+WATCHED_SHARE_OF_CAP = 1 / 16
+DETAILS = {
+    "per_second": "{:,.0f}/s",
+    "p99_ms": "p99 {:.1f} ms",
+    "events": "{:,.0f} events",
+    "longest_write_ms": "longest write {:,.0f} ms",
+    "errors": "{:.0f} failed writes",
+}
+
+Figures = dict[str, float]
+
+
+class Members(clusters.Cluster):
+    """Members with the flags of etcd, each under a cap of its own."""
+
+    def __init__(self, system: str, arguments: argparse.Namespace) -> None:
+        super().__init__(system, arguments.data)
+        self.arguments, self.size = arguments, arguments.members
+        self.keys = round(arguments.gigabytes * 1e9 / VALUE_BYTES)
+        self.program = [clusters.etcd_program()] if system == "etcd" else [arguments.binaries / "zraftd", "etcd"]
+        self.caps = contextlib.ExitStack()
+        self.measured: dict[str, str] = {}  # by step
+
+    def new_node(self, name: str) -> EtcdNode:
+        cap = self.arguments.cap * MIB
+        wrapper = self.caps.enter_context(Cap(name, cap)).wrapper() if cap else []
+        quota = max(2 << 30, 4 * self.keys * VALUE_BYTES)
+        return EtcdNode(name, self.place, [*wrapper, *self.program], [f"--quota-backend-bytes={quota}"])
+
+    def keep_logs(self) -> None:
+        self.caps.close()
+        for node in self.nodes:
+            (self.place.parent / f"{self.name}-{node.name}.log").write_text(node.log())
+
+    def ready(self) -> None:
+        for node in self.nodes:
+            wait.until(f"{node.name} answers", functools.partial(self.answers, node), PATIENCE)
+
+    def answers(self, node: Server) -> bool:
+        self.check_running()
+        with contextlib.suppress(OSError):
+            return bool(call(node.etcd, "kv/range", PATIENCE, key=encoded("key00000000")))
+        return False
+
+    def check_running(self) -> None:
+        for node in self.nodes:
+            if not node.is_running():
+                raise AssertionError(f"{node.name} has ended with status {node.started().returncode}")
+
+    def term(self) -> int:
+        return int(call(self.endpoints[0], "maintenance/status", PATIENCE)["raftTerm"])
+
+    def disk_bytes(self) -> int:
+        """Of the largest member. A file with several names counts once."""
+        sizes = []
+        for node in self.nodes:
+            blocks = {}
+            for directory, _, names in os.walk(node.data):
+                for name in names:
+                    with contextlib.suppress(FileNotFoundError):
+                        found = os.stat(f"{directory}/{name}")
+                        blocks[found.st_ino] = found.st_blocks
+            sizes.append(512 * sum(blocks.values()))
+        return max(sizes)
+
+    def step(self, what: str, work: Callable[[], Figures | None], is_start: bool = False) -> None:
+        """Measures the work. A start of all members needs an election, so none is counted for it."""
+        self.measured[what] = "failed"
+        term = 0 if is_start else self.term()
+        with PeakMemory(self.nodes) as peak:
+            begun = time.monotonic()
+            details = work() or {}
+            seconds = time.monotonic() - begun
+        cells = [f"{seconds:.2f} s", f"{peak.bytes / MIB:,.0f} MiB", f"{self.disk_bytes() / 1e9:.2f} GB"]
+        cells += [] if is_start else [f"{self.term() - term} elections"]
+        cells += [form.format(details[name]) for name, form in DETAILS.items() if details.get(name)]
+        self.measured[what] = ", ".join(cells)
+        print(f"{self.name}, {what}: {self.measured[what]}", file=sys.stderr, flush=True)
+
+    def restart(self, is_cold: bool) -> None:
+        for node in self.nodes:
+            node.kill()
+        if is_cold:
+            drop_from_page_cache(self.place)
+        self.step(f"start after SIGKILL, {'cold' if is_cold else 'warm'} page cache", self.launch, is_start=True)
+
+    def launch(self) -> None:
+        for node in self.nodes:
+            node.launch()
+        self.ready()
+
+    def tool(self, name: str, *words: object) -> None:
+        if not clusters.is_done([programs.etcd_tools(name) / name, *words]):
+            raise AssertionError(f"{name} {' '.join(map(str, words))} has failed")
+
+
+def fill_and_overwrite(members: Members, clients: Clients) -> None:
+    members.step("fill", lambda: clients.step("fill"))
+    members.step("overwrite a quarter", lambda: clients.step("overwrite", members.keys // 4))
+
+
+def memory(members: Members, clients: Clients) -> None:
+    fill_and_overwrite(members, clients)
+    members.restart(is_cold=False)
+    members.restart(is_cold=True)
+
+
+def steps(members: Members, clients: Clients) -> None:
+    arguments = members.arguments
+    fill_and_overwrite(members, clients)
+    members.step("list", lambda: clients.step("list"))
+    members.step("random gets", lambda: clients.step("get", round(arguments.seconds * 1000)))
+    events = arguments.events or round(arguments.cap * MIB * WATCHED_SHARE_OF_CAP / VALUE_BYTES) or members.keys
+    members.step("watch the last overwrites", lambda: clients.step("watch", max(events, 100)))
+    members.step("compact", lambda: clients.step("compact"))
+    members.step("idle after the compaction", lambda: time.sleep(arguments.idle))
+    members.restart(is_cold=True)
+    file = members.place / "snapshot.db"
+    save = ["--endpoints", members.endpoints[0], f"--command-timeout={PATIENCE}s", "snapshot", "save", file]
+    members.step("snapshot save", lambda: members.tool("etcdctl", *save))
+    for node in members.etcd_nodes():
+        node.kill()
+        shutil.rmtree(node.data)
+
+    def restore() -> None:
+        for node in members.etcd_nodes():
+            members.tool("etcdutl", "snapshot", "restore", file, *node.identity())
+
+    members.step("etcdutl snapshot restore, without a cap", restore, is_start=True)
+    file.unlink()
+    drop_from_page_cache(members.place)
+    members.step("first start after the restore", members.launch, is_start=True)
+    members.step("list after the restore", lambda: clients.step("list"))
+
+
+def catch_up(members: Members, clients: Clients) -> None:
+    members.step("fill", lambda: clients.step("fill"))
+    statuses = [call(endpoint, "maintenance/status") for endpoint in members.endpoints]
+    number = max(at for at, status in enumerate(statuses) if status["leader"] != status["header"]["member_id"])
+    wiped = members.etcd_nodes()[number]
+
+    def change(path: str, **request: Any) -> None:
+        def is_accepted() -> bool:  # etcd refuses until all members have been connected for 5 seconds
+            with contextlib.suppress(OSError):
+                return bool(call(members.endpoints[0], f"cluster/member/{path}", **request))
+            return False
+
+        wait.until(f"the cluster accepts `member {path}`", is_accepted)
+
+    wiped.kill()
+    shutil.rmtree(wiped.data)
+    change("remove", ID=statuses[number]["header"]["member_id"])
+    change("add", peerURLs=[wiped.peer_url])
+    wiped.flags.append("--initial-cluster-state=existing")
+
+    def join() -> Figures:
+        clients.step("begin_writes", WRITE_RATE)
+        wiped.launch()
+        members.ready()
+        return dict(clients.step("end_writes"))
+
+    def compare_hashes() -> None:
+        members.ready()
+        found = {call(endpoint, "maintenance/hashkv", PATIENCE)["hash"] for endpoint in members.endpoints}
+        if len(found) != 1:
+            raise AssertionError("the members have different hashes")
+
+    members.step("a wiped member catches up under writes", join)
+    members.step("hash of each member", compare_hashes)
+
+
+class Work(NamedTuple):
+    run: Callable[[Members, Clients], None]
+    gigabytes: float
+    cap: int  # MiB
+    members: int
+
+
+WORKS = {
+    "memory": Work(memory, 4.096, 0, 1),
+    "steps": Work(steps, 16, 2048, 1),
+    "catch_up": Work(catch_up, 2, 512, 3),
+}
+
+
+def measure(system: str, arguments: argparse.Namespace) -> dict[str, str]:
+    """The steps of a system end with the first one that fails, for example because the kernel has killed a member."""
+    with Members(system, arguments) as members, Clients("large", *members.nodes, GOGC="400") as clients:
+        clients.step("keys", members.keys)
+        clients.step("size", VALUE_BYTES)
+        try:
+            WORKS[arguments.work].run(members, clients)
+        except (AssertionError, OSError) as error:
+            statuses = [node.started().poll() for node in members.nodes]
+            print(f"{system} has failed: {error}. Exit statuses: {statuses}. The logs are in {arguments.data}",
+                  file=sys.stderr, flush=True)
+    return members.measured
+
+
+def parsed_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description="Compare zraft with etcd on more data than they have memory.")
+    parser.add_argument("work", choices=WORKS)
+    parser.add_argument("--gigabytes", type=float, help="of values; default: 4.096, 16 or 2, by the work")
+    parser.add_argument("--cap", type=int, help="MiB for each member, 0 for no cap; default: 0, 2048 or 512")
+    parser.add_argument("--tenth", action="store_true", help="use a tenth of the data and of the cap")
+    parser.add_argument("--members", type=int, help="default: 1, or 3 for catch_up")
+    parser.add_argument("--seconds", type=float, default=20, help="of random gets")
+    parser.add_argument("--idle", type=float, default=60, help="seconds after the compaction")
+    parser.add_argument("--events", type=int, help="that the watch reads; default: a sixteenth of the cap")
+    parser.add_argument("--systems", type=lambda text: text.split(","), default=["zraft", "etcd"])
+    parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
+    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
+    parser.add_argument("--write", action="store_true", help="update bench/results.md")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.systems) - {"zraft", "etcd"}:
+        parser.error(f"there is no system {', '.join(unknown)}: use zraft, etcd")
+    arguments.command = f"bench/larger_than_memory.py {arguments.work}"
+    for name in ("gigabytes", "cap", "members"):
+        if getattr(arguments, name) is None:
+            setattr(arguments, name, getattr(WORKS[arguments.work], name))
+        else:
+            arguments.command += f" --{name} {getattr(arguments, name):g}"
+    if arguments.tenth:
+        arguments.gigabytes, arguments.cap = arguments.gigabytes / 10, arguments.cap // 10
+        arguments.command += " --tenth"
+    if arguments.work == "catch_up" and arguments.members < 3:
+        parser.error("catch_up needs at least 3 members")
+    return arguments
+
+
+def main() -> None:
+    arguments = parsed_arguments()
+    clusters.build_go_load()
+    if arguments.write and not results.wait_until_quiet():
+        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    measured = {system: measure(system, arguments) for system in arguments.systems}
+    rows = [[step, *(found.get(step, "") for found in measured.values())] for step in max(measured.values(), key=len)]
+    cap = f"each under a cap of {arguments.cap:,} MiB" if arguments.cap else "without a cap"
+    version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
+    page = f"""{results.machine()}; etcd {version}. {arguments.gigabytes:g} GB in values of 4 KiB. \
+Members: {arguments.members}, {cap}.
+Each cell has the time, the peak of the anonymous memory and the size on the disk, for the largest member.
+
+{results.table(["step", *measured], rows)}"""
+    failed = [system for system, found in measured.items() if "failed" in found.values()]
+    summary = f"failed: {', '.join(failed)}" if failed else "all steps work"
+    results.report(arguments.command, summary, page, arguments.write)
+    sys.exit("zraft" in failed)
+
+
+if __name__ == "__main__":
+    main()
