@@ -146,6 +146,7 @@ void KvClient::on_outcome(std::uint64_t id, const client::Outcome& outcome) {
     case Code::stopped:
     case Code::cancelled:
     case Code::not_found:
+    case Code::no_space:
     case Code::not_leader: return end({.outcome = Outcome::failed});
     default:
       CHECK(false, "unexpected answer: " + std::string(name_of(outcome.error.code)) + ": " + outcome.error.text);

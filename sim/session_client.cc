@@ -271,6 +271,7 @@ void SessionClient::on_written(std::uint64_t id, const client::Outcome& outcome)
     case Code::stopped:
     case Code::cancelled:
     case Code::not_found:
+    case Code::no_space:
     case Code::not_leader:
       if (sequence != 0 && life_->session->id() != node::SessionId{}) refused_.emplace(life_->session->id(), sequence);
       return end(id, {.outcome = Operation::Outcome::failed});

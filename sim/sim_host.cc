@@ -86,6 +86,7 @@ Result<> SimHost::start(Disk& data) {
     machines_.on_log_line(*this, text);
   };
   seen_.clear();
+  stopped_.clear();
   snapshots_.clear();
   auto opened = host::Host::open(std::move(seams), options_.host, machines_.backends_of(*this), say, this);
   if (!opened) {
@@ -126,10 +127,12 @@ void SimHost::look() {
     for (const auto& [key, group] : shard->peers()) {
       const auto [found, is_new] = checkers_.try_emplace(key.first, true);
       if (is_new) machines_.on_group(key.first, group->node().core().log().base().last.index);
-      if (std::find(seen_.begin(), seen_.end(), key) == seen_.end()) {
-        seen_.push_back(key);
-        found->second.on_start(key.second, group->node().core());
-      }
+      const bool is_first = std::find(seen_.begin(), seen_.end(), key) == seen_.end();
+      if (is_first) seen_.push_back(key);
+      // A member that has failed starts again in the same process.
+      const bool runs_again = !group->node().stopped() && stopped_.erase(key) != 0;
+      if (is_first || runs_again) found->second.on_start(key.second, group->node().core());
+      if (group->node().stopped()) stopped_.insert(key);
       found->second.on_step(key.second, group->node().core(), moment());
       if (const std::string what = group->difference(); !what.empty()) found->second.on_difference(key.second, what);
       const auto& complete = group->snapshots().complete();

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -131,6 +132,7 @@ class SimHost : private host::Watcher {
   std::unique_ptr<Running> running_;
   std::unique_ptr<host::Host> host_;
   std::vector<directories::PeerKey> seen_;  // peers whose start was reported to the checkers
+  std::set<directories::PeerKey> stopped_;
   // The newest snapshot of each peer that was reported to the checkers.
   std::map<directories::PeerKey, raft::Index> snapshots_;
   std::string last_words_;

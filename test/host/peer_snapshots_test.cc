@@ -158,7 +158,7 @@ class SnapshotsWithParts : public KeptSnapshots {
   int written_ = 0;
 };
 
-TEST_F(SnapshotsWithParts, ShareNothingAfterDamageWasFound) {
+TEST_F(SnapshotsWithParts, ShareOnlyIntactPartsAfterDamageWasFound) {
   EXPECT_EQ(parts_written(10), part_count);
   const auto held = send();
   EXPECT_EQ(parts_written(20), 0);
@@ -167,7 +167,7 @@ TEST_F(SnapshotsWithParts, ShareNothingAfterDamageWasFound) {
   disk_.flip("kept/snap-10-1/" + part(0), 3, 1);
   send(up_to(10).last, net::WantChunk{.file = 0, .chunk = 0});
   EXPECT_EQ(lost, 1) << "the newest snapshot shares the part";
-  EXPECT_EQ(parts_written(30), part_count);
+  EXPECT_EQ(parts_written(30), 1);
   EXPECT_EQ(parts_written(40), 0);
   EXPECT_EQ(lost, 1);
 }
@@ -191,9 +191,9 @@ TEST_F(SnapshotsWithParts, AreWrittenAgainIfDamageIsFoundWhileOneIsWritten) {
   disk_.flip("kept/snap-10-1/" + part(0), 3, 1);
   snapshots_.open({.group = {7}, .from = {1}, .to = {2}, .partial = up_to(10).last, .damaged = net::WantChunk{}},
                   [](auto) {});
-  parts_written(20);
+  const int rewritten = parts_written(20);
   EXPECT_EQ(lost, 2);
-  EXPECT_EQ(parts_written(30), part_count);
+  EXPECT_EQ(rewritten + parts_written(30), 1);
 }
 
 // The scrubber reads one part a second, and the snapshot is replaced every three seconds.

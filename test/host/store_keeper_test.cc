@@ -22,6 +22,7 @@ class StoresOfHosts : public ::testing::Test {
   StoresOfHosts() {
     for (const std::string name : {"n2", "n3"}) hosts_.push_back(std::make_unique<HostWorld>(first_, name));
     for (std::size_t n = 1; n <= 3; ++n) {
+      host(n).options.log_bytes_retained = 0;
       host(n).options.seed = n;  // the beats of each process need a number of their own
       host(n).options.quota_bytes = n == 3 ? small_memory : 100 * small_memory;
       host(n).backends["counted"] = [] {
@@ -62,10 +63,11 @@ class StoresOfHosts : public ::testing::Test {
     first_.run(Duration::milliseconds(20));
     return kv::decode_outcome(std::get<net::Data>(first_.propose(group, kv::encode(command)).body).data).value();
   }
+  static Bytes key_of(int number) { return std::to_string(number) + Bytes(2'000, 'k'); }
   // Returns the number of keys that the group has accepted. Each takes 2,000 bytes of memory.
   int fill(const std::string& group = "kv", int values_max = 1'000) {
     for (int number = 0; number < values_max; ++number) {
-      const kv::Outcome outcome = write(kv::Put{std::to_string(number) + Bytes(2'000, 'k'), ""}, group);
+      const kv::Outcome outcome = write(kv::Put{key_of(number), ""}, group);
       if (std::holds_alternative<kv::Refused>(outcome)) return number;
     }
     return values_max;
@@ -89,14 +91,16 @@ class ValuesOfHosts : public StoresOfHosts {
  protected:
   ValuesOfHosts() {
     for (int number = 0; number < 300; ++number) write(kv::Put{std::to_string(number), value_});
+    first_.run(Duration::seconds(1));
     for (std::size_t n = 1; n <= 3; ++n) EXPECT_EQ(host(n).told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
   }
-  // Errors: those of the member.
-  Result<Bytes> get(std::size_t n, const Bytes& key) {
+  // Returns the value, or the code of the error.
+  Bytes get(std::size_t n, const Bytes& key) {
     const net::Reply reply = host(n).told(
         net::Query{.group = "kv", .consistency = net::Consistency::stale, .data = kv::encode(kv::Query(kv::Get{key}))});
-    if (reply.error.code != Code::ok) return std::unexpected(reply.error);
-    return std::get<kv::Found>(kv::decode_answer(std::get<net::Data>(reply.body).data).value()).value;
+    if (reply.error.code != Code::ok) return Bytes(name_of(reply.error.code));
+    const kv::Answer answer = kv::decode_answer(std::get<net::Data>(reply.body).data).value();
+    return std::holds_alternative<kv::Found>(answer) ? std::get<kv::Found>(answer).value : "absent";
   }
   void damage_last_value(std::size_t n) {
     const std::string part = host(n).paths("zraft.part-").back();
@@ -108,9 +112,8 @@ class ValuesOfHosts : public StoresOfHosts {
 
 TEST_F(ValuesOfHosts, AMemberThatFindsADamagedValueRepairsItselfFromTheOthers) {
   damage_last_value(3);
-  host(3).restart();
   EXPECT_EQ(get(3, "0"), value_);
-  EXPECT_EQ(get(3, "299").error().code, Code::stopped);
+  EXPECT_EQ(get(3, "299"), "stopped");
   first_.run(Duration::seconds(10));
   EXPECT_EQ(get(3, "299"), value_);
 }
@@ -119,7 +122,7 @@ TEST_F(ValuesOfHosts, AMemberGoesOnAfterAReadThatFailedOnce) {
   host(2).end();
   host(1).end();
   host(3).disk.fail_next_value_read();
-  EXPECT_EQ(get(3, "7").error().code, Code::stopped);
+  EXPECT_EQ(get(3, "7"), "stopped");
   first_.run(Duration::seconds(3));
   EXPECT_EQ(get(3, "7"), value_);
 }
@@ -197,7 +200,7 @@ TEST_F(StoresOfHosts, TheQuotaStaysWhileTheMembersFreeADeletion) {
   const int values = fill();
   first_.run(Duration::seconds(1));
   kv::Transaction all;
-  for (int number = 0; number < values; ++number) all.remove(std::to_string(number));
+  for (int number = 0; number < values; ++number) all.remove(key_of(number));
   write(all);
   write(kv::Put{"a", ""});
   const std::uint64_t quota = status(1).quota_bytes;

@@ -30,9 +30,9 @@ class StoreWithQuota : public testing::Test {
     return std::holds_alternative<TxnResult>(member_.apply(RevisionCommand(put(key, Bytes(size, 'v')))));
   }
   // Returns the number of keys that fit.
-  int fill() {
+  int fill(std::size_t size = 1'000) {
     int keys = 0;
-    while (keys < 1'000 && puts("key" + std::to_string(keys))) ++keys;
+    while (keys < 1'000 && puts("key" + std::to_string(keys), size)) ++keys;
     return keys;
   }
   void wait(Duration time) {
@@ -66,9 +66,11 @@ TEST_F(StoreWithQuota, RefusesWhatAddsDataUntilKeysAreDeleted) {
   EXPECT_TRUE(puts("new", 900));
 }
 
-TEST_F(StoreWithQuota, TheChoiceOfAnOperatorWinsOverTheDefault) {
+TEST_F(StoreWithQuota, TheChoiceOfAnOperatorMayTakeTwiceTheDefault) {
+  configure({.default_quota = quota / 4});
+  EXPECT_EQ(fill(256), 133);
   configure({.default_quota = quota / 2});
-  EXPECT_EQ(fill(), 89);
+  EXPECT_EQ(fill(256), 267);
   configure({.chosen_quota = 0});
   EXPECT_EQ(member_.status().settings.quota(), quota / 2);
   EXPECT_TRUE(puts("key0", 10)) << "a store above its quota may shrink";
@@ -239,10 +241,10 @@ TEST_F(StoreWithEtcdRules, TakesAsManySmallKeysWithLeasesAsEtcdCould) {
 
 TEST_F(StoreWithEtcdRules, TheMemoryIsASecondLimitThatTheReportedQuotaShows) {
   configure({.default_quota = quota / 2});
-  EXPECT_EQ(fill(), 44);
-  EXPECT_LT(usage().quota_bytes - usage().counted_bytes, 1'200U);
+  EXPECT_EQ(fill(256), 133);
+  EXPECT_LT(usage().quota_bytes - usage().counted_bytes, 400U);
   set(0, {.by = By::off});
-  EXPECT_FALSE(puts("new"));
+  EXPECT_FALSE(puts("new", 256));
   configure({.default_quota = quota * 2});
   EXPECT_TRUE(puts("new", quota));
 }
@@ -250,10 +252,10 @@ TEST_F(StoreWithEtcdRules, TheMemoryIsASecondLimitThatTheReportedQuotaShows) {
 TEST_F(StoreWithEtcdRules, WithoutAnySettingKeepsTheHistoryUntilTheMemoryIsFull) {
   configure({.default_quota = quota});
   set(0, {.by = By::off});
-  for (int round = 0; round < 100; ++round) ASSERT_TRUE(puts("key"));
+  for (int round = 0; round < 700; ++round) ASSERT_TRUE(puts("key"));
   EXPECT_EQ(member_.status().compacted, -1);
-  for (int round = 0; round < 100; ++round) ASSERT_TRUE(puts("key"));
-  EXPECT_LE(usage().data_bytes + usage().history_bytes, quota + quota / 4 + 2'000);
+  for (int round = 0; round < 700; ++round) ASSERT_TRUE(puts("key"));
+  EXPECT_LE(usage().memory_bytes, quota + quota / 4 + 2'000);
 }
 
 TEST_F(StoreWithEtcdRules, AQuotaOfAnOperatorHasItsOwnMeaningAgain) {
@@ -286,6 +288,23 @@ TEST_F(StoreWithEtcdRules, KeepsARevisionAsLongAsEtcdDoesAtMost) {
     wait(Duration::seconds(2));
     EXPECT_EQ(member_.status().compacted, member_.status().revision);
   }
+}
+
+TEST(StoreSettings, BeforeVersionElevenOneQuotaCountsAllValues) {
+  Member member(Revisions::counted);
+  member.version = versions::v10;
+  const auto fill = [&member] {
+    const auto fits = [&] {
+      const Txn next = put("key" + std::to_string(member.status().keys), Bytes(1'000, 'v'));
+      return std::holds_alternative<TxnResult>(member.apply(RevisionCommand(next)));
+    };
+    while (member.status().keys < 1'000 && fits()) continue;
+    return member.status().keys;
+  };
+  member.apply(RevisionCommand(Configure{.default_quota = quota / 10}));
+  EXPECT_EQ(fill(), 8U);
+  member.apply(RevisionCommand(Configure{.chosen_quota = quota}));
+  EXPECT_EQ(fill(), 89U);
 }
 
 TEST(StoreSettings, EtcdRulesWaitForVersionEleven) {

@@ -98,8 +98,11 @@ void run_against_a_model(std::uint64_t seed) {
       for (auto at = states.lower_bound(lowest); at != states.end(); ++at) {
         ASSERT_EQ(state_at(restored, at->first), at->second) << "restored, at revision " << at->first.value;
       }
-      EXPECT_EQ(restored.ask(ReadChanges{.from = lowest, .keys = all, .wants_previous = true}),
-                member.ask(ReadChanges{.from = lowest, .keys = all, .wants_previous = true}));
+      // The changes of the compacted revision lose their previous values.
+      for (const ReadChanges& changes : {ReadChanges{.from = lowest, .keys = all},
+                                         ReadChanges{.from = lowest + 1, .keys = all, .wants_previous = true}}) {
+        EXPECT_EQ(restored.ask(changes), member.ask(changes));
+      }
       // The restored one continues in its place.
       std::ignore = test::restore(member.machine, files);
     }

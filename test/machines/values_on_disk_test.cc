@@ -19,6 +19,8 @@ using zraft::test::MemorySnapshotWriter;
 using zraft::test::PartReads;
 using zraft::test::SnapshotFiles;
 
+constexpr KvLimits small_parts{.snapshot_part_bytes = 8'000};
+
 Bytes value_of(std::uint64_t number, std::size_t size = 1'000) {
   Bytes value = std::to_string(number);
   value.resize(size, static_cast<char>('a' + number % 26));
@@ -32,7 +34,7 @@ struct WithReads {
 // Its snapshots become durable, so that its values leave the memory.
 class DiskMember : public WithReads, public Member {
  public:
-  explicit DiskMember(Revisions revisions = Revisions::counted) : Member(revisions, {.snapshot_part_bytes = 8'000}) {}
+  explicit DiskMember(Revisions revisions = Revisions::counted) : Member(revisions, small_parts) {}
 
   node::LargeState& state() { return *machine.large_state(); }
 
@@ -146,7 +148,7 @@ TEST(ValuesOnDisk, ChangeNoResultAndAreNeverReadOnTheLoop) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);
     const Revisions revisions = seed % 2 == 0 ? Revisions::counted : Revisions::index;
-    Member model(revisions);
+    Member model(revisions, small_parts);
     DiskMember member(revisions);
     Requests requests(seed);
     for (int step = 0; step < 300; ++step) {
@@ -186,6 +188,18 @@ TEST(ValuesOnDisk, LeaveTheMemoryOnlyWhenTheirSnapshotIsDurableAndTheGroupHasVer
     EXPECT_EQ(command.use_count(), 1) << "the part of version 10 is written again";
     EXPECT_EQ(member.read({.keys = all}).items.at(0).value, value_of(1, 5'000));
   }
+}
+
+TEST(ValuesOnDisk, OfATransactionStayInItsCommandUntilThen) {
+  DiskMember member;
+  const Txn puts{.then = {{PutOperation{"a", value_of(1)}}, {PutOperation{"b", value_of(2)}}}};
+  const auto command = std::make_shared<const Bytes>(encode(RevisionCommand(puts)));
+  member.begin_entry();
+  member.machine.apply({.index = {member.index}, .time = {}, .data = *command, .buffer = command});
+  EXPECT_EQ(command.use_count(), 3);
+  EXPECT_EQ(member.read({.keys = all}).items.at(1).value, value_of(2));
+  member.save();
+  EXPECT_EQ(command.use_count(), 1);
 }
 
 TEST(ValuesOnDisk, AreNotReadByARestoreAnOverwriteOrADeletion) {

@@ -192,6 +192,7 @@ TEST_F(LongTasks, FilesAreClosedOnTheWorker) {
 
 TEST_F(LongTasks, ASnapshotIsDueWhenItFreesMemoryOrDisk) {
   constexpr std::uint64_t large = std::uint64_t{100} << 20;
+  rules.bytes = large;
   large_->snapshot_after = 3 * entry_bytes;
   large_->stored_bytes = snapshots.size = large;
   make_runner();

@@ -230,19 +230,20 @@ bool Node::may_grow(std::size_t bytes) const {
   return seams_.log.has_room_to_grow(2 * bytes + core_.log().bytes_after(core_.snapshot().last.index));
 }
 
-// The client tries again as long as a snapshot or another leader may help.
+// The client tries again as long as something may help: first a new measurement and a snapshot, then another leader.
 std::unexpected<Error> Node::refuse_growth() {
   const Instant now = seams_.loop.now();
   const raft::Index snapshot = core_.snapshot().last.index;
   const bool has_grown = snapshot != full_.snapshot && core_.log().bytes_after(snapshot) >= small_log;
-  if (has_grown || full_.last + core_.config().election_timeout * yield_pause_min < now) {
+  const Duration timeout = core_.config().election_timeout;
+  if (has_grown || full_.last + timeout * yield_pause_min < now) {
     full_.since = now;
     full_.snapshot = snapshot;
     runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
   }
   full_.last = now;
-  let_another_lead();
-  const bool may_pass = runner_.is_saving() || now - full_.since < core_.config().election_timeout;
+  if (now - full_.since >= timeout) let_another_lead();
+  const bool may_pass = runner_.is_saving() || now - full_.since < timeout * 2;
   return fail(may_pass ? Code::busy : Code::no_space,
               "the disk of the leader is nearly full, and nothing was written: delete keys and compact the history, "
               "or free space there");

@@ -93,8 +93,10 @@ bool LogWriter::has_room(std::size_t bytes) const {
   return fits;
 }
 
+// Snapshots take space between two segments. So the first call lets the pool measure again when the end is near.
 bool LogWriter::has_room_to_grow(std::size_t bytes) const {
-  return has_room(bytes + segments_for_deletions * pool_->segment_size());
+  const std::uint64_t needed = bytes + segments_for_deletions * pool_->segment_size();
+  return has_room(4 * needed) || has_room(needed);
 }
 
 // Runs at the end of the current turn of the loop, so that the writes of all groups in one turn form one batch.

@@ -96,7 +96,7 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
     waste += run.waste;
     if (run.waste != 0) wasteful.push_back(&run);
   }
-  const std::uint64_t fitting = rules.disk == nullptr ? UINT64_MAX : (free_bytes - std::min(free_bytes, written)) / 2;
+  const std::uint64_t fitting = (free_bytes - std::min(free_bytes, written)) / 2;
   const std::uint64_t enough = rules.disk == nullptr || rules.is_tidy ? UINT64_MAX : 2 * written + rules.part_bytes;
   std::ranges::sort(wasteful, {}, [](const Run* run) {
     return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
@@ -187,8 +187,12 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
     if (rules.disk != nullptr && has_large_values && run.shared && !is_read_by_store(run))
       run = written_run(run.records);
   }
-  const bool leaves_waste = limit_waste(runs, rules, writer.free_disk_space());
-  runs = joined(runs, rules.part_bytes / small_parts_in_one);
+  const std::uint64_t free_bytes = rules.disk == nullptr ? UINT64_MAX : writer.free_disk_space();
+  const bool leaves_waste = limit_waste(runs, rules, free_bytes);
+  // Large values cause a snapshot every few MiB, and most of these parts should not be written twice.
+  const bool is_frequent = rules.disk != nullptr && has_large_values;
+  const std::uint64_t small_bytes = rules.part_bytes / small_parts_in_one / (is_frequent ? small_parts_in_one : 1);
+  runs = joined(runs, std::min(small_bytes, free_bytes / small_parts_in_one));
   for (Run& run : runs) {
     if (run.shared && !writer.share(run.shared->text())) run = written_run(run.records);  // rule 4
   }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/prefetch.h"
 #include "zraft/machines/files/held_items.h"
 #include "zraft/machines/files/part_blocks.h"
 #include "zraft/machines/store/value_disk.h"
@@ -179,6 +180,51 @@ Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restorin
   return values.is_at_end() ? in.end() : in.corrupt("it has more values than records");
 }
 
+struct SortedItem {
+  std::uint64_t head = 0;  // eight bytes of the key
+  std::size_t at = 0;      // in the list of all items
+  friend auto operator<=>(const SortedItem&, const SortedItem&) = default;
+};
+
+// Sorts by eight bytes of the keys at a time, which needs one miss of the cache for each item and round. Items whose
+// keys begin alike for longer keep their order; that only costs time later.
+// NOLINTNEXTLINE(misc-no-recursion): `sorted_bytes_max` limits it
+void sort_by_key(std::span<SortedItem> rest, std::span<const CowMap::Item* const> items, std::size_t skip) {
+  constexpr std::size_t sorted_bytes_max = 128;
+  if (rest.size() < 2 || skip == sorted_bytes_max) return;
+  for (SortedItem& one : rest) {
+    const BytesView key = items[one.at]->key();
+    for (std::size_t at = skip; at < skip + sizeof one.head; ++at) {
+      one.head = one.head << 8 | (at < key.size() ? static_cast<unsigned char>(key[at]) : 0U);
+    }
+  }
+  if (!std::ranges::is_sorted(rest)) std::ranges::sort(rest);
+  while (!rest.empty()) {
+    const auto other = std::ranges::find_if(rest, [&](const SortedItem& one) { return one.head != rest.front().head; });
+    sort_by_key({rest.begin(), other}, items, skip + sizeof(SortedItem::head));
+    rest = {other, rest.end()};
+  }
+}
+
+// In the order of the keys, the tree grows only at its right edge. That is faster, and fills its nodes completely.
+void add_in_order(std::vector<HeldItems> parts, VersionedMap& values) {
+  constexpr std::size_t ahead = 8;
+  constexpr std::size_t prefetched_bytes = 192;
+  std::vector<const CowMap::Item*> items;
+  for (HeldItems& part : parts) {
+    while (const CowMap::Item* item = part.take_next()) items.push_back(item);
+  }
+  parts = std::vector<HeldItems>();
+  std::vector<SortedItem> order(items.size());
+  for (std::size_t at = 0; at < order.size(); ++at) order[at].at = at;
+  sort_by_key(order, items, 0);
+  for (std::size_t next = 0; next < order.size(); ++next) {
+    if (next + ahead < order.size()) prefetch(items[order[next + ahead].at], prefetched_bytes);
+    const CowMap::Item* item = items[order[next].at];
+    values.add_first({.key = item->key(), .value = {}, .made = item});
+  }
+}
+
 // Reads parts without changes. Allocating the items takes most of the time, so several threads do it.
 Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restoring, VersionedMap& values,
                           node::SnapshotReader& reader) {
@@ -190,12 +236,10 @@ Result<> read_first_state(std::span<ListedPart> parts, const Restoring& restorin
       return true;
     });
   });
-  for (std::size_t number = 0; number < parts.size(); ++number) {
-    if (!outcomes[number]) return outcomes[number];
-    while (const CowMap::Item* item = items[number].take_next()) {
-      values.add_first({.key = item->key(), .value = {}, .made = item});
-    }
+  for (const Result<>& outcome : outcomes) {
+    if (!outcome) return outcome;
   }
+  add_in_order(std::move(items), values);
   return {};
 }
 

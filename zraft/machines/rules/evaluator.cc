@@ -47,6 +47,17 @@ bool holds_for(const Comparison& comparison, const KvItem& item, ValueReader& va
 
 Growth quota_bytes_of(const KvItem& item) { return growth_of(item.key.size(), item.value_size(), item.owner != 0); }
 
+// Lets `value` point to the same bytes in `rest`, which then begins after them. Tries only the first likely place, so
+// that no value makes the search slow.
+bool take_equal(BytesView& rest, BytesView& value) {
+  constexpr std::size_t sought = 16;
+  const std::size_t at = rest.find(value.substr(0, sought));
+  const bool is_found = at != BytesView::npos && rest.substr(at, value.size()) == value;
+  if (is_found) value = rest.substr(at, value.size());
+  rest = is_found ? rest.substr(at + value.size()) : BytesView();
+  return is_found;
+}
+
 bool may_be_large(const kv::RangeOperation& range) { return !range.only_count && range.page_bytes == 0; }
 
 bool needs_item_before(const kv::PutOperation& put) { return put.keeps_value || put.keeps_owner || put.wants_previous; }
@@ -73,7 +84,7 @@ std::optional<KvItem> Evaluator::find(BytesView key) {
   return found;
 }
 
-std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations) {
+std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations, Piece command) {
   choose(operations);
   if (const auto why = check(operations)) return std::unexpected(*why);
   // Ranges may read what earlier operations write.
@@ -83,6 +94,7 @@ std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& opera
   if (!puts_.empty() && !has_room(puts_)) return std::unexpected(Why::no_space);
   if (plan_.has_written) revision_ = writable_->begin_change(entry_);
   plan_.step = 0;
+  if (plan_.bytes_written >= command.bytes.size() / 2) command_ = std::move(command);
   return carry_out(operations);
 }
 
@@ -225,7 +237,9 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   kv::PutResult result;
   const std::optional<KvItem> before = needs_item_before(put) ? find(put.key) : std::nullopt;
   if (put.wants_previous && before) result.previous = stored_of(*before, values_);
-  write(item_of(put, before));
+  KvItem item = item_of(put, before);
+  const bool is_shared = item.value.size() > small_value_bytes && take_equal(command_.bytes, item.value);
+  write(item, is_shared ? command_.owner : nullptr);
   result.revision = store_.revision();
   return result;
 }

@@ -36,8 +36,9 @@ class Evaluator {
   Evaluator(KvStore& store, ValueReader& values, raft::Index entry, std::uint64_t owner = 0)
       : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
-  // run(), put() and erase_keys_of() each make at most one revision.
-  [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations);
+  // run(), put() and erase_keys_of() each make at most one revision. `command`: the bytes from which the operations
+  // were decoded, if the store may keep them instead of copies of the values.
+  [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations, Piece command = {});
   // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
   // Fast path for a single range at the present revision, which needs no checks. `overhead`: see read() in ranges.h.
@@ -98,6 +99,7 @@ class Evaluator {
   const std::uint64_t owner_ = 0;
   std::uint64_t revision_ = 0;  // the revision that the changes get
   Plan plan_;
+  Piece command_;             // after the last value that was found in it
   std::vector<KvItem> puts_;  // the puts that the plan will make
   std::vector<Keys> erased_;
   std::vector<node::Change> changes_;

@@ -49,7 +49,9 @@ struct Entry {
 
 RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   if (entry.is_capped() && has_put(operations)) return refusal_of(Refusal::Why::no_space, entry.store.values());
-  auto result = entry.evaluator.run(operations);
+  // The log holds the command until the next snapshot anyway, which then takes its values.
+  const bool may_share = entry.command.buffer != nullptr && entry.store.quota().has_values_on_disk();
+  auto result = entry.evaluator.run(operations, may_share ? Piece{entry.command.buffer, entry.command.data} : Piece());
   if (!result) return refusal_of(result.error(), entry.store.values());
   return std::move(*result);
 }
