@@ -34,7 +34,8 @@ struct WithReads {
 // Its snapshots become durable, so that its values leave the memory.
 class DiskMember : public WithReads, public Member {
  public:
-  explicit DiskMember(Revisions revisions = Revisions::counted) : Member(revisions, small_parts) {}
+  explicit DiskMember(Revisions revisions = Revisions::counted, KvLimits limits = small_parts)
+      : Member(revisions, limits) {}
 
   node::LargeState& state() { return *machine.large_state(); }
 
@@ -200,6 +201,18 @@ TEST(ValuesOnDisk, OfATransactionStayInItsCommandUntilThen) {
   EXPECT_EQ(member.read({.keys = all}).items.at(1).value, value_of(2));
   member.save();
   EXPECT_EQ(command.use_count(), 1);
+}
+
+TEST(ValuesOnDisk, ASmallStoreNeedsNoOpenFile) {
+  DiskMember member(Revisions::counted, {});
+  member.put_keys(30);
+  member.restart();
+  EXPECT_EQ(member.open_files(), 0);
+  member.put_keys(1);
+  EXPECT_LT(member.save(), 2'000U);
+  member.put_keys(70);
+  member.save();
+  EXPECT_EQ(member.open_files(), 1);
 }
 
 TEST(ValuesOnDisk, AreNotReadByARestoreAnOverwriteOrADeletion) {

@@ -96,6 +96,15 @@ TEST_F(SharedParts, AreRepairedByFetchingTheirDamagedChunks) {
   EXPECT_TRUE(read_all(files_, "peer", {{3}, {9}}) == parts_);
 }
 
+TEST_F(SharedParts, OfATrustedSnapshotAreNotRead) {
+  ASSERT_TRUE(save(files_, "peer", meta_at(3, 7), parts_));
+  damage("peer/snap-7-3/zraft.part-a");
+  parts_.erase("head");
+  auto incoming = storage::IncomingSnapshot::begin(files_, "peer", manifest_of(meta_at(3, 9), parts_), {{{3}, {7}}});
+  EXPECT_TRUE(incoming.value().missing().empty());
+  EXPECT_TRUE(incoming->finish());
+}
+
 TEST_F(SharedParts, AreTakenOverFromAnInterruptedTransferOfAnotherSnapshot) {
   auto first = storage::IncomingSnapshot::begin(files_, "peer", manifest_of(meta_at(3, 7), parts_));
   ASSERT_TRUE(first.value().put({.file = 1, .number = 1}, parts_["zraft.part-a"].substr(storage::snapshot_chunk_size)));

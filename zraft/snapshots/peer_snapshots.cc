@@ -102,9 +102,15 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
     fetcher_.reset();
     if (!manifest) return done(fail(manifest));
     const raft::SnapshotMeta meta = manifest->meta;
+    fetched_ = {meta.last, seams_.loop.now(), damages_};
     add(std::move(*manifest));
     done(meta);
   };
+  // A member that catches up under load may need one snapshot after the other. Reading all parts again for each would
+  // take longer than the leader keeps its log.
+  const bool is_trusted = fetched_ && fetched_->damages == damages_ && seams_.loop.now() < fetched_->at + trust_time;
+  const auto target = std::make_shared<SnapshotDirectory>(seams_.files, peer_.directory,
+                                                          is_trusted ? std::optional(fetched_->last) : std::nullopt);
   fetcher_ = std::make_unique<SnapshotFetcher>(
       SnapshotFetcher::Seams{.loop = seams_.loop, .network = seams_.network, .tasks = *tasks_},
       SnapshotFetcher::Settings{.hello = *settings_.hello, .patience = settings_.patience},
@@ -112,7 +118,7 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
                               .self = peer_.self,
                               .from = wanted.from,
                               .address = address->second,
-                              .target = std::make_shared<SnapshotDirectory>(seams_.files, peer_.directory),
+                              .target = target,
                               .backend = peer_.backend,
                               .term_max = wanted.term,
                               .damaged = damaged_,

@@ -132,6 +132,13 @@ class PeerSnapshots final : public node::Snapshots {
   std::shared_ptr<TaskQueue> tasks_;  // shared, because tasks may remain after this object
   std::map<raft::NodeId, std::string> addresses_;
   std::unique_ptr<SnapshotFetcher> fetcher_;
+  static constexpr Duration trust_time = Duration::seconds(60);
+  struct LastFetched {
+    raft::Position last;
+    Instant at;
+    std::uint64_t damages = 0;
+  };
+  std::optional<LastFetched> fetched_;  // was verified then
   std::map<raft::Position, std::size_t> pins_;
   std::vector<raft::Position> damaged_;  // not in complete_; each is removed when a newer one replaces it
   std::optional<storage::SnapshotManifest> newest_damaged_;  // the next snapshot may share its intact parts

@@ -35,12 +35,14 @@ class SnapshotTarget {
 // The directory with the snapshots of a member.
 class SnapshotDirectory final : public SnapshotTarget {
  public:
-  SnapshotDirectory(storage::Files& files, std::string path) : files_(files), path_(std::move(path)) {}
+  // `trusted`: see IncomingSnapshot::begin().
+  SnapshotDirectory(storage::Files& files, std::string path, std::optional<raft::Position> trusted = {})
+      : files_(files), path_(std::move(path)), trusted_(trusted) {}
 
   Result<storage::FoundSnapshots> find() override { return storage::find_snapshots(files_, path_); }
   Result<std::vector<Chunk>> begin(const storage::SnapshotManifest& manifest) override {
     incoming_.reset();
-    auto incoming = storage::IncomingSnapshot::begin(files_, path_, manifest);
+    auto incoming = storage::IncomingSnapshot::begin(files_, path_, manifest, trusted_);
     if (!incoming) return fail(incoming);
     incoming_ = *std::move(incoming);
     return missing();
@@ -53,6 +55,7 @@ class SnapshotDirectory final : public SnapshotTarget {
  private:
   storage::Files& files_;
   const std::string path_;
+  const std::optional<raft::Position> trusted_;
   std::optional<storage::IncomingSnapshot> incoming_;
 };
 

@@ -38,6 +38,8 @@ struct IncomingSnapshot::State {
   const std::string directory;
   const std::string path;
   const SnapshotManifest manifest;
+  std::string trusted_path;       // of a snapshot whose parts need no check; empty: none
+  std::set<std::size_t> trusted;  // the files that are links to these
   std::set<Chunk> missing;
   std::optional<SnapshotManifest> stayed;
   // Only one file is open at a time, because a snapshot can have more files than a process may open.
@@ -96,6 +98,7 @@ Result<> IncomingSnapshot::State::start() {
   for (std::size_t which = 0; which < manifest.files.size(); ++which) {
     const auto part = parts->find(manifest.files[which].name);
     if (part != parts->end() && files.link(part->second, path_of(which))) {
+      if (part->second == join(trusted_path, part->first)) trusted.insert(which);
       if (look_at(which)) continue;
       file.reset();  // the part cannot be read, so it is fetched into a new file
       if (auto removed = files.remove(path_of(which)); !removed) return removed;
@@ -118,6 +121,7 @@ Result<> IncomingSnapshot::State::go_on() {
 
 // Finds the missing chunks of a file, and truncates it to its size.
 Result<> IncomingSnapshot::State::look_at(std::size_t which) {
+  if (trusted.contains(which)) return {};
   const SnapshotFile& about = manifest.files[which];
   auto opened_file = open(which);
   if (!opened_file) return fail(opened_file);
@@ -146,6 +150,7 @@ Result<File*> IncomingSnapshot::State::open(std::size_t which) {
 
 Result<> IncomingSnapshot::State::sync_all() {
   for (std::size_t which = 0; which < manifest.files.size(); ++which) {
+    if (trusted.contains(which)) continue;  // a sync would also drop its values from the system's cache
     auto opened_file = open(which);
     if (!opened_file) return fail(opened_file);
     if (auto synced = (*opened_file)->sync(); !synced) return synced;
@@ -180,11 +185,12 @@ IncomingSnapshot& IncomingSnapshot::operator=(IncomingSnapshot&&) noexcept = def
 IncomingSnapshot::~IncomingSnapshot() = default;
 
 Result<IncomingSnapshot> IncomingSnapshot::begin(Files& files, const std::string& directory,
-                                                 SnapshotManifest manifest) {
+                                                 SnapshotManifest manifest, std::optional<raft::Position> trusted) {
   // Names in the manifest become paths, so every manifest must be validated (W-62).
   if (auto lawful = decode_manifest(encode(manifest)); !lawful) return fail(lawful);
   if (auto made = files.make_directory(directory); !made) return fail(made);
   auto state = std::make_unique<State>(files, directory, std::move(manifest));
+  if (trusted) state->trusted_path = join(directory, snapshot_name(complete_prefix, *trusted));
   // If the transfer cannot be resumed, for any reason, it starts again. Errors of the disk are reported there.
   if (!state->is_same() || !state->go_on()) {
     state->file.reset();

@@ -109,9 +109,10 @@ class IncomingSnapshot {
 
   // Resumes an interrupted transfer if the same manifest was used. Otherwise links the parts that other snapshots in
   // the directory have too, also damaged and partial ones. Verifies the chunks that exist. put() repairs a linked part
-  // in all snapshots that share it.
+  // in all snapshots that share it. The parts of the complete snapshot `trusted` are not read.
   [[nodiscard]] static Result<IncomingSnapshot> begin(Files& files, const std::string& directory,
-                                                      SnapshotManifest manifest);
+                                                      SnapshotManifest manifest,
+                                                      std::optional<raft::Position> trusted = {});
 
   [[nodiscard]] const SnapshotManifest& manifest() const;
   [[nodiscard]] std::vector<Chunk> missing() const;  // sorted by file

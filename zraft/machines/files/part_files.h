@@ -20,7 +20,8 @@
 //           number of records, then 0 if all count, or else 1 plus the number of those that count; for each of these,
 //           by revision and key: revision minus the one before (as above), text key
 //
-// Since version 11 of the group, the table has the format's version 2, and so has each part with large values:
+// Since version 11 of the group, the table has the format's version 2, and so has each part whose large values leave
+// the memory (PartRules):
 //
 //   table   a listed key is the number of its first bytes that equal the key listed before it in this part, and the
 //           rest as text. The items that the compacted revision has replaced do not count

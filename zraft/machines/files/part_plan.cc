@@ -76,12 +76,17 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
 }
 
 // Rule 5. All values of a part move there together, so the first one tells.
-bool is_read_by_store(const Run& run) {
-  const auto first = std::ranges::find_if(run.records, [](const PartRecord& one) { return one.item->large(); });
-  if (first == run.records.end()) return true;
-  const std::variant<Piece, ValuePlace> found = first->item->large()->find();
-  const auto* place = std::get_if<ValuePlace>(&found);
-  return place != nullptr && place->file->name() == run.shared.value_or(PartName{}).text();
+bool is_read_by_store(const Run& run, const PartRules& rules) {
+  std::uint64_t in_memory = 0;
+  for (const PartRecord& record : run.records) {
+    if (record.item->large() == nullptr) continue;
+    const std::variant<Piece, ValuePlace> found = record.item->large()->find();
+    const auto* place = std::get_if<ValuePlace>(&found);
+    if (place != nullptr) return place->file->name() == run.shared.value_or(PartName{}).text();
+    in_memory += record.item->value_size();
+    if (in_memory >= rules.values_worth_a_file()) return false;
+  }
+  return true;
 }
 
 // Rule 2. Returns true if it has rewritten some parts, and left others to the next snapshot.
@@ -184,7 +189,7 @@ std::vector<PartRecord> records_of(const VersionedMap& values, const PartRules& 
 PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_values, node::SnapshotWriter& writer) {
   std::vector<Run> runs = runs_of(records, writer.earlier_parts());
   for (Run& run : runs) {
-    if (rules.disk != nullptr && has_large_values && run.shared && !is_read_by_store(run))
+    if (rules.disk != nullptr && has_large_values && run.shared && !is_read_by_store(run, rules))
       run = written_run(run.records);
   }
   const std::uint64_t free_bytes = rules.disk == nullptr ? UINT64_MAX : writer.free_disk_space();

@@ -6,7 +6,7 @@
 //   2. The snapshot would be more than 1.5 times as large as its records. The emptiest parts go first.
 //   3. The part and its neighbour are both small. This rule limits the number of files.
 //   4. The writer cannot share the part.
-//   5. The part has large values that the store does not read from it: it has format 1, or could not be opened.
+//   5. The part has many large values that the store does not read from it: it has format 1, or could not be opened.
 //
 // The log grows while a snapshot is written. So for rule 2, a snapshot with values on the disk rewrites only a few
 // parts more than it writes anyway, and leaves the rest to the next one. It also takes at most half of the free disk.
@@ -34,6 +34,9 @@ struct PartRules {
   std::size_t part_bytes = 0;
   std::shared_ptr<ValueDisk> disk = {};  // null: the group is before version 11, and all values stay in memory
   bool is_tidy = false;                  // rule 2 allows only 1.05 times, and leaves nothing to the next snapshot
+
+  // Fewer bytes of large values are not worth an open file, of which a host with many small groups would need too many.
+  [[nodiscard]] std::uint64_t values_worth_a_file() const { return part_bytes / 1024 + 1; }
 };
 
 // An item of the state before the history, or a change of the history.

@@ -102,12 +102,21 @@ Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWrite
   return out.end();
 }
 
-// `disk`: null if the values stay in memory.
-Result<> write_part(NewPart part, const std::shared_ptr<ValueDisk>& disk, node::SnapshotWriter& writer) {
-  std::uint64_t value_bytes = 0;
-  for (const CowMap::Item* item : part.items.all()) {
-    if (disk != nullptr && item->large() != nullptr) value_bytes += item->value_size();
+// Returns the size of the large values, or 0 if they stay in memory.
+std::uint64_t bytes_to_move(const HeldItems& items, const PartRules& rules) {
+  if (rules.disk == nullptr) return 0;
+  std::uint64_t bytes = 0;
+  bool is_on_disk = false;
+  for (const CowMap::Item* item : items.all()) {
+    if (item->large() == nullptr) continue;
+    bytes += item->value_size();
+    is_on_disk = is_on_disk || std::holds_alternative<ValuePlace>(item->large()->find());
   }
+  return is_on_disk || bytes >= rules.values_worth_a_file() ? bytes : 0;
+}
+
+Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& writer) {
+  const std::uint64_t value_bytes = bytes_to_move(part.items, rules);
   const std::string name = part.name.text();
   BlockWriter out(writer, name, value_bytes == 0 ? part_file_version : part_file_version_with_values);
   if (value_bytes != 0) out.number(value_bytes);
@@ -125,7 +134,7 @@ Result<> write_part(NewPart part, const std::shared_ptr<ValueDisk>& disk, node::
   for (auto rest = part.items.all(); !rest.empty();) {
     if (Result<> copied = copy_some_values(rest, out); !copied) return copied;
   }
-  writer.open_part_later(name, [disk, name, begin, items = std::move(part.items),
+  writer.open_part_later(name, [disk = rules.disk, name, begin, items = std::move(part.items),
                                 checksums = std::move(checksums)](std::shared_ptr<const node::OpenPart> opened) {
     const auto file = std::make_shared<const ValueFile>(disk, name, std::move(opened));
     std::uint64_t offset = begin;
@@ -165,7 +174,7 @@ Result<> write_part_files(VersionedMap values, const PartRules& rules, node::Sna
     }
   }
   for (NewPart& part : fresh) {
-    if (Result<> written = write_part(std::move(part), rules.disk, writer); !written) return written;
+    if (Result<> written = write_part(std::move(part), rules, writer); !written) return written;
   }
   return {};
 }

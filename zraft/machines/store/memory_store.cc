@@ -165,6 +165,7 @@ node::StateUsage MemoryStore::usage() const {
   if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (quota_.has_values_on_disk()) {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
+    usage.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
     usage.snapshot_after = snapshot_after(usage.memory_bytes);
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
