@@ -4,6 +4,7 @@
 #include "zraft/etcd/group/watch_hub.h"
 
 #include <algorithm>
+#include <bit>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -18,8 +19,9 @@ constexpr Duration shrinking_pause = Duration::milliseconds(100);
 constexpr Duration shrinking_pause_of_watch = Duration::microseconds(200);
 constexpr Duration silent_failures = Duration::seconds(2);  // no warning before this; an election is shorter
 constexpr Duration warning_interval = Duration::seconds(20);
+constexpr std::int64_t few_revisions = 1'000;     // watches that have missed fewer count as equally far behind
 constexpr std::size_t reads_max = 8;              // limit for history reads in flight
-constexpr std::size_t small_pages_per_page = 16;  // a page this many times smaller never waits for memory
+constexpr std::size_t small_pages_per_page = 16;  // a page this many times smaller is small
 constexpr std::size_t stored_overhead = 32;       // bytes, besides the key and the value
 
 const kv::KeyRange all_keys{.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)};
@@ -62,10 +64,55 @@ bool WatchHub::Order::operator()(const kv::KeyRange& left, const kv::KeyRange& r
   return std::tie(left.key, left.end) < std::tie(right.key, right.end);
 }
 
-bool WatchHub::Order::operator()(const Subscription& left, const Subscription& right) const {
-  return std::tie(left.next, left.wants_previous, left.keys.key, left.keys.end) <
-         std::tie(right.next, right.wants_previous, right.keys.key, right.keys.end);
+// --- ranges ---
+
+void WatchHub::Ranges::add(const kv::KeyRange& keys, std::uint64_t watch) {
+  const BytesView start = keys.common_start();
+  by_length_[start.size()][Bytes(start)][keys].insert(watch);
 }
+
+bool WatchHub::Ranges::remove(const kv::KeyRange& keys, std::uint64_t watch) {
+  const BytesView start = keys.common_start();
+  auto& by_start = by_length_.at(start.size());
+  const auto ranges = by_start.find(start);
+  const auto range = ranges->second.find(keys);
+  range->second.erase(watch);
+  if (!range->second.empty()) return false;
+  ranges->second.erase(range);
+  if (ranges->second.empty()) by_start.erase(ranges);
+  if (by_start.empty()) by_length_.erase(start.size());
+  return true;
+}
+
+std::vector<WatchHub::Audience> WatchHub::Ranges::keep_wanted(std::vector<kv::ChangeOfKey>& changes) const {
+  std::vector<Audience> audiences;
+  std::map<const Numbers*, std::size_t> places;  // each set's index in `audiences`
+  std::size_t kept = 0;
+  for (kv::ChangeOfKey& change : changes) {
+    bool is_wanted = false;
+    for (const auto& [length, by_start] : by_length_) {
+      if (length > change.now.key.size()) break;
+      const auto ranges = by_start.find(BytesView(change.now.key).substr(0, length));
+      if (ranges == by_start.end()) continue;
+      for (const auto& [keys, watches] : ranges->second) {
+        if (!keys.contains(change.now.key)) continue;
+        const auto [place, is_new] = places.try_emplace(&watches, audiences.size());
+        if (is_new) audiences.push_back({.watches = watches});
+        std::vector<Run>& runs = audiences[place->second].runs;
+        if (runs.empty() || runs.back().end != kept) runs.push_back({.begin = kept, .end = kept});
+        ++runs.back().end;
+        is_wanted = true;
+      }
+    }
+    if (!is_wanted) continue;
+    if (&changes[kept] != &change) changes[kept] = std::move(change);
+    ++kept;
+  }
+  changes.resize(kept);
+  return audiences;
+}
+
+// --- watches ---
 
 std::uint64_t WatchHub::add(Subscription wanted, Watcher& watcher) {
   end_watches_of_former_group();
@@ -81,7 +128,7 @@ void WatchHub::remove(std::uint64_t watch) {
   const auto found = watches_.find(watch);
   if (found == watches_.end()) return;
   leave_feed(watch, found->second);
-  if (found->second.reader != nullptr) found->second.reader->watches.erase(watch);
+  leave_reader(watch, found->second);
   watches_.erase(found);
 }
 
@@ -89,7 +136,7 @@ void WatchHub::resume(std::uint64_t watch) {
   const auto found = watches_.find(watch);
   if (found == watches_.end() || found->second.is_fed || found->second.reader != nullptr) return;
   go_on(watch, found->second);
-  start_reads();
+  start_reads_soon();
 }
 
 kv::Revision WatchHub::reached(std::uint64_t watch) const {
@@ -174,7 +221,8 @@ void WatchHub::after(Duration pause, std::move_only_function<void()> then) {
 std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor) {
   std::size_t bytes = bytes_of(changes);
   if (cursor.unfinished.empty()) {
-    if (is_short_of_memory() && bytes > options_.page_bytes / small_pages_per_page) return std::nullopt;
+    const bool is_small = bytes <= options_.page_bytes / small_pages_per_page;
+    if (bytes != 0 && (is_small ? is_out_of_memory() : is_short_of_memory())) return std::nullopt;
     cursor.counted = 0;
   }
   bytes = std::min(bytes, options_.kept_bytes / 2 - cursor.counted);
@@ -208,16 +256,54 @@ bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
 
 // --- the history ---
 
-// Joins the feed if that has read nothing that the watch needs. Otherwise the watch waits for start_reads().
+// True if the feed has read nothing that the watch needs.
+bool WatchHub::can_join_feed(const Watch& watch) const {
+  return feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1);
+}
+
+// A watch that cannot join the feed waits for start_reads(). It shares its reader with watches that are at most twice
+// as far behind, so a long pass does not delay a watch that has missed little.
 void WatchHub::go_on(std::uint64_t number, Watch& watch) {
-  if (feed_ && watch.wanted.next >= feed_->next + (feed_->passed == 0 ? 0 : 1)) return join_feed(number, watch);
-  std::shared_ptr<Reader>& reader = open_[watch.wanted];
-  if (reader == nullptr) {
-    reader = std::make_shared<Reader>(Reader{.wanted = watch.wanted, .cursor = {.next = watch.wanted.next}});
-    ready_.push_back(reader);
+  if (can_join_feed(watch)) return join_feed(number, watch);
+  const Subscription& wanted = watch.wanted;
+  const std::int64_t behind = std::max(group_.reads().told().value - wanted.next.value, few_revisions);
+  std::shared_ptr<Reader>& reader = open_[{std::bit_width(static_cast<std::uint64_t>(behind)), wanted.wants_previous}];
+  if (reader == nullptr || reader->cover.ranges().size() == Reader::ranges_max) {
+    reader = new_reader({.next = wanted.next}, wanted.wants_previous);
   }
+  reader->cursor.next = std::min(reader->cursor.next, wanted.next);
+  join_reader(number, watch, reader);
+}
+
+std::shared_ptr<WatchHub::Reader> WatchHub::new_reader(Cursor cursor, bool wants_previous) {
+  return ready_.emplace_back(
+      std::make_shared<Reader>(Reader{.cursor = std::move(cursor), .wants_previous = wants_previous}));
+}
+
+// Requires: the reader has no read in flight.
+void WatchHub::join_reader(std::uint64_t number, Watch& watch, const std::shared_ptr<Reader>& reader) {
+  leave_reader(number, watch);
   reader->watches.insert(number);
+  reader->ranges.add(watch.wanted.keys, number);
+  reader->cover.add(watch.wanted.keys);
   watch.reader = reader;
+}
+
+void WatchHub::leave_reader(std::uint64_t number, Watch& watch) {
+  const std::shared_ptr<Reader> reader = std::exchange(watch.reader, nullptr);
+  if (reader == nullptr) return;
+  reader->watches.erase(number);
+  reader->may_cover_shrink |= reader->ranges.remove(watch.wanted.keys, number);
+}
+
+// The watches that resume in the same turn of the loop get the same reader.
+void WatchHub::start_reads_soon() {
+  if (ready_.empty() || std::exchange(is_start_posted_, true)) return;
+  group_.loop().post([this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    is_start_posted_ = false;
+    start_reads();
+  });
 }
 
 void WatchHub::start_reads() {
@@ -228,26 +314,31 @@ void WatchHub::start_reads() {
   while (reads_ < reads_max && !ready_.empty()) {
     const std::shared_ptr<Reader> reader = std::move(ready_.front());
     ready_.pop_front();
-    if (reader->watches.empty()) {
-      close(*reader);
-      continue;
-    }
-    ++reads_;
-    group_.read_changes({.from = reader->cursor.next,
-                         .keys = reader->wanted.keys,
-                         .wants_previous = reader->wanted.wants_previous,
-                         .page_bytes = options_.page_bytes,
-                         .passed = reader->cursor.passed,
-                         .among = {all_keys},
-                         .wants_compacted = true},
-                        accounts_.before([this, reader, life = lifetime_.watch()](Answer answer) {
-                          if (life.is_over()) return;
-                          --reads_;
-                          end_watches_of_former_group();
-                          on_history(reader, std::move(answer));
-                          start_reads();
-                        }));
+    std::erase_if(open_, [&reader](const auto& open) { return open.second == reader; });
+    if (!reader->watches.empty()) read_history(reader);
   }
+}
+
+void WatchHub::read_history(const std::shared_ptr<Reader>& reader) {
+  if (std::exchange(reader->may_cover_shrink, false)) {
+    reader->cover = KeyCover(Reader::ranges_max);
+    for (const std::uint64_t number : reader->watches) reader->cover.add(watches_.at(number).wanted.keys);
+  }
+  ++reads_;
+  group_.read_changes({.from = reader->cursor.next,
+                       .keys = all_keys,
+                       .wants_previous = reader->wants_previous,
+                       .page_bytes = options_.page_bytes,
+                       .passed = reader->cursor.passed,
+                       .among = reader->cover.ranges().empty() ? std::vector{all_keys} : reader->cover.ranges(),
+                       .wants_compacted = true},
+                      accounts_.before([this, reader, life = lifetime_.watch()](Answer answer) {
+                        if (life.is_over()) return;
+                        --reads_;
+                        end_watches_of_former_group();
+                        if (!reader->watches.empty()) on_history(reader, std::move(answer));
+                        start_reads();
+                      }));
 }
 
 void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) {
@@ -256,56 +347,89 @@ void WatchHub::on_history(const std::shared_ptr<Reader>& reader, Answer answer) 
     ready_.push_back(reader);
     start_reads();
   };
-  if (const kv::Refusal* compaction = compaction_in(answer)) {
-    close(*reader);
-    return end_compacted(reader->watches, compaction->revision);
-  }
+  if (const kv::Refusal* compaction = compaction_in(answer)) return on_history_compacted(*reader, compaction->revision);
   auto* read = answer ? std::get_if<kv::Changes>(&*answer) : nullptr;
   if (read == nullptr) {
-    if (!gives_up(cursor, answer)) return after(retry_pause, read_again);
-    close(*reader);
-    return end_failed(reader->watches, answer);
+    return gives_up(cursor, answer) ? end_failed(reader->watches, answer) : after(retry_pause, read_again);
   }
   cursor.failing_since.reset();
   // Retries if the answer came from a lagging member that lacks the revision.
   if (read->next == cursor.next && read->passed < cursor.passed) return after(retry_pause, read_again);
   cut_at_revision(*read, cursor.next);
-  const bool is_unfinished = read->passed != 0;
-  const bool begins_to_keep = is_unfinished && !read->changes.empty() && cursor.unfinished.empty();
+  const std::vector<Audience> audiences = reader->ranges.keep_wanted(read->changes);
+  const bool begins_to_keep = read->passed != 0 && !read->changes.empty() && cursor.unfinished.empty();
   if (begins_to_keep && !inside_.expired()) return wait_for_memory(reader);
   const std::optional<Page> page = page_of(std::move(read->changes), cursor);
-  if (!page) return wait_for_memory(reader);
-  if (begins_to_keep) inside_ = reader;
-
-  close(*reader);
-  const Run all{.end = page->changes.size()};
-  const Part part{
-      .page = *page, .runs = {&all, all.end == 0 ? 0U : 1U}, .next = read->next, .is_unfinished = is_unfinished};
-  for (const std::uint64_t number : Numbers(reader->watches)) {
-    const bool goes_on = give(number, part, cursor);
-    const auto found = watches_.find(number);
-    if (is_unfinished || found == watches_.end()) continue;
-    Watch& watch = found->second;
-    watch.reader = nullptr;
-    watch.read = std::min(read->next - 1, read->revision);
-    if (!goes_on) continue;  // the watch pauses until resume()
-    if (!feed_ && read->next > read->revision) {
-      feed_ = Cursor{.next = read->revision + 1};
-      join_feed(number, watch);
-      read_feed(watch.wanted.wants_previous);
-    } else {
-      go_on(number, watch);
-    }
-  }
-  if (!is_unfinished) return;
+  if (!page) return split_or_wait(reader, audiences);
+  give_history(*reader, audiences, *page, *read);
   cursor.passed = read->passed;
-  cursor.unfinished.empty() ? ready_.push_back(reader) : ready_.push_front(reader);
+  if (read->passed == 0) return move_on(reader, *read);
+  if (cursor.unfinished.empty()) return ready_.push_back(reader);
+  inside_ = reader;
+  ready_.push_front(reader);
 }
 
-// Closes the reader to further watches.
-void WatchHub::close(const Reader& reader) {
-  const auto found = open_.find(reader.wanted);
-  if (found != open_.end() && found->second.get() == &reader) open_.erase(found);
+// The member may still have some revisions before `compacted`, so each later start among them is tried by itself.
+void WatchHub::on_history_compacted(Reader& reader, kv::Revision compacted) {
+  Numbers lost;
+  std::map<kv::Revision, std::shared_ptr<Reader>> later;
+  for (const std::uint64_t number : Numbers(reader.watches)) {
+    Watch& watch = watches_.at(number);
+    if (watch.wanted.next <= reader.cursor.next) {
+      lost.insert(number);
+      continue;
+    }
+    const kv::Revision from = std::min(watch.wanted.next, std::max(compacted, reader.cursor.next + 1));
+    std::shared_ptr<Reader>& other = later[from];
+    if (other == nullptr) other = new_reader({.next = from}, reader.wants_previous);
+    join_reader(number, watch, other);
+  }
+  end_compacted(lost, compacted);
+}
+
+void WatchHub::give_history(Reader& reader, const std::vector<Audience>& audiences, const Page& page,
+                            const kv::Changes& read) {
+  const auto offer = [&](const Numbers& watches, std::span<const Run> runs) {
+    for (const std::uint64_t number : watches) {
+      if (give(number, {page, runs, read.next, read.passed != 0}, reader.cursor)) continue;
+      // The watch pauses until resume().
+      if (const auto found = watches_.find(number); found != watches_.end()) leave_reader(number, found->second);
+    }
+  };
+  for (const Audience& audience : audiences) offer(audience.watches, audience.runs);
+  if (read.passed == 0) offer(Numbers(reader.watches), {});
+}
+
+// Called after a page that ends with a whole revision. Hands the watches that have caught up to the feed.
+void WatchHub::move_on(const std::shared_ptr<Reader>& reader, const kv::Changes& read) {
+  if (inside_.lock() == reader) inside_.reset();
+  const bool begins_feed = !feed_ && read.next > read.revision && !reader->watches.empty();
+  if (begins_feed) feed_ = Cursor{.next = read.revision + 1};
+  reader->cursor = {.next = INT64_MAX};
+  for (const std::uint64_t number : Numbers(reader->watches)) {
+    Watch& watch = watches_.at(number);
+    watch.read = std::min(read.next - 1, read.revision);
+    if (can_join_feed(watch)) {
+      leave_reader(number, watch);
+      join_feed(number, watch);
+    } else {
+      reader->cursor.next = std::min(reader->cursor.next, watch.wanted.next);
+    }
+  }
+  if (!reader->watches.empty()) ready_.push_back(reader);
+  if (begins_feed) read_feed(wanting_previous_ != 0);
+}
+
+// Called if the page must wait for memory. Half of its audiences get a reader of their own, so that in the end only the
+// watches with large events wait.
+void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences) {
+  const bool is_alone = audiences.empty() || audiences.front().watches.size() == reader->watches.size();
+  if (is_alone || is_out_of_memory()) return wait_for_memory(reader);
+  ready_.push_back(reader);
+  const std::shared_ptr<Reader> other = new_reader(reader->cursor, reader->wants_previous);
+  for (const Audience& audience : std::span(audiences).first((audiences.size() + 1) / 2)) {
+    for (const std::uint64_t number : audience.watches) join_reader(number, watches_.at(number), other);
+  }
 }
 
 void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
@@ -317,10 +441,7 @@ void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
 }
 
 void WatchHub::watch_memory() {
-  std::erase_if(starved_, [this](const std::shared_ptr<Reader>& reader) {
-    if (reader->watches.empty()) close(*reader);
-    return reader->watches.empty();
-  });
+  std::erase_if(starved_, [](const std::shared_ptr<Reader>& reader) { return reader->watches.empty(); });
   is_watching_memory_ = !starved_.empty();
   if (!is_watching_memory_) return;
   after(memory_pause, [this] {
@@ -335,23 +456,13 @@ void WatchHub::join_feed(std::uint64_t number, Watch& watch) {
   watch.is_fed = true;
   has_cover_grown_ |= cover_.add(watch.wanted.keys);
   wanting_previous_ += watch.wanted.wants_previous ? 1 : 0;
-  const BytesView start = watch.wanted.keys.common_start();
-  fed_[start.size()][Bytes(start)][watch.wanted.keys].insert(number);
+  fed_.add(watch.wanted.keys, number);
 }
 
 void WatchHub::leave_feed(std::uint64_t number, Watch& watch) {
   if (!std::exchange(watch.is_fed, false)) return;
   wanting_previous_ -= watch.wanted.wants_previous ? 1 : 0;
-  const BytesView start = watch.wanted.keys.common_start();
-  auto& by_start = fed_.at(start.size());
-  const auto ranges = by_start.find(start);
-  const auto range = ranges->second.find(watch.wanted.keys);
-  range->second.erase(number);
-  if (!range->second.empty()) return;
-  may_cover_shrink_ = true;
-  ranges->second.erase(range);
-  if (ranges->second.empty()) by_start.erase(ranges);
-  if (by_start.empty()) fed_.erase(start.size());
+  may_cover_shrink_ |= fed_.remove(watch.wanted.keys, number);
 }
 
 WatchHub::Numbers WatchHub::all_fed() const {
@@ -377,7 +488,7 @@ void WatchHub::shrink_cover() {
 // An answer may lack changes for a watch that has joined meanwhile. The feed then reads again for all keys, because
 // with a new cover each further watch could force another retry.
 void WatchHub::read_feed(bool with_previous, bool of_all_keys) {
-  if (fed_.empty() || !feed_) return feed_.reset();
+  if (fed_.is_empty() || !feed_) return feed_.reset();
   shrink_cover();
   has_cover_grown_ = false;
   group_.await_changes({.from = feed_->next,
@@ -419,7 +530,7 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   if (read->next == feed.next && read->passed <= feed.passed) return after(idle_pause, read_again);
   if (has_cover_grown_ && !has_all_keys) return read_feed(wanting_previous_ != 0, true);
   cut_at_revision(*read, feed.next);
-  const std::vector<Audience> audiences = keep_wanted(read->changes);
+  const std::vector<Audience> audiences = fed_.keep_wanted(read->changes);
   const bool needs_previous = wanting_previous_ != 0 && std::ranges::any_of(audiences, [this](const Audience& one) {
                                 return std::ranges::any_of(one.watches, [this](auto number) {
                                   return watches_.at(number).wanted.wants_previous;
@@ -429,35 +540,6 @@ void WatchHub::on_feed(Answer answer, bool has_previous, bool has_all_keys) {
   give_feed(audiences, std::move(*read));
   // The previous values of a large deletion are read only where a watch wants them.
   read_feed(feed.passed == 0 ? wanting_previous_ != 0 : needs_previous);
-}
-
-// Removes the changes that concern no watch of the feed. Returns the audiences of the remaining changes.
-std::vector<WatchHub::Audience> WatchHub::keep_wanted(std::vector<kv::ChangeOfKey>& changes) const {
-  std::vector<Audience> audiences;
-  std::map<const Numbers*, std::size_t> places;  // each set's index in `audiences`
-  std::size_t kept = 0;
-  for (kv::ChangeOfKey& change : changes) {
-    bool is_wanted = false;
-    for (const auto& [length, by_start] : fed_) {
-      if (length > change.now.key.size()) break;
-      const auto ranges = by_start.find(BytesView(change.now.key).substr(0, length));
-      if (ranges == by_start.end()) continue;
-      for (const auto& [keys, watches] : ranges->second) {
-        if (!keys.contains(change.now.key)) continue;
-        const auto [place, is_new] = places.try_emplace(&watches, audiences.size());
-        if (is_new) audiences.push_back({.watches = watches});
-        std::vector<Run>& runs = audiences[place->second].runs;
-        if (runs.empty() || runs.back().end != kept) runs.push_back({.begin = kept, .end = kept});
-        ++runs.back().end;
-        is_wanted = true;
-      }
-    }
-    if (!is_wanted) continue;
-    if (&changes[kept] != &change) changes[kept] = std::move(change);
-    ++kept;
-  }
-  changes.resize(kept);
-  return audiences;
 }
 
 void WatchHub::give_feed(const std::vector<Audience>& audiences, kv::Changes read) {

@@ -2,10 +2,10 @@
 //
 // The watches of all clients of this node. One feed reads the changes of the watched keys at this node's own member, a
 // page at a time, and gives each watch its part. A watch that begins in the past, or whose client reads slowly, reads
-// the history until it has caught up with the feed. Watches with the same subscription share these reads.
+// the history until it has caught up with the feed. Watches that are about equally far behind share one pass.
 //
 // A slow client delays nobody: its unread events are read again from the history. While watchers hold too much memory,
-// large pages are delayed for all watchers, and small pages are still delivered.
+// large pages are delayed for all watchers, and small pages are still delivered, up to a limit of their own.
 //
 // Everything runs on the loop of the group.
 #pragma once
@@ -20,6 +20,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
@@ -30,6 +31,7 @@ namespace zraft::etcd {
 
 struct WatchHubOptions {
   // Memory limit for pages that watchers hold. One revision counts at most half, so one slow reader blocks nobody.
+  // Small pages may take half as much again.
   std::size_t kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
@@ -79,6 +81,24 @@ class WatchHub {
     bool wants_previous = false;
   };
 
+  // Counts memory that a watcher keeps besides pages, until this object is destroyed.
+  class Charge {
+   public:
+    explicit Charge(const WatchHub& hub) : kept_(hub.kept_) {}
+    ~Charge() { clear(); }
+    Charge(const Charge&) = delete;
+    Charge& operator=(const Charge&) = delete;
+    void add(std::size_t bytes) {
+      bytes_ += bytes;
+      *kept_ += bytes;
+    }
+    void clear() { *kept_ -= std::exchange(bytes_, 0); }
+
+   private:
+    const std::shared_ptr<std::size_t> kept_;
+    std::size_t bytes_ = 0;
+  };
+
   static constexpr Duration patience = Duration::seconds(30);
 
   explicit WatchHub(GroupClient& group, WatchHubOptions options = {}) : group_(group), options_(std::move(options)) {}
@@ -93,6 +113,7 @@ class WatchHub {
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
   [[nodiscard]] bool is_short_of_memory() const { return *kept_ >= options_.kept_bytes; }
   [[nodiscard]] bool has_much_memory() const { return *kept_ < options_.kept_bytes / 2; }
+  [[nodiscard]] std::size_t page_bytes() const { return options_.page_bytes; }
   // Schedules on_farewell() for all watches on the feed.
   void say_farewell();
   [[nodiscard]] AccountCopy& accounts() { return accounts_; }
@@ -102,7 +123,6 @@ class WatchHub {
   using Numbers = std::set<std::uint64_t>;  // a set of watch numbers
   struct Order {
     bool operator()(const kv::KeyRange& left, const kv::KeyRange& right) const;
-    bool operator()(const Subscription& left, const Subscription& right) const;
   };
   // The position of the feed, or of a reader of the history.
   struct Cursor {
@@ -112,10 +132,34 @@ class WatchHub {
     std::size_t counted = 0;   // the bytes of that revision that `kept_` counts
     std::optional<Instant> failing_since = {};
   };
+  // The watches of one range of keys, and their changes.
+  struct Audience {
+    Numbers watches;
+    std::vector<Run> runs = {};
+  };
+  // Watches by their ranges. The ranges are indexed by the length of their keys' common prefix and then by the prefix.
+  // So a change is compared only with ranges that may contain its key.
+  class Ranges {
+   public:
+    void add(const kv::KeyRange& keys, std::uint64_t watch);
+    bool remove(const kv::KeyRange& keys, std::uint64_t watch);  // returns true if the range has no watch left
+    [[nodiscard]] bool is_empty() const { return by_length_.empty(); }
+    // Removes the changes that concern no watch. Returns the audiences of the remaining changes.
+    [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
+
+   private:
+    std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> by_length_;
+  };
+  // One pass over the history. Its watches stay until they pause, end or join the feed.
   struct Reader {
-    Subscription wanted;
-    Cursor cursor;
+    static constexpr std::size_t ranges_max = 1'024;  // so the cover has no keys that nobody watches
+
+    Cursor cursor;  // no watch needs an earlier revision; some may begin later
+    bool wants_previous = false;
     Numbers watches = {};
+    Ranges ranges = {};
+    KeyCover cover = KeyCover(ranges_max);
+    bool may_cover_shrink = false;
   };
   struct Watch {
     Subscription wanted;
@@ -123,11 +167,6 @@ class WatchHub {
     kv::Revision read = 0;                // the watch has read the history up to this revision
     std::shared_ptr<Reader> reader = {};  // null: the watch is on the feed, or paused
     bool is_fed = false;
-  };
-  // The watches of one range of keys, and their changes.
-  struct Audience {
-    Numbers watches;
-    std::vector<Run> runs = {};
   };
 
   void end_watches_of_former_group();
@@ -137,13 +176,23 @@ class WatchHub {
   void warn(const std::string& text);
   void after(Duration pause, std::move_only_function<void()> then);
 
+  [[nodiscard]] bool is_out_of_memory() const { return *kept_ / 3 >= options_.kept_bytes / 2; }
   [[nodiscard]] std::optional<Page> page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor);
   [[nodiscard]] bool give(std::uint64_t number, const Part& part, Cursor& cursor);
 
+  [[nodiscard]] bool can_join_feed(const Watch& watch) const;
   void go_on(std::uint64_t number, Watch& watch);
+  [[nodiscard]] std::shared_ptr<Reader> new_reader(Cursor cursor, bool wants_previous);
+  static void join_reader(std::uint64_t number, Watch& watch, const std::shared_ptr<Reader>& reader);
+  static void leave_reader(std::uint64_t number, Watch& watch);
+  void start_reads_soon();
   void start_reads();
+  void read_history(const std::shared_ptr<Reader>& reader);
   void on_history(const std::shared_ptr<Reader>& reader, Answer answer);
-  void close(const Reader& reader);
+  void on_history_compacted(Reader& reader, kv::Revision compacted);
+  void give_history(Reader& reader, const std::vector<Audience>& audiences, const Page& page, const kv::Changes& read);
+  void move_on(const std::shared_ptr<Reader>& reader, const kv::Changes& read);
+  void split_or_wait(const std::shared_ptr<Reader>& reader, const std::vector<Audience>& audiences);
   void wait_for_memory(const std::shared_ptr<Reader>& reader);
   void watch_memory();
 
@@ -153,7 +202,6 @@ class WatchHub {
   void shrink_cover();
   void read_feed(bool with_previous, bool of_all_keys = false);
   void on_feed(Answer answer, bool has_previous, bool has_all_keys);
-  [[nodiscard]] std::vector<Audience> keep_wanted(std::vector<kv::ChangeOfKey>& changes) const;
   void give_feed(const std::vector<Audience>& audiences, kv::Changes read);
 
   GroupClient& group_;
@@ -165,17 +213,18 @@ class WatchHub {
   const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages that watchers hold
   Instant next_warning_;
 
-  std::map<Subscription, std::shared_ptr<Reader>, Order> open_;  // readers that further watches can join
+  // The readers that have not begun, so further watches can join. By the bit width of their distance from the newest
+  // revision, and by `wants_previous`.
+  std::map<std::pair<int, bool>, std::shared_ptr<Reader>> open_;
   std::deque<std::shared_ptr<Reader>> ready_;                    // readers that wait for their next read
   std::deque<std::shared_ptr<Reader>> starved_;                  // readers that wait for memory
   std::weak_ptr<Reader> inside_;                                 // the only reader that may have unfinished watches
   std::size_t reads_ = 0;                                        // history reads in flight
   bool is_watching_memory_ = false;
+  bool is_start_posted_ = false;
 
   std::optional<Cursor> feed_;  // has a value while the feed reads or pauses
-  // The ranges of the feed, indexed by the length of their keys' common prefix and then by the prefix. So a change is
-  // compared only with ranges that may contain its key.
-  std::map<std::size_t, std::map<Bytes, std::map<kv::KeyRange, Numbers, Order>, std::less<>>> fed_;
+  Ranges fed_;
   KeyCover cover_;                    // covers the ranges of `fed_`, and some that have left
   bool has_cover_grown_ = false;      // the cover has grown since the feed's last request
   bool may_cover_shrink_ = false;     // a range has left the feed
