@@ -416,6 +416,24 @@ TEST_F(NetworkTest, ClosesTheLargestLinkAboveTheMemoryLimit) {
   EXPECT_EQ(accepted(1).recorder->wait_frames(1)[0].second->size(), 4 * mib) << "other connections are served";
 }
 
+TEST_F(NetworkTest, QueuesLittleForLinksThatItClosesInALaterTask) {
+  constexpr std::size_t mib = std::size_t{1} << 20;
+  start({.inbound_bytes_max = 4 * mib});
+  std::list<RawSocket> clients;
+  for (int count = 0; count < 20; ++count) clients.emplace_back(address_);
+  accepted(20);
+  const std::size_t queued = loop_.on_loop([this] {
+    const Piece answer = piece_of(Bytes(mib, 'x'));
+    std::size_t bytes = 0;
+    for (const Accepted& one : accepted_) {
+      for (int count = 0; count < 3; ++count) one.link->send(FrameKind::reply, {answer});
+      bytes += one.link->queued_bytes();
+    }
+    return bytes;
+  });
+  EXPECT_LT(queued, 10 * mib);
+}
+
 TEST_F(NetworkTest, ContinuesAfterItHadNoFreeFileDescriptors) {
   start({.accept_pause = Duration::milliseconds(5)});
   RawSocket waiting;

@@ -128,6 +128,7 @@ void InnerLink::deliver(Channel& channel, const node::Loop* loop) {
     if (channel.reader == nullptr) return;
     node::LinkHandler& handler = *channel.reader->handler_;
     frame.body == nullptr ? handler.on_object(frame.object) : handler.on_frame(frame.kind, frame.body);
+    frame.body = nullptr;  // the writer may already be filling the queue again
   }
   if (has_ended && channel.reader != nullptr) {
     channel.reader->handler_->on_closed({Code::io, "the other side has closed the connection"});

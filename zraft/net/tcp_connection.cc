@@ -4,6 +4,8 @@
 // so the state is checked after each callback.
 #include "zraft/net/tcp_connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +22,10 @@ namespace zraft::net {
 namespace {
 
 constexpr std::size_t small_max = std::size_t{64} << 10;
+constexpr std::size_t small_share = 4'096;  // with a low limit, a connection is small up to this part of it
+// The buffers of sockets count towards the limit of a cgroup. With a low limit, the kernel takes few unsent bytes.
+constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
+constexpr int few_unsent_bytes = 32 << 10;
 // Limits for one turn of a connection, so that other connections are served too.
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
 constexpr int fill_turn_max = 16;
@@ -58,6 +64,9 @@ void TcpConnection::open(int socket, Encryption encryption) {
   state_ = State::open;
   set_options(socket_);
   if (!is_inbound_) use_short_timeout();
+  if (is_inbound_ && shared_->settings.inbound_bytes_max < low_limit_bytes) {
+    ::setsockopt(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &few_unsent_bytes, sizeof few_unsent_bytes);
+  }
   may_begin_tls_ = has_tls() && encryption == Encryption::by_client;
   if (has_tls() && encryption == Encryption::always && !begin_tls()) return;
   watch_socket();
@@ -279,6 +288,10 @@ TcpConnection::Next TcpConnection::on_received(std::ptrdiff_t size, std::span<ch
   if (std::exchange(may_begin_tls_, false) && input.front() == handshake_record && !begin_tls()) return Next::nothing;
   if (!(tls_ == nullptr ? give(input) : decrypt(input))) return Next::nothing;
   count_memory();
+  if (!may_grow(counted_bytes_)) {
+    close(Error(*evicted_));
+    return Next::nothing;
+  }
   return input.size() < buffer.size() ? Next::wait : Next::read_more;
 }
 
@@ -340,28 +353,47 @@ bool TcpConnection::give(BytesView input) {
 
 // --- memory ---
 
-// Above the total limit, closes the largest inbound connection. Only connections above small_max are candidates.
+std::size_t TcpConnection::small_bytes() const {
+  return std::min(small_max, shared_->settings.inbound_bytes_max / small_share);
+}
+
+// Above the total limit, closes the largest inbound connection. Small connections are no candidates.
 void TcpConnection::count_memory() {
   if (!is_inbound_ || is_closed()) return;
   const std::size_t bytes = queued_bytes() + memory();
   if (bytes == counted_bytes_) return;
   forget_memory();
-  shared_->inbound_bytes += bytes;
+  (evicted_ ? shared_->evicted_bytes : shared_->inbound_bytes) += bytes;
   counted_bytes_ = bytes;
-  if (bytes <= small_max) return;
+  if (evicted_ || bytes <= small_bytes()) return;
   shared_->large.insert(this);
   const std::size_t bytes_max = shared_->settings.inbound_bytes_max;
   if (shared_->inbound_bytes <= bytes_max) return;
-  TcpConnection* const largest = *std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_);
-  largest->close_soon({Code::busy, "closed the connection to " + largest->remote_ + ": it used " +
-                                       std::to_string(largest->counted_bytes_) +
-                                       " bytes, and all connections together may use " + std::to_string(bytes_max) +
-                                       shared_->settings.advice});
-  largest->forget_memory();  // so that no second connection is closed for the same bytes
+  (*std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_))->evict();
+}
+
+// Evicted connections keep their memory until a later task. In one turn of the loop, each further connection could
+// evict another and take its place. So once they hold much, a connection that grows is evicted itself.
+bool TcpConnection::may_grow(std::size_t size) {
+  const std::size_t half = shared_->settings.inbound_bytes_max / 2;
+  const bool is_overdrawn = shared_->evicted_bytes > half && shared_->inbound_bytes > half;
+  if (is_overdrawn && is_inbound_ && !evicted_ && size > small_max) evict();
+  return !evicted_;
+}
+
+void TcpConnection::evict() {
+  const std::size_t bytes = counted_bytes_;
+  forget_memory();  // so that no second connection is closed for the same bytes
+  evicted_ = std::make_unique<Error>(
+      Error{Code::busy, "closed the connection to " + remote_ + ": it used " + std::to_string(bytes) +
+                            " bytes, and all connections together may use " +
+                            std::to_string(shared_->settings.inbound_bytes_max) + shared_->settings.advice});
+  shared_->evicted_bytes += counted_bytes_ = bytes;
+  close_soon(*evicted_);
 }
 
 void TcpConnection::forget_memory() {
-  shared_->inbound_bytes -= std::exchange(counted_bytes_, 0);
+  (evicted_ ? shared_->evicted_bytes : shared_->inbound_bytes) -= std::exchange(counted_bytes_, 0);
   shared_->large.erase(this);
 }
 

@@ -53,6 +53,7 @@ struct TcpConnections {
   std::vector<std::weak_ptr<TcpConnection>> to_read;
   std::size_t inbound = 0;  // number of open inbound connections
   std::size_t inbound_bytes = 0;
+  std::size_t evicted_bytes = 0;   // of connections that will be closed for their memory; not in `inbound_bytes`
   std::set<TcpConnection*> large;  // inbound connections that use much memory
 };
 
@@ -117,6 +118,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   void flush_soon();    // call after a change of the queue
   void flush();         // sends at once
   void count_memory();  // call after a change of memory() or of the queue
+  // Returns false if the connection will be closed for lack of memory, so that these bytes must not be queued.
+  [[nodiscard]] bool may_grow(std::size_t size);
   // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
   // is_open().
   void use_short_timeout();
@@ -151,6 +154,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] bool give(BytesView input);
   void shut();
   void forget_memory();
+  void evict();
+  [[nodiscard]] std::size_t small_bytes() const;
 
   const std::shared_ptr<TcpConnections> shared_;
   int socket_ = -1;
@@ -162,6 +167,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   std::optional<Bytes> held_;          // input that waits while the names in the certificate are resolved
   SendQueue queue_;
   std::size_t counted_bytes_ = 0;  // this connection's part of TcpConnections::inbound_bytes
+  std::unique_ptr<Error> evicted_;  // why the connection will be closed; its bytes are then in `evicted_bytes`
   bool may_begin_tls_ = false;     // can be true only until the first byte has arrived
   bool is_flush_wanted_ = false;
   bool is_read_wanted_ = false;

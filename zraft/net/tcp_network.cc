@@ -98,7 +98,7 @@ void FrameConnection::resume(Suspended& from) {
 // A frame that the other side would refuse closes the link.
 bool FrameConnection::may_send(std::size_t size) {
   if (is_closed()) return false;
-  if (size <= size_max_) return true;
+  if (size <= size_max_) return may_grow(size);
   close_soon({Code::too_large, "cannot send a frame of " + std::to_string(size) + " bytes to " + remote() +
                                    "; the limit is " + std::to_string(size_max_)});
   return false;
