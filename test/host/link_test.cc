@@ -174,6 +174,30 @@ TEST_F(Links, WithTooManyRequestsReceiveBusy) {
   EXPECT_EQ(caller.replies.back().error.code, Code::ok);
 }
 
+TEST_F(Links, GetBusyForRequestsAndAnswersThatTheMemoryCannotHold) {
+  const auto memory = std::make_shared<Options::RequestMemory>(20'000);
+  world_.options.request_memory = memory;
+  world_.options.query_queue_bytes_max = 100'000;
+  world_.restart();
+  create();
+  EXPECT_EQ(world_.propose("kv", std::string(100'000, 'x')).error.code, Code::ok);
+  Caller caller(world_);
+  caller.greet();
+  caller.run();
+  const auto count_of = [&caller](const char* text) {
+    return std::ranges::count_if(caller.replies, [text](const net::Reply& one) { return has(one.error.text, text); });
+  };
+  for (std::uint64_t id = 1; id <= 30; ++id) caller.request(id, net::Query{"kv", net::Consistency::stale, ""});
+  world_.run(Duration::seconds(1));
+  EXPECT_GT(count_of("too many large answers"), 10);
+  world_.disk.set_settings({.latency_mean = Duration::milliseconds(100)});
+  for (std::uint64_t id = 31; id <= 40; ++id) caller.request(id, net::Propose{"kv", std::string(8'000, 'x')});
+  world_.run(Duration::seconds(5));
+  EXPECT_EQ(count_of("no memory for more requests"), 8);
+  EXPECT_EQ(caller.replies.size(), 40U);
+  EXPECT_EQ(memory->bytes, 0U);
+}
+
 TEST_F(Links, AreClosedIfTheOtherSideDoesNotRead) {
   world_.options.link_queue_bytes_max = std::size_t{256} << 10;
   world_.restart();

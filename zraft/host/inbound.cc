@@ -182,6 +182,8 @@ void Host::Inbound::serve(net::Request&& request) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return;
   }
+  auto memory = memory_for(request.body);
+  if (!memory) return answer({.id = id, .error = memory.error(), .leader = {}, .body = {}});
   roles::sign(rights_, link_->principal(), request.body);
   request.outsider = outsider_;
   tie_to_link(request.body, load_);
@@ -189,12 +191,14 @@ void Host::Inbound::serve(net::Request&& request) {
   if (!is_placed_ && (is_watch || is_for_member(request.body))) place(host_.shard_of(roles::group_of(request.body)));
   ++load_->requests;
   if (is_watch) {
-    watch(std::move(request));
+    watch(std::move(request), std::move(*memory));
     return;
   }
-  Answer done = [this, id, life = lifetime_.watch()](net::Reply&& reply) {
+  const bool is_query = std::holds_alternative<net::Query>(request.body);
+  Answer done = [this, id, is_query, memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
+    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, reply);
     end_request(std::move(reply));
   };
   if (host_.audit_.includes(link_->principal(), request.body) && !is_front_end()) {
@@ -209,6 +213,13 @@ void Host::Inbound::serve(net::Request&& request) {
   } else {
     host_.serve(std::move(request), std::move(done));
   }
+}
+
+// The front ends of nodes limit the requests of their clients themselves.
+Result<std::shared_ptr<const void>> Host::Inbound::memory_for(const net::RequestBody& request) const {
+  if (host_.options_.request_memory == nullptr) return nullptr;
+  if (std::ranges::find(net::front_ends, theirs_->name) != net::front_ends.end()) return nullptr;
+  return take_memory(host_.options_, request, load_->requests);
 }
 
 bool Host::Inbound::is_front_end() const {
@@ -259,10 +270,10 @@ void Host::Inbound::with_watches(LinkWatches::Task task) {
   MovedLink::with_watches(host_, shard_, id_, std::move(task));
 }
 
-void Host::Inbound::watch(net::Request request) {
+void Host::Inbound::watch(net::Request request, std::shared_ptr<const void> memory) {
   const std::size_t shard = host_.shard_of(roles::group_of(request.body));
-  with_watches([request = std::move(request), shard](LinkWatches* watches) mutable {
-    if (watches != nullptr) watches->set(std::move(request), shard);
+  with_watches([request = std::move(request), shard, memory = std::move(memory)](LinkWatches* watches) mutable {
+    if (watches != nullptr) watches->set(std::move(request), shard, std::move(memory));
   });
 }
 

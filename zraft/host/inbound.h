@@ -53,13 +53,14 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
+  [[nodiscard]] Result<std::shared_ptr<const void>> memory_for(const net::RequestBody& request) const;
   [[nodiscard]] std::shared_ptr<const node::Principal> as_outsider() const;
   [[nodiscard]] Result<> check_peers_only() const;
   [[nodiscard]] roles::Rights present_rights() const;
   void place(std::size_t shard);
   void move_to(std::size_t shard);
   void restore(net::RestorePeer body, Answer answer);
-  void watch(net::Request request);
+  void watch(net::Request request, std::shared_ptr<const void> memory);
   void cancel_watch(std::uint64_t watch, std::uint64_t request);
   void send(node::FrameKind kind, Pieces body) override;
   void end_request(net::Reply&& reply) override;

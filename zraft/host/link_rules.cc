@@ -10,6 +10,49 @@
 #include "zraft/net/frame.h"
 
 namespace zraft::host {
+namespace {
+
+constexpr std::size_t request_overhead_bytes = 600;
+constexpr std::size_t small_message_bytes = std::size_t{2} << 10;
+constexpr std::size_t free_requests = 4;  // small ones of a connection, so that its sessions outlast a flood of others
+
+std::size_t data_bytes_of(const net::RequestBody& request) {
+  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return write->data.bytes.size();
+  if (const auto* proposal = std::get_if<net::Propose>(&request)) return proposal->data.size();
+  if (const auto* query = std::get_if<net::Query>(&request)) return query->data.size();
+  if (const auto* changes = std::get_if<net::QueryChanges>(&request)) return changes->data.size();
+  const auto* watch = std::get_if<net::Watch>(&request);
+  return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
+}
+
+}  // namespace
+
+// Watches get only half of the memory, because they stay. While half is free, a request may have any size.
+Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
+                                                std::size_t in_flight) {
+  const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;
+  if (memory == nullptr) return nullptr;
+  const bool is_watch = std::holds_alternative<net::Watch>(request);
+  const std::size_t size = request_overhead_bytes + data_bytes_of(request);
+  if (!is_watch && size <= small_message_bytes && in_flight < free_requests) return nullptr;
+  const std::size_t used = memory->bytes;
+  const std::size_t half = memory->bytes_max / 2;
+  if (is_watch ? used + size > half : used > half && used + size > memory->bytes_max) {
+    return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
+  }
+  memory->bytes += size;
+  return std::shared_ptr<const void>(memory.get(), [memory, size](const void*) { memory->bytes -= size; });
+}
+
+void shed_large_answer(const Options& options, const node::Link& link, net::Reply& reply) {
+  const auto* data = std::get_if<net::Data>(&reply.body);
+  if (options.query_queue_bytes_max == 0 || data == nullptr || data->data.size() <= small_message_bytes) return;
+  if (link.queued_bytes() <= options.query_queue_bytes_max) return;
+  reply = {.id = reply.id,
+           .error = {Code::busy, "too many large answers wait on this connection; ask for fewer at a time"},
+           .leader = {},
+           .body = {}};
+}
 
 void tie_to_link(net::RequestBody& request, const std::shared_ptr<LinkLoad>& load) {
   if (auto* query = std::get_if<net::Query>(&request)) query->is_abandoned = {load, &load->is_closed};

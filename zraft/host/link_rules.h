@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "zraft/host/options.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::host {
@@ -29,6 +30,14 @@ constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_
 
 // True for the requests that a running member serves by itself: reads, writes and those of sessions.
 [[nodiscard]] bool is_for_member(const net::RequestBody& request);
+
+// Returns the part of Options::request_memory that the request holds until its answer, or a watch until its end. The
+// part may be null. `in_flight`: the other requests of its connection. Errors: busy.
+[[nodiscard]] Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
+                                                              std::size_t in_flight);
+
+// Replaces a large answer to a query by `busy` if the queue is above Options::query_queue_bytes_max.
+void shed_large_answer(const Options& options, const node::Link& link, net::Reply& reply);
 
 // Sends the reply, or an error if the reply is too large for a frame. `takes_objects`: the client has sent an object.
 void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects);

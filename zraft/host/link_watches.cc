@@ -53,10 +53,10 @@ void Host::LinkWatches::unwatch_later(Host& host, Place place, session::WatchId 
 }
 
 // A watch that is set after its connection has closed is removed again.
-void Host::LinkWatches::set(net::Request request, std::size_t shard) {
+void Host::LinkWatches::set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory) {
   ++unanswered_;
   const session::WatchId watch{.link = link_, .request = request.id};
-  const Place place{.shard = shard, .group = std::get<net::Watch>(request.body).group};
+  const Place place{.shard = shard, .group = std::get<net::Watch>(request.body).group, .memory = std::move(memory)};
   Answer answer = [&host = host_, life = host_.lifetime_.watch(), place, watch](net::Reply reply) {
     if (life.is_over()) return;
     reply.id = watch.request;

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
 #include "zraft/host/host.h"
@@ -37,8 +38,8 @@ class Host::LinkWatches {
   // `home`: the shard on whose loop this object is used. `remote`: the client's address, for the log.
   LinkWatches(Host& host, std::size_t home, std::uint64_t link, std::string remote, Connection& connection);
 
-  // Serves and answers a Watch. `shard`: the shard of the watched group.
-  void set(net::Request request, std::size_t shard);
+  // Serves and answers a Watch. `shard`: the shard of the watched group. `memory` is held until the watch ends.
+  void set(net::Request request, std::size_t shard, std::shared_ptr<const void> memory);
   void cancel(std::uint64_t watch);
   // Closes the connection if it has watches, which were admitted under the old roles. The client sets them again.
   void on_rights_changed();
@@ -48,6 +49,7 @@ class Host::LinkWatches {
   struct Place {
     std::size_t shard = 0;
     std::string group;
+    std::shared_ptr<const void> memory;
   };
 
   // Returns the watches of `link`, or null if they are not on the loop of `shard`. The caller runs on that loop.

@@ -3,6 +3,7 @@
 // The options of a host, and the state machines that it can run. docs/zraftd.md explains most of them.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -184,6 +185,15 @@ struct Options {
   // The latest version of your own commands and snapshots that this program supports. A group begins with 0. An upgrade
   // raises it to the latest version of all its members. A member does not run in a program that is too old for it.
   std::uint32_t program_version = 0;
+
+  // While the send queue of a connection is above this size, a query with a large answer gets `busy`. 0: no limit.
+  std::size_t query_queue_bytes_max = 0;
+  // Memory for the requests in flight and the watches of all client connections; beyond: busy.
+  struct RequestMemory {
+    std::size_t bytes_max = 0;
+    std::atomic<std::size_t> bytes = 0;  // in use
+  };
+  std::shared_ptr<RequestMemory> request_memory = {};  // null: no limit
 };
 
 // Returns all problems of the options. A host with any of them does not start.
