@@ -3,14 +3,10 @@
 // See heap_trimmer.h.
 #include "server/heap_trimmer.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <ctime>
-#include <fstream>
 #include <mutex>
 #include <thread>
 #include <utility>
@@ -24,27 +20,34 @@
 namespace zraft::server {
 namespace {
 
-constexpr std::chrono::seconds interval{5};
-constexpr std::chrono::seconds interval_max{320};  // the longest interval, if there is little memory to return
-constexpr std::size_t small_process = std::size_t{128} << 20;
-constexpr std::size_t small_gain = std::size_t{32} << 20;
-constexpr int busy_percent = 10;  // of one core
+constexpr std::chrono::seconds interval{1};
+constexpr std::uint64_t free_share = 16;  // this part of the memory may be free for a short time
 
-std::size_t resident_bytes() {
-  std::ifstream statistics("/proc/self/statm");
-  std::size_t all_pages = 0;
-  std::size_t resident_pages = 0;
-  statistics >> all_pages >> resident_pages;
-  return resident_pages * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-}
-
-void return_free_memory() {
 #ifdef ZRAFT_TCMALLOC
-  MallocExtension::instance()->ReleaseFreeMemory();
-#else
-  ::malloc_trim(0);
-#endif
+
+std::size_t free_heap_bytes() {
+  std::size_t bytes = 0;
+  MallocExtension::instance()->GetNumericProperty("tcmalloc.pageheap_free_bytes", &bytes);
+  return bytes;
 }
+
+// Large allocations of all threads wait while memory is returned, so it goes in steps.
+void return_free_memory(std::size_t bytes) {
+  constexpr std::size_t step_bytes = std::size_t{4} << 20;
+  constexpr std::chrono::microseconds step_pause{200};
+  for (; bytes > 0; bytes -= std::min(bytes, step_bytes)) {
+    MallocExtension::instance()->ReleaseToSystem(std::min(bytes, step_bytes));
+    std::this_thread::sleep_for(step_pause);
+  }
+}
+
+#else
+
+// glibc cannot tell its free memory cheaply, and returns all or nothing. So its heap is trimmed once in each period.
+std::size_t free_heap_bytes() { return 1; }
+void return_free_memory(std::size_t /*bytes*/) { ::malloc_trim(0); }
+
+#endif
 
 // Each thread keeps free memory for itself, and trimming does not return that. The default limit for all threads is
 // 32 MiB, and zraft is not faster with it.
@@ -63,29 +66,27 @@ struct HeapTrimmer::Running {
   bool is_ending = false;
   std::thread thread;
 
-  void run();
+  void run(IdleHeap idle);
 };
 
-void HeapTrimmer::Running::run() {
-  std::chrono::seconds pause = interval;
-  std::clock_t used = std::clock();
+std::size_t IdleHeap::take_sample(std::size_t free_bytes) {
+  const std::size_t excess = free_bytes - std::min(free_bytes, free_bytes_max_);
+  least_ = std::min(least_, free_bytes - excess);
+  if (++samples_ < samples_per_period) return excess;
+  samples_ = 0;
+  return excess + std::exchange(least_, SIZE_MAX);
+}
+
+void HeapTrimmer::Running::run(IdleHeap idle) {
   std::unique_lock lock(mutex);
-  while (!ends.wait_for(lock, pause, [this] { return is_ending; })) {
-    const std::clock_t used_before = std::exchange(used, std::clock());
-    const bool is_busy = (used - used_before) * 100 > pause.count() * CLOCKS_PER_SEC * busy_percent;
-    const std::size_t before = resident_bytes();
-    if (is_busy || before <= small_process) {
-      pause = interval;
-      continue;
-    }
-    return_free_memory();
-    pause = before - std::min(before, resident_bytes()) < small_gain ? std::min(pause * 2, interval_max) : interval;
+  while (!ends.wait_for(lock, interval, [this] { return is_ending; })) {
+    if (const std::size_t bytes = idle.take_sample(free_heap_bytes()); bytes > 0) return_free_memory(bytes);
   }
 }
 
-HeapTrimmer::HeapTrimmer() : running_(std::make_unique<Running>()) {
+HeapTrimmer::HeapTrimmer(std::uint64_t memory) : running_(std::make_unique<Running>()) {
   limit_thread_caches();
-  running_->thread = std::thread([&running = *running_] { running.run(); });
+  running_->thread = std::thread([&running = *running_, memory] { running.run(IdleHeap(memory / free_share)); });
 }
 
 HeapTrimmer::~HeapTrimmer() {

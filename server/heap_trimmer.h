@@ -1,20 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Returns free memory to the system after a burst. The allocator itself does so only while other memory is freed, so an
-// idle process would keep it for ever. Trimming scans the heap and blocks allocations meanwhile, and a busy process
-// needs the memory again soon. So the heap is trimmed only while the process is idle.
+// Returns free memory to the system. The allocator itself does so only while other memory is freed, and slowly. A busy
+// process needs most of its free memory again soon, and would pay a page fault for each page. So only memory that has
+// stayed free for a while is returned, and what exceeds a small part of the memory of the node.
 //
 // The heap asks for no huge pages. On a virtual machine, they make puts of 64 KiB a tenth faster and those of 4 KiB a
 // tenth slower, and the kernel would fill the holes that trimming has made.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <memory>
 
 namespace zraft::server {
 
+// Decides how much of the free heap to return, from one sample a second.
+class IdleHeap {
+ public:
+  static constexpr int samples_per_period = 15;
+
+  explicit IdleHeap(std::size_t free_bytes_max) : free_bytes_max_(free_bytes_max) {}
+  // Returns the bytes to give back now.
+  [[nodiscard]] std::size_t take_sample(std::size_t free_bytes);
+
+ private:
+  const std::size_t free_bytes_max_;
+  std::size_t least_ = SIZE_MAX;  // of the samples of this period
+  int samples_ = 0;
+};
+
 class HeapTrimmer {
  public:
-  HeapTrimmer();  // starts a thread that trims the heap, and limits what other threads keep for themselves
+  // Starts a thread that trims the heap, and limits what other threads keep for themselves. `memory`: of the node.
+  explicit HeapTrimmer(std::uint64_t memory);
   ~HeapTrimmer();
   HeapTrimmer(const HeapTrimmer&) = delete;
   HeapTrimmer& operator=(const HeapTrimmer&) = delete;

@@ -82,15 +82,17 @@ struct FrontEnds {
 };
 
 // `given`: the settings before they got their defaults. Fails only with the setting ports_required.
-Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, host::EmbeddedHost& host,
-                          const http::RecentLog& recent_log, const LogSink& log) {
-  const server::Settings settings = server::in_force(given);
+Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const server::MemoryBudget& budget,
+                          host::EmbeddedHost& host, const http::RecentLog& recent_log, const LogSink& log) {
+  server::Settings settings = server::in_force(given);
+  server::fit_into_budget(settings.etcd, budget);
   const std::string scheme = host.tls() != nullptr ? "https://" : "http://";
-  const auto open_admin = [&, settings, scheme]() -> Result<> {
+  const auto open_admin = [&, settings, scheme, limits = server::admin_limits_of(budget)]() -> Result<> {
     auto admin = http::AdminServer::start(
         {.listen = settings.admin_listen,
          .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
-         .log = log},
+         .log = log,
+         .limits = limits},
         host, recent_log);
     if (!admin) return fail(admin);
     ends.admin = std::move(*admin);
@@ -166,8 +168,8 @@ void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) 
   log(LogLevel::info, "zraftd stops");
 }
 
-int serve(server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
-          const LogSink& log) {
+int serve(server::Settings& settings, const server::Settings& given, const server::MemoryBudget& budget,
+          const http::RecentLog& recent_log, const LogSink& log) {
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
   const auto cannot_start = [&](const Error& why) {
     log(LogLevel::error, "zraftd cannot start: " + server::with_advice(why, settings));
@@ -186,7 +188,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   std::atomic<bool> is_ready = !has_cluster;
   FrontEnds ends;
   ends.etcd_tls = std::move(*etcd_tls);
-  if (const auto opened = start_front_ends(ends, given, host, recent_log, log); !opened) {
+  if (const auto opened = start_front_ends(ends, given, budget, host, recent_log, log); !opened) {
     return cannot_start(opened.error());
   }
   const auto on_ready = [&](const net::PeerStatus& member) {
@@ -201,7 +203,7 @@ int serve(server::Settings& settings, const server::Settings& given, const http:
   auto cluster = has_cluster ? server::ClusterThread::start(settings, std::move(*candidacy), host, {on_ready, log})
                              : std::unique_ptr<server::ClusterThread>();
   if (!cluster) return cannot_start(cluster.error());
-  const server::HeapTrimmer trimmer;
+  const server::HeapTrimmer trimmer(budget.memory);
   const std::jthread systemd = server::notify_systemd(host, is_ready);
   const Result<> ended = host.wait();
   const Result<> kept = has_cluster ? (*cluster)->stop() : Result<>();
@@ -242,21 +244,22 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   log(LogLevel::info, "zraftd " ZRAFT_VERSION " starts as " + settings.host.host.name);
   for (const std::string& note : asked.notes) log(LogLevel::warning, note);
   settings = server::with_room_for_etcd(std::move(settings));
+  const server::MemoryBudget budget = server::budget_of(server::usable_memory());
+  server::fit_into_budget(settings.host, budget);
   fit_into_limit_of_files(settings.host.host, log);
-  server::fit_into_memory(settings.host.host, server::usable_memory());
   if (settings.host.host.sync_mode != node::SyncMode::durable) {
     log(LogLevel::warning, "log_sync_mode is not durable: a power failure can lose acknowledged writes");
   }
   settings.host.host.check_laws = ZRAFT_CHECK_LAWS;
   settings.host.catch_signals = true;
   settings.host.host.etcd_address.clear();  // until the port is open
-  return serve(settings, given, recent_log, log);
+  return serve(settings, given, budget, recent_log, log);
 }
 
 int rehearse(const CommandLine& asked, std::uint64_t memory) {
   std::signal(SIGPIPE, SIG_IGN);
   server::Settings settings = server::with_room_for_etcd(server::in_force(asked.settings));
-  server::fit_into_memory(settings.host.host, memory);
+  server::fit_into_budget(settings.host, server::budget_of(memory));
   const auto tell = [](const server::Finding& finding) {
     constexpr std::array<const char*, 3> labels{"ok       ", "warning  ", "PROBLEM  "};
     print(labels.at(static_cast<std::size_t>(finding.kind)) + finding.text + "\n");

@@ -92,6 +92,25 @@ class HttpServerTest : public testing::Test {
   int port_ = 0;
 };
 
+TEST(SmallHttpServer, CountsABodyUntilItsRequestHasEnded) {
+  std::vector<CallPtr> running;  // on the loop
+  const auto server = HttpServer::open({.memory_bytes = std::size_t{2} << 20}).value();
+  server->add({"PUT", "/keep", {}, [&running](const CallPtr& call) {
+                 running.push_back(call);
+                 call->answer(content_of("kept", "text/plain"));
+               }});
+  ASSERT_TRUE(server->start({.name = "admin port", .listen = "127.0.0.1:0"}));
+  Client client(std::stoi(server->address().substr(server->address().find(':') + 1)));
+  const std::string body(900'000, 'x');
+  EXPECT_EQ(client.put("/keep", body), "200 kept");
+  EXPECT_EQ(client.put("/keep", body), "200 kept");
+  EXPECT_TRUE(client.put("/keep", body).contains("take too much memory"));
+  EXPECT_EQ(client.put("/keep", "small"), "200 kept");
+  EXPECT_TRUE(client.put("/keep", body + body).contains("larger than 1 MiB"));
+  server->stop();
+  running.clear();
+}
+
 TEST_F(HttpServerTest, TakesLongKeysAndSaysWhenAnAddressIsTooLong) {
   Client client(port_);
   EXPECT_EQ(client.put("/length/" + std::string(190'000, 'k'), "x"), "200 190000 x");

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The memory that cgroups allow, and the options that follow from it.
+// The memory that cgroups allow, the options that follow from it, and the return of free memory.
 #include "server/memory_limit.h"
 
 #include <gtest/gtest.h>
 
 #include <map>
+
+#include "server/heap_trimmer.h"
+#include "server/settings.h"
 
 namespace zraft::server {
 namespace {
@@ -32,25 +35,65 @@ TEST(MemoryLimit, IsAtTheRootOfVersionOneInAContainer) {
             900U);
 }
 
+TEST(MemoryLimit, IsWhereTheKernelBeginsToStall) {
+  EXPECT_EQ(limit_with({{"/proc/self/cgroup", "0::/a\n"},
+                        {"/sys/fs/cgroup/a/memory.max", "700\n"},
+                        {"/sys/fs/cgroup/a/memory.high", "400\n"}}),
+            400U);
+}
+
 TEST(MemoryLimit, LowersOnlyTheDefaultsThatDoNotFit) {
-  const host::Options usual{.name = "n1", .listen = "127.0.0.1:7101"};
-  host::Options large = usual;
-  fit_into_memory(large, std::uint64_t{64} << 30);
-  EXPECT_EQ(large.quota_bytes, std::uint64_t{16} << 30);
-  EXPECT_EQ(large.log_bytes_max, usual.log_bytes_max);
-  EXPECT_EQ(large.snapshots.bytes, usual.snapshots.bytes);
+  const host::EmbedOptions usual{.host = {.name = "n1", .listen = "127.0.0.1:7101"}};
+  host::EmbedOptions large = usual;
+  fit_into_budget(large, budget_of(std::uint64_t{48} << 30));
+  EXPECT_EQ(large.host.quota_bytes, std::uint64_t{16} << 30);
+  EXPECT_EQ(large.host.log_bytes_max, usual.host.log_bytes_max);
+  EXPECT_EQ(large.host.snapshots.bytes, usual.host.snapshots.bytes);
+  EXPECT_EQ(large.host.client_links_max, usual.host.client_links_max);
+  EXPECT_EQ(large.inbound_bytes_max, usual.inbound_bytes_max);
+  EXPECT_EQ(large.host.request_memory, nullptr);
 
   for (const std::uint64_t mebibytes : {32, 512}) {
-    host::Options small = usual;
-    fit_into_memory(small, mebibytes << 20);
-    EXPECT_LE(small.log_bytes_max, std::size_t{128} << 20);
-    EXPECT_TRUE(host::problems_of(small).empty());
+    host::EmbedOptions small = usual;
+    fit_into_budget(small, budget_of(mebibytes << 20));
+    EXPECT_LE(small.host.log_bytes_max, std::size_t{64} << 20);
+    EXPECT_TRUE(host::problems_of(small.host).empty());
   }
-  host::Options chosen = usual;
-  chosen.snapshots.bytes = std::uint64_t{1} << 30;
-  fit_into_memory(chosen, std::uint64_t{512} << 20);
-  EXPECT_EQ(chosen.snapshots.bytes, std::uint64_t{1} << 30);
-  EXPECT_GT(chosen.log_bytes_max, chosen.snapshots.bytes);
+  host::EmbedOptions chosen = usual;
+  chosen.host.snapshots.bytes = std::uint64_t{1} << 30;
+  fit_into_budget(chosen, budget_of(std::uint64_t{512} << 20));
+  EXPECT_EQ(chosen.host.snapshots.bytes, std::uint64_t{1} << 30);
+  EXPECT_GT(chosen.host.log_bytes_max, chosen.host.snapshots.bytes);
+  etcd::PortLimits port{.connections = 5'000};
+  fit_into_budget(port, budget_of(std::uint64_t{512} << 20));
+  EXPECT_EQ(port.connections, 5'000U);
+}
+
+// The table in docs/zraftd.md.
+TEST(MemoryLimit, TheSharesLeaveRoomForTheProgram) {
+  constexpr std::uint64_t mebibyte = 1U << 20;
+  for (const std::uint64_t memory : {256 * mebibyte, 1'024 * mebibyte, 16'384 * mebibyte}) {
+    const MemoryBudget budget = budget_of(memory);
+    host::EmbedOptions options = Settings().host;
+    fit_into_budget(options, budget);
+    const etcd::PortMemory& etcd = budget.etcd;
+    const std::uint64_t data =
+        budget.quota_bytes / 4 * 5 + budget.value_cache_bytes + 2 * options.host.log_bytes_max + 8 * mebibyte;
+    const std::uint64_t of_etcd = etcd.call_bytes + etcd.stream_bytes + etcd.incoming_bytes + 2 * etcd.request_bytes +
+                                  etcd.unread_bytes / 2 * 5 + etcd.event_bytes / 2 * 3 + etcd.sorted_bytes;
+    const std::uint64_t of_others = budget.admin_bytes + options.inbound_bytes_max + budget.request_bytes;
+    EXPECT_LE(data + of_etcd + of_others + budget.connections * (32U << 10), memory - 7 * mebibyte);
+  }
+}
+
+TEST(IdleHeap, ReturnsWhatHasStayedFreeAndWhatIsTooMuch) {
+  IdleHeap idle(1'000);
+  EXPECT_EQ(idle.take_sample(1'200), 200U);
+  for (int count = 2; count < IdleHeap::samples_per_period; ++count) {
+    EXPECT_EQ(idle.take_sample(count % 2 == 0 ? 300 : 900), 0U);
+  }
+  EXPECT_EQ(idle.take_sample(800), 300U) << "the busy process has used the rest again and again";
+  EXPECT_EQ(idle.take_sample(500), 0U);
 }
 
 }  // namespace

@@ -39,6 +39,9 @@
 namespace zraft::etcd {
 namespace {
 
+constexpr std::size_t renewal_bytes = std::size_t{1} << 10;    // memory of a renewal that waits
+constexpr std::size_t snapshot_bytes = std::size_t{16} << 20;  // memory for sorting that allows one more snapshot
+
 // The file is not synced: if it is lost, the members that run tell their addresses again.
 void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
   group.saved_urls.resize(std::size_t{64} << 10);
@@ -62,7 +65,29 @@ Limits limits_of_transport(const PortLimits& port) {
   limits.streams = port.streams;
   limits.request_bytes = port.request_bytes;
   limits.message_bytes = port.request_bytes + message_overhead;
+  limits.spare_connections = std::clamp<std::size_t>(port.connections / 16, 16, limits.spare_connections);
+  limits.memory_bytes = std::max(port.memory.incoming_bytes, 3 * limits.message_bytes);
+  limits.unread_bytes = port.memory.unread_bytes;
+  limits.call_bytes = port.memory.call_bytes;
+  limits.admitted_bytes = std::max(port.memory.request_bytes, 2 * limits.message_bytes);
   return limits;
+}
+
+// A page is a small part of the memory in which it waits, so that many clients can have one.
+std::uint32_t page_bytes_for(std::size_t memory) {
+  constexpr std::size_t pages = 32;
+  constexpr std::size_t page_bytes_min = std::size_t{64} << 10;
+  return static_cast<std::uint32_t>(std::clamp<std::size_t>(memory / pages, page_bytes_min, range_page_bytes));
+}
+
+void set_memory(ServedGroupOptions& group, const PortMemory& memory) {
+  constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // of the store
+  group.watches.kept_bytes = memory.event_bytes;
+  group.watches.page_bytes = page_bytes_for(memory.event_bytes);
+  group.kept_bytes = Allowance(memory.unread_bytes / 2);
+  group.sorted_bytes = Allowance(memory.sorted_bytes);
+  group.page_bytes = page_bytes_for(memory.unread_bytes);
+  group.has_room_for_bulk = memory.unread_bytes >= result_bytes_max;
 }
 
 void look_at_certificates(node::Loop& loop, const std::shared_ptr<net::TlsContext>& tls) {
@@ -155,6 +180,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
                             .watches = {.log = options.log},
                             .auth = options.auth,
                             .jwt = std::move(*jwt)};
+  set_memory(wanted, options.limits.memory);
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
   network->set_own([&status = group->client.status()](const std::string& address) {
@@ -217,12 +243,17 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   Methods methods;
   add_key_value_calls(methods, group, static_cast<int>(options.limits.operations));
   add_range_stream(methods, group);
-  add_watch_calls(methods, group, {.progress_interval = options.limits.progress_interval});
-  add_lease_calls(methods, group);
+  const PortMemory& memory = options.limits.memory;
+  const Allowance streams(memory.stream_bytes);
+  add_watch_calls(methods, group,
+                  {.watches = streams,
+                   .requests_bytes = std::min(memory.call_bytes, WatchLimits().requests_bytes),
+                   .progress_interval = options.limits.progress_interval});
+  add_lease_calls(methods, group, memory.call_bytes / renewal_bytes);
   add_lock_calls(methods, group);
   add_cluster_calls(methods, group);
   add_member_calls(methods, group, options.cluster);
-  add_snapshot_calls(methods, group);
+  add_snapshot_calls(methods, group, std::clamp<std::size_t>(memory.sorted_bytes / snapshot_bytes, 1, snapshots_max));
   add_auth_calls(methods, group, *world->hashes, options.log);
   add_gates(methods, group);
   add_health_calls(methods, group);
@@ -232,7 +263,8 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                          .problem = [&group] { return group.client.status().leader_problem(); },
                          .health = [&group] { return group.health.now(); },
                          .has_json = options.has_json,
-                         .header_log = options.header_log};
+                         .header_log = options.header_log,
+                         .streams = streams};
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {

@@ -9,6 +9,17 @@
 
 namespace zraft::etcd {
 
+// The memory for all clients of the port together. The defaults suit a node with plenty.
+struct PortMemory {
+  std::size_t call_bytes = std::size_t{1} << 30;        // calls with one answer, without large requests
+  std::size_t stream_bytes = std::size_t{1} << 30;      // streams and their watches: about a million watches
+  std::size_t incoming_bytes = std::size_t{256} << 20;  // incomplete requests
+  std::size_t request_bytes = std::size_t{512} << 20;   // large requests, from their first byte to their answer
+  std::size_t unread_bytes = std::size_t{256} << 20;    // answers; twice as much for those that cannot wait
+  std::size_t event_bytes = std::size_t{256} << 20;     // see WatchHubOptions::kept_bytes
+  std::size_t sorted_bytes = std::size_t{256} << 20;    // keys that are being sorted
+};
+
 struct PortLimits {
   std::size_t operations = 128;                         // limit for one branch of a transaction
   std::size_t request_bytes = std::size_t{1536} << 10;  // the group's own limits must allow this size too
@@ -17,6 +28,7 @@ struct PortLimits {
   // Limit for concurrent calls of one connection, and for JSON calls of all connections. Further calls wait. 0: off.
   std::size_t streams = 0;
   Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
+  PortMemory memory = {};                               // no setting: it follows from the memory of the node
 };
 
 }  // namespace zraft::etcd

@@ -220,7 +220,7 @@ Result<> AdminServer::State::listen() {
 
 Result<std::unique_ptr<AdminServer>> AdminServer::start(Options options, host::EmbeddedHost& host,
                                                         const RecentLog& log) {
-  auto server = HttpServer::open();
+  auto server = HttpServer::open(options.limits);
   if (!server) return fail(server);
   auto state = std::make_unique<State>(std::move(options), host, log, std::move(*server));
   if (Result<> listening = state->listen(); !listening) return fail(listening);

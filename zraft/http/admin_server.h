@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "zraft/host/embed.h"
+#include "zraft/http/admin_limits.h"
 #include "zraft/http/recent_log.h"
 
 namespace zraft::http {
@@ -29,6 +30,7 @@ class AdminServer {
     std::string listen;                    // "HOST:PORT"; port 0: any free one
     std::vector<std::string> directories;  // the metrics show their free space
     LogSink log = {};                      // for problems of the port; may be null
+    AdminLimits limits = {};
   };
 
   // Serves until it is destroyed. Requires: `host` and `log` outlive it. Errors: bad_request (`listen` is not

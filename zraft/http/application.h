@@ -23,14 +23,16 @@ struct Limits {
   // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
   // a spare connection, which answers only probes.
   std::size_t connections = 10'000;
+  std::size_t spare_connections = 256;
   std::size_t header_bytes = std::size_t{32} << 10;  // limit for one request's line and headers
   std::size_t body_bytes = std::size_t{64} << 20;
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
   std::size_t memory_bytes = std::size_t{256} << 20;
-  // If set, unread answers get their own `memory_bytes`, and the application applies backpressure (Outlet::has_room).
+  // If set, unread answers get their own `unread_bytes`, and the application applies backpressure (Outlet::has_room).
   // While unread answers use more than half of that, a client that reads nothing for this time is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
+  std::optional<std::size_t> unread_bytes = std::nullopt;  // empty: as `memory_bytes`
   // Timeouts, accurate to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
   Duration idle_time = Duration::seconds(300);    // for HTTP/1.1 only: HTTP/2 may be idle for ever
@@ -38,6 +40,8 @@ struct Limits {
   Duration check_interval = Duration::seconds(1);
   Duration farewell_time = Duration::seconds(2);  // for the last answers, when the server stops
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
+
+  [[nodiscard]] std::size_t unread_bytes_max() const { return unread_bytes.value_or(memory_bytes); }
 };
 
 struct HttpRequest {

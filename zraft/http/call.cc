@@ -45,7 +45,8 @@ void Call::detach() {
 void Call::answer(Response response) {
   for (auto& audited : std::exchange(audited_, {})) audited(response.refusal);
   const std::size_t size = response.content.body.size();
-  if (size < small_max || !request_.accepted.contains("gzip")) return send(std::move(response));
+  const bool is_packed = size >= small_max && request_.accepted.contains("gzip") && server_.has_room_for_work();
+  if (!is_packed) return send(std::move(response));
   const auto packed = std::make_shared<Response>(std::move(response));
   server_.work(
       size, [packed] { compress(packed->content); },

@@ -63,12 +63,12 @@ std::size_t Connection::memory() const {
 
 // The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them.
 bool Connection::has_room() const {
-  const std::size_t bytes_max = all_.application().limits().memory_bytes;
+  const std::size_t bytes_max = all_.application().limits().unread_bytes_max();
   return all_.unread_bytes() < (unread_bytes_ < small_backlog_bytes ? bytes_max : bytes_max / 2);
 }
 
 bool Connection::can_hold(std::size_t size) const {
-  return all_.unread_bytes() < 2 * all_.application().limits().memory_bytes ||
+  return all_.unread_bytes() < 2 * all_.application().limits().unread_bytes_max() ||
          unread_bytes_ + size <= small_backlog_bytes;
 }
 
@@ -115,7 +115,7 @@ bool Connection::is_stalled() {
   const Limits& limits = all_.application().limits();
   count_unread();
   stalled_ = unread_bytes_ > small_backlog_bytes ? stalled_ + limits.check_interval : Duration{};
-  return limits.stall_time && stalled_ > *limits.stall_time && all_.unread_bytes() > limits.memory_bytes / 2;
+  return limits.stall_time && stalled_ > *limits.stall_time && all_.unread_bytes() > limits.unread_bytes_max() / 2;
 }
 
 void Connection::check(Instant now) {

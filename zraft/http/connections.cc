@@ -13,7 +13,6 @@ namespace {
 
 constexpr Duration time_to_leave = Duration::milliseconds(50);  // lets requests in transit arrive
 constexpr Duration look_pause = Duration::milliseconds(5);
-constexpr std::size_t spares_max = 256;
 constexpr std::size_t last_spares_max = 4;  // limit when descriptors are scarce: the log and other nodes need them
 constexpr std::size_t large_write_bytes = std::size_t{256} << 10;
 constexpr std::size_t small_write_bytes = std::size_t{4} << 10;
@@ -47,7 +46,7 @@ void Connections::accept(int socket, std::string remote, Connection::Encryption 
   if (is_spare) {
     log("the " + name_ + " answers only health checks on the connection of " + remote + ": " + std::to_string(regular) +
         " connections are open; the limit is " + std::to_string(connections_max) + ", or that of open files");
-    while (spares_.size() >= (lacks_descriptors ? last_spares_max : spares_max)) {
+    while (spares_.size() >= (lacks_descriptors ? last_spares_max : application_->limits().spare_connections)) {
       const std::shared_ptr<Connection> oldest = connections_[spares_.front()->position];
       oldest->close({Code::timeout, "a newer spare connection needs the place"});
     }

@@ -16,16 +16,25 @@ namespace zraft::http {
 namespace {
 
 // An address can have two keys, with three characters for each byte.
-constexpr Limits limits_of_pages = {.connections = 1'000,
-                                    .header_bytes = (std::size_t{1} << 20) + (std::size_t{64} << 10),
-                                    .body_bytes = std::size_t{64} << 20,
-                                    .memory_bytes = std::size_t{128} << 20,
-                                    .idle_time = Duration::seconds(10),
-                                    .farewell_time = Duration::milliseconds(500),
-                                    .needs_host = false};
-constexpr long places_to_wait = 800;
+Limits limits_of_pages(const AdminLimits& admin) {
+  return {.connections = admin.connections,
+          .spare_connections = std::min(Limits().spare_connections, admin.connections / 3 + 1),
+          .header_bytes = (std::size_t{1} << 20) + (std::size_t{64} << 10),
+          .body_bytes = admin.memory_bytes / 2,
+          .memory_bytes = admin.memory_bytes,
+          .idle_time = Duration::seconds(10),
+          .farewell_time = Duration::milliseconds(500),
+          .needs_host = false};
+}
+
+Error body_too_large(std::size_t bytes_max) {
+  return {Code::too_large, "the body of the request is larger than " + std::to_string(bytes_max >> 20) + " MiB"};
+}
+
 constexpr std::size_t threads = 2;
+constexpr std::size_t small_body_bytes = std::size_t{4} << 10;  // is never refused
 constexpr std::size_t long_work_bytes = std::size_t{64} << 10;  // takes about a millisecond
+constexpr std::size_t work_bytes_max = std::size_t{1} << 20;    // what one piece of work counts at most: a page
 
 // How the body is compressed, in small letters. Empty: not at all.
 std::string coding_of(const Request& request) {
@@ -35,26 +44,25 @@ std::string coding_of(const Request& request) {
   return coding == "identity" ? "" : coding;
 }
 
-// Memory of a body that was decompressed: a small one can become large.
+// Memory of a body, until its request has ended. That can be after the end of its connection.
 struct Held {
   std::atomic<std::size_t>& all;  // those of all requests
+  const std::size_t all_max;
   std::size_t own = 0;
 
-  explicit Held(std::atomic<std::size_t>& of_all) : all(of_all) {}
+  Held(std::atomic<std::size_t>& of_all, std::size_t limit) : all(of_all), all_max(limit) {}
   ~Held() { all -= own; }
   Held(const Held&) = delete;
   Held& operator=(const Held&) = delete;
 
   bool add(std::size_t size) {
     own += size;
-    return (all += size) <= limits_of_pages.body_bytes;
+    return (all += size) <= all_max;
   }
   // Why the body could not be decompressed.
   [[nodiscard]] Error error() const {
-    if (own > limits_of_pages.body_bytes) return {Code::too_large, "the body of the request is larger than 64 MiB"};
-    if (all > limits_of_pages.body_bytes) {
-      return {Code::busy, "the requests to this node take too much memory: try again, or ask another node"};
-    }
+    if (own > all_max) return body_too_large(all_max);
+    if (all > all_max) return HttpServer::lack_of_memory();
     return {Code::bad_request, "the body of the request is incomplete, or its encoding is invalid"};
   }
 };
@@ -66,7 +74,7 @@ struct Held {
 class HttpServer::Pages final : public Application {
  public:
   explicit Pages(HttpServer& server) : server_(server) {}
-  [[nodiscard]] const Limits& limits() const override { return limits_of_pages; }
+  [[nodiscard]] const Limits& limits() const override { return server_.limits_; }
   [[nodiscard]] std::shared_ptr<Exchange> begin(HttpAnswer& answer) override {
     return std::make_shared<Call>(server_, answer, presence_);
   }
@@ -80,7 +88,7 @@ class HttpServer::Pages final : public Application {
 
 HttpContent HttpServer::Pages::explain(const HttpProblem& problem) const {
   switch (problem.status) {
-    case 413: return refusal_of({Code::too_large, "the body of the request is larger than 64 MiB"}).content;
+    case 413: return refusal_of(body_too_large(limits().body_bytes)).content;
     case 414: return refusal_of({Code::too_large, "the address is longer than 1 MiB"}).content;
     case 503: return refusal_of({Code::busy, problem.text}).content;
     case 505: return refusal_of({Code::bad_request, "use HTTP/1.1"}).content;
@@ -88,12 +96,12 @@ HttpContent HttpServer::Pages::explain(const HttpProblem& problem) const {
   }
 }
 
-Result<std::unique_ptr<HttpServer>> HttpServer::open() {
+Result<std::unique_ptr<HttpServer>> HttpServer::open(AdminLimits limits) {
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   auto workers = net::WorkerPool::start(**loop, threads);
   if (!workers) return fail(workers);
-  return std::unique_ptr<HttpServer>(new HttpServer(std::move(*loop), std::move(*workers)));
+  return std::unique_ptr<HttpServer>(new HttpServer(std::move(*loop), std::move(*workers), limits_of_pages(limits)));
 }
 
 Result<> HttpServer::start(const PortOptions& options) {
@@ -127,13 +135,24 @@ void HttpServer::work(std::size_t size, node::Task work, node::Task then) {
     } catch (const std::exception&) {  // the result is not set
     }
   };
-  if (size >= long_work_bytes) return workers_->run(std::move(guarded), std::move(then));
-  guarded();
-  then();
+  if (size < long_work_bytes) {
+    guarded();
+    return then();
+  }
+  size = std::min(size, work_bytes_max);
+  work_bytes_ += size;
+  workers_->run(std::move(guarded), [this, size, then = std::move(then)]() mutable {
+    work_bytes_ -= size;
+    then();
+  });
+}
+
+Error HttpServer::lack_of_memory() {
+  return {Code::busy, "the requests to this node take too much memory: try again, or ask another node"};
 }
 
 std::shared_ptr<void> HttpServer::place_to_wait() const {
-  return waiting_.use_count() > places_to_wait ? nullptr : waiting_;
+  return std::cmp_greater(waiting_.use_count(), limits_.connections * 4 / 5) ? nullptr : waiting_;
 }
 
 // --- requests ---
@@ -144,6 +163,11 @@ void HttpServer::serve(const CallPtr& call) {
   }
   const auto route = router_.find(call->request());
   if (!route) return call->refuse(route.error());
+  if (const std::size_t size = call->request().body.size(); size > small_body_bytes) {
+    const auto held = std::make_shared<Held>(body_bytes_, limits_.memory_bytes);
+    if (!held->add(size)) return call->refuse(lack_of_memory());
+    call->keep(held);
+  }
   const std::string coding = (*route)->method == "GET" ? "" : coding_of(call->request());
   if (coding.empty()) return run(**route, call);
   if (is_known_coding(coding)) return unpack(call, coding, **route);
@@ -154,7 +178,7 @@ void HttpServer::serve(const CallPtr& call) {
 }
 
 void HttpServer::unpack(const CallPtr& call, const std::string& coding, const Route& route) {
-  const auto held = std::make_shared<Held>(unpacked_bytes_);
+  const auto held = std::make_shared<Held>(unpacked_bytes_, limits_.body_bytes);
   const auto body = std::make_shared<std::optional<Bytes>>();
   call->keep(held);
   const auto decompress_it = [call, coding, held, body] {

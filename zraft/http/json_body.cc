@@ -18,14 +18,13 @@ using client::Json;
 
 constexpr std::size_t depth_max = 16;            // nesting limit; the library copies values recursively
 constexpr std::size_t fields_max = 64;           // per object; the library's name lookup is linear
-constexpr std::size_t values_max = 2'000'000;    // a value takes up to 100 bytes of memory, besides its text
 constexpr std::size_t repeated_shown_max = 100;  // characters of a name in an error
 constexpr std::size_t cause_max = 200;           // characters of the library's text in an error
 
 // The SAX parser calls this handler for each token, until the handler returns false.
 class ShapeCheck final : public nlohmann::json_sax<Json> {
  public:
-  explicit ShapeCheck(std::string_view text) : text_(text) {}
+  ShapeCheck(std::string_view text, std::size_t values_max) : text_(text), values_max_(values_max) {}
   [[nodiscard]] const Result<>& result() const { return result_; }
 
   bool null() override { return count(); }
@@ -60,8 +59,8 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
 
  private:
   bool count() {
-    return ++values_ <= values_max ||
-           refuse(Code::too_large, "the body has more than " + std::to_string(values_max) + " values; send fewer");
+    return ++values_ <= values_max_ ||
+           refuse(Code::too_large, "the body has more than " + std::to_string(values_max_) + " values; send fewer");
   }
   bool enter() {
     levels_.emplace_back();
@@ -78,6 +77,7 @@ class ShapeCheck final : public nlohmann::json_sax<Json> {
   }
 
   std::string_view text_;
+  std::size_t values_max_;
   std::vector<std::set<std::string>> levels_;  // the open objects and lists, each with its field names
   std::size_t values_ = 0;
   Result<> result_;
@@ -126,9 +126,9 @@ Result<> add_write(kv::Transaction& transaction, const Json& one) {
 
 }  // namespace
 
-Result<Json> parse(const std::string& text) {
+Result<Json> parse(const std::string& text, std::size_t values_max) {
   if (text.empty()) return Json();
-  ShapeCheck shape(text);
+  ShapeCheck shape(text, std::min(values_max, json_values_max));
   if (!Json::sax_parse(text, &shape)) return fail(shape.result());
   return Json::parse(text, nullptr, false);
 }
@@ -140,8 +140,8 @@ Result<> check_fields(const Json& object, const std::vector<std::string_view>& k
   return {};
 }
 
-Result<kv::Transaction> transaction_of(const std::string& text) {
-  const Result<Json> json = parse(text);
+Result<kv::Transaction> transaction_of(const std::string& text, std::size_t values_max) {
+  const Result<Json> json = parse(text, values_max);
   if (!json) return fail(json.error().code, "transaction: " + json.error().text);
   if (!json->is_object()) return wrong("the body must be a JSON object with the lists \"if\" and \"then\"");
   if (const Result<> known = check_fields(*json, {"if", "then"}); !known) return wrong(known.error().text);

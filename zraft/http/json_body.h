@@ -3,6 +3,7 @@
 // Reads the JSON in the body of a request. Internal to this folder.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,13 +14,15 @@
 
 namespace zraft::http {
 
+constexpr std::size_t json_values_max = 2'000'000;  // a value takes up to 100 bytes of memory, besides its text
+
 // Returns JSON null for an empty text. Errors: bad_request (a syntax error, with line and column; a duplicate field,
 // which a handler would ignore; deeper nesting or larger objects than any valid request has), too_large (too many
 // values).
-[[nodiscard]] Result<client::Json> parse(const std::string& text);
+[[nodiscard]] Result<client::Json> parse(const std::string& text, std::size_t values_max = json_values_max);
 // Refuses a JSON object with a field that is not in `known`, because a handler would ignore it. Errors: bad_request.
 [[nodiscard]] Result<> check_fields(const client::Json& object, const std::vector<std::string_view>& known);
 // Reads the body of POST /v1/txn. Errors: those of parse().
-[[nodiscard]] Result<kv::Transaction> transaction_of(const std::string& text);
+[[nodiscard]] Result<kv::Transaction> transaction_of(const std::string& text, std::size_t values_max = json_values_max);
 
 }  // namespace zraft::http

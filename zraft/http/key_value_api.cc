@@ -79,7 +79,8 @@ void KeyValueApi::scan(const CallPtr& call) {
   const kv::Scan scan{.prefix = request.get_param_value("prefix"),
                       .start_after = request.get_param_value("start_after"),
                       .limit = static_cast<std::uint32_t>(std::min<std::uint64_t>(*limit, UINT32_MAX))};
-  groups_.read(call, scan, *choice, [call](const kv::Answer& answer) {
+  groups_.read(call, scan, *choice, [this, call](const kv::Answer& answer) {
+    if (!server_->has_room_for_work()) return call->refuse(HttpServer::lack_of_memory());
     const auto& page = std::get<kv::Page>(answer);
     std::size_t size = 0;
     for (const kv::KeyValue& item : page.items) size += item.key.size() + item.value.size() + kv::page_item_overhead;
@@ -111,7 +112,10 @@ void KeyValueApi::remove(const CallPtr& call) {
 void KeyValueApi::transact(const CallPtr& call) {
   const auto transaction = std::make_shared<Result<kv::Transaction>>(wrong("the body cannot be read"));
   server_->work(
-      call->request().body.size(), [call, transaction] { *transaction = transaction_of(call->request().body); },
+      call->request().body.size(),
+      [call, transaction, most = server_->json_values_max()] {
+        *transaction = transaction_of(call->request().body, most);
+      },
       [this, call, transaction] {
         if (!*transaction) return call->refuse(transaction->error());
         sessions_.commit(call, **transaction, **transaction);

@@ -149,8 +149,7 @@ TEST_F(LargeAnswerTest, RequestsAboveTheLimitOfTheStoreRunWithoutTheirBulk) {
 
   list_.set_sort_target(pb::RangeRequest::VALUE);
   const Running by_value = begin_call("/etcdserverpb.KV/Range", list_);
-  settle(*by_value.heard);
-  EXPECT_EQ(by_value.heard->end.value_or(Status{}).code, Status::Code::resource_exhausted);
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*by_value.heard).kvs_size(), 33);
 
   pb::DeleteRangeRequest erase;
   erase.set_key("key");
@@ -160,6 +159,35 @@ TEST_F(LargeAnswerTest, RequestsAboveTheLimitOfTheStoreRunWithoutTheirBulk) {
   const auto answer = answer_of<pb::DeleteRangeResponse>(*erased.heard);
   EXPECT_EQ(answer.deleted(), 33);
   EXPECT_EQ(answer.prev_kvs_size(), 33);
+}
+
+TEST_F(LargeAnswerTest, WithLittleMemoryTheStoreBuildsNoLargeResult) {
+  fill_store(30, 10'000, {.sorted_bytes = Allowance(200'000), .page_bytes = 25'000, .has_room_for_bulk = false});
+  std::size_t largest = 0;
+  before_each_read_ = [&] { largest = std::max(largest, std::exchange(bytes_read_, 0)); };
+  list_.set_sort_order(pb::RangeRequest::DESCEND);
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*begin_call("/etcdserverpb.KV/Range", list_).heard).kvs_size(), 30);
+  list_.set_sort_target(pb::RangeRequest::VALUE);
+  const Running too_many = begin_call("/etcdserverpb.KV/Range", list_);
+  settle(*too_many.heard);
+  EXPECT_EQ(too_many.heard->end.value().code, Status::Code::resource_exhausted);
+  list_.set_limit(6);
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*begin_call("/etcdserverpb.KV/Range", list_).heard).kvs_size(), 6);
+
+  pb::DeleteRangeRequest erase;
+  erase.set_key("key");
+  erase.set_range_end("kez");
+  erase.set_prev_kv(true);
+  refuse_read_ = [](const kv::RevisionQuery& query) {
+    return std::holds_alternative<kv::Txn>(query) ? Error{Code::denied, "may only write"} : Error();
+  };
+  const Running denied = begin_call("/etcdserverpb.KV/DeleteRange", erase);
+  settle(*denied.heard);
+  EXPECT_EQ(denied.heard->end.value().code, Status::Code::permission_denied);
+  refuse_read_ = nullptr;
+  const Running erased = begin_call("/etcdserverpb.KV/DeleteRange", erase);
+  EXPECT_EQ(answer_of<pb::DeleteRangeResponse>(*erased.heard).prev_kvs_size(), 30);
+  EXPECT_LT(largest, 40'000U);
 }
 
 TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {

@@ -20,7 +20,7 @@ class WatchCalls : public test::OneNode {
   void SetUp() override {
     const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
     serve_group({.watches = {.kept_bytes = 40'000, .page_bytes = 4'000, .log = log}});
-    add_watch_calls(methods_, *group_, {.watches_bytes = 100'000, .requests_bytes = 100'000});
+    add_watch_calls(methods_, *group_, {.watches = Allowance(100'000), .requests_bytes = 100'000});
     apply(kv::KeepHistory{});
   }
   static WatchRequest creation(const kv::KeyRange& keys, kv::Revision first = 0) {
@@ -416,6 +416,59 @@ TEST_F(WatchCalls, WatchesShareTheBytesOfAnEvent) {
   serve_for(200);
   EXPECT_EQ(events(late).size(), 20U);
   EXPECT_LT(bytes_read_, 3'000U) << "they share reads of the history too";
+}
+
+TEST_F(WatchCalls, WatchesThatResumeShareTheirPassOverTheHistory) {
+  std::vector<kv::Revision> revisions;
+  for (int number = 0; number < 200; ++number) revisions.push_back(put("k" + std::to_string(number % 50)));
+  int reads = 0;
+  refuse_changes(Code::stopped, [&reads](const kv::ReadChanges&) { return ++reads < 0; });
+  std::vector<Running> streams;
+  for (std::size_t number = 0; number < 50; ++number) {
+    streams.push_back(begin(creation({"k" + std::to_string(number)}, revisions.at(3 * number))));
+  }
+  serve_for(1'000);
+  for (std::size_t number = 0; number < 50; ++number) {
+    const std::size_t missed = (2 * number + 49) / 50;
+    EXPECT_EQ(changed_keys(streams[number]), std::vector(4 - missed, "k" + std::to_string(number)));
+  }
+  EXPECT_LT(reads, 15);
+}
+
+TEST_F(WatchCalls, ACompactionEndsOnlyThoseWatchesOfAPassThatNeedIt) {
+  const kv::Revision first = put("a");
+  put("a");
+  const kv::Revision compacted = put("a");
+  const Running early = begin(creation({"a"}, first));
+  const Running late = begin(creation({"a"}, compacted));
+  refuse_changes(Code::io, [](const kv::ReadChanges&) { return true; });
+  serve_for(500);
+  version_ = versions::newest;
+  apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
+  apply(kv::Compact{compacted});
+  put("other");
+  refuse_read_ = nullptr;
+  serve_for(1'000);
+  EXPECT_TRUE(early.heard->last<WatchResponse>().canceled());
+  EXPECT_EQ(events(late), std::vector{1});
+}
+
+TEST_F(WatchCalls, SmallEventsThatNobodyReadsHaveALimitToo) {
+  std::vector<Running> stuck;
+  for (int count = 0; count < 10; ++count) {
+    stuck.push_back(watch({"a"}));
+    stuck.back().heard->unread = 20'000;
+    stuck.back().heard->is_room_left = false;
+  }
+  for (int count = 0; count < 100; ++count) {
+    put("a");
+    serve_for(30);
+  }
+  EXPECT_TRUE(group_->watches.is_short_of_memory());
+  for (const Running& stream : stuck) read_all(stream);
+  EXPECT_LT(changed_keys(stuck.front()).size(), 40U) << "the others are not in memory";
+  serve_for(2'000);
+  for (const Running& stream : stuck) EXPECT_EQ(changed_keys(stream).size(), 100U);
 }
 
 TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {

@@ -204,6 +204,45 @@ TEST_F(GrpcTest, SendsTheNextAnswerWhenTheOneBeforeHasLeft) {
   EXPECT_EQ(answer.field("grpc-status"), "0");
 }
 
+TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
+  ServiceOptions options;
+  options.limits.admitted_bytes = 400'000;
+  open(options);
+  run();
+  const Bytes large = range_of("wait", std::string(300'000, 'x'));
+  const std::int32_t first = client_->call(range, large);
+  const std::int32_t second = client_->call(range, large);
+  run();
+  EXPECT_EQ(world_->fake.waiting.size(), 1U);
+  EXPECT_EQ(call(range, range_of("small")).field("grpc-status"), "0");
+  std::int32_t last = 0;
+  for (int count = 0; count < 6; ++count) last = client_->call(range, large);
+  run();
+  EXPECT_EQ(client_->answer(last).field("grpc-message"), "etcdserver: too many requests");
+  for (const std::int32_t stream : {first, second}) {
+    ASSERT_EQ(world_->fake.waiting.size(), 1U);
+    std::exchange(world_->fake.waiting, {}).front()->finish({});
+    run();
+    EXPECT_EQ(client_->answer(stream).field("grpc-status"), "0");
+    world_->loop.advance(Duration::milliseconds(5));
+    run();
+  }
+}
+
+TEST_F(GrpcTest, CallsAndStreamsAreRefusedWhenTheirMemoryIsUsed) {
+  ServiceOptions options{.streams = Allowance(10'000)};
+  options.limits.call_bytes = 4'000;
+  open(options);
+  const std::int32_t stream = client_->call(watch, watch_of("a"), false);
+  EXPECT_EQ(call(watch, watch_of("end")).field("grpc-status"), "8");
+  EXPECT_EQ(call(range, range_of("wait")).field("grpc-status"), "") << "streams leave room for other calls";
+  EXPECT_EQ(call(range, range_of("key")).field("grpc-status"), "8");
+  EXPECT_EQ(call("/v3/kv/range", "{}", {{"content-type", "text"}}).field(":status"), "429");
+  client_->cancel(stream);
+  run();
+  EXPECT_EQ(call(watch, watch_of("end")).field("grpc-status"), "0");
+}
+
 TEST_F(GrpcTest, KeepsWhatAClientDoesNotTake) {
   open({}, 1000);
   world_->fake.flood = 1;

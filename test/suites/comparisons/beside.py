@@ -100,7 +100,7 @@ def leases(cluster: EtcdCluster) -> Outcome:
 # Of both systems, in the parts that fill them. Their defaults would take longer to fill.
 QUOTAS = {"space": 100 * MB, "quota": 20 * MB}
 FILLED = 600 * MB  # in 64 keys of 0.1 MB
-# zraftd returns free memory to the system only above this (server/heap_trimmer.cc). The keys need less.
+# What a node may keep at rest. The keys need less.
 AT_REST = 128 << 20
 
 

@@ -5,6 +5,7 @@
 #include "zraft/etcd/calls/bulk.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -15,6 +16,8 @@
 namespace zraft::etcd {
 namespace {
 
+constexpr std::int64_t few_keys = 4;
+
 enum class Source : std::uint8_t { own_revision, before, after };  // the revision at which the bulk is read
 using Sources = std::map<const kv::Operation*, Source>;
 
@@ -24,8 +27,7 @@ std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
     if (put->wants_previous) return kv::RangeOperation{.keys = {.key = put->key}};
   } else if (const auto* erase = std::get_if<kv::DeleteOperation>(&operation.what)) {
     if (erase->wants_previous) return kv::RangeOperation{.keys = erase->keys};
-  } else if (const auto& range = std::get<kv::RangeOperation>(operation.what);
-             !range.only_count && range.sorted_by != kv::RangeOperation::SortedBy::value) {
+  } else if (const auto& range = std::get<kv::RangeOperation>(operation.what); !range.only_count) {
     return range;
   }
   return std::nullopt;
@@ -116,6 +118,36 @@ kv::Txn without_bulk(const kv::Txn& request) {
   remove_bulk(request.then, sources, copy.then);
   remove_bulk(request.otherwise, sources, copy.otherwise);
   return copy;
+}
+
+bool may_have_much_bulk(const kv::Txn& request) {
+  return std::ranges::any_of(std::array{&request.then, &request.otherwise}, [](const auto* branch) {
+    std::vector<const kv::Operation*> all;
+    flatten(*branch, all);
+    std::int64_t keys = 0;
+    for (const kv::Operation* operation : all) {
+      const auto range = bulk_of(*operation);
+      if (!range) continue;
+      const bool has_low_limit = range->limit > 0 && range->limit <= few_keys;
+      keys += range->keys.end.empty() ? 1 : has_low_limit ? range->limit : few_keys + 1;
+    }
+    return keys > few_keys;
+  });
+}
+
+// The ranges are in the branch that does not run. Rights are checked for both branches.
+kv::Txn rights_for_previous(const kv::Txn& request) {
+  std::vector<const kv::Operation*> all;
+  flatten(request.then, all);
+  flatten(request.otherwise, all);
+  kv::Txn reads;
+  for (const kv::Operation* operation : all) {
+    auto range = std::holds_alternative<kv::RangeOperation>(operation->what) ? std::nullopt : bulk_of(*operation);
+    if (!range) continue;
+    range->only_count = true;
+    reads.otherwise.emplace_back().what.emplace<kv::RangeOperation>(std::move(*range));
+  }
+  return reads;
 }
 
 std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result) {

@@ -5,7 +5,7 @@
 // which is read from the history afterwards.
 //
 // The history has the states before and after a transaction, but none between its operations. So an operation that
-// needs an intermediate state keeps its bulk. A range that is sorted by value keeps its bulk too.
+// needs an intermediate state keeps its bulk.
 #pragma once
 
 #include <vector>
@@ -16,6 +16,13 @@ namespace zraft::etcd {
 
 // Returns a transaction that changes the store exactly as `request` does, but leaves out the bulk.
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
+
+// True if the bulk of either branch may have more than a few keys.
+[[nodiscard]] bool may_have_much_bulk(const kv::Txn& request);
+
+// Returns a transaction that needs the rights to read the previous keys that `request` asks for, and reads nothing.
+// It is empty if `request` asks for none.
+[[nodiscard]] kv::Txn rights_for_previous(const kv::Txn& request);
 
 struct Bulk {
   kv::OperationResult* result = nullptr;  // the result that lacks its bulk

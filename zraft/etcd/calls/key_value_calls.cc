@@ -59,11 +59,36 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
   });
 }
 
+// Runs a request without its bulk from the start. The trimmed request does not need all rights of the whole one.
+void run_sparingly(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
+                   Shape shape) {
+  kv::Txn rights = rights_for_previous(request);
+  if (rights.otherwise.empty()) return run_without_bulk(large, way, answers, std::move(request), shape);
+  run(large.group, Way::read, answers.get(), std::move(rights),
+      [&large, way, answers, request = std::move(request), shape](auto outcome) mutable {
+        if (result_or_end<kv::TxnResult>(*answers, outcome) == nullptr) return;
+        run_without_bulk(large, way, answers, std::move(request), shape);
+      });
+}
+
+std::size_t memory_of(const kv::RangeResult& page) {
+  std::size_t bytes = 0;
+  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
+  return bytes;
+}
+
 // Most ranges fit into one page, so nothing is kept before the first. The range runs again if that was too late.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
+  auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
+  Allowance::Share share = page.is_cut ? large.kept_bytes.take(memory_of(page)) : nullptr;
+  if (share == nullptr) {
+    page.items = std::vector<kv::MvccKeyValue>();  // the items are read again when there is room
+    page.is_cut = false;
+  }
   const auto held = std::make_shared<HeldState>(large.group);
-  held->freeze([&large, way, answers, held, range, first = std::move(first)]() mutable {
+  held->freeze([&large, way, answers, held, range, first = std::move(first), share = std::move(share)]() mutable {
+    share = nullptr;
     if (held->is_too_late_for(range.revision > 0 ? range.revision : first.revision)) {
       return run_without_bulk(large, way, answers, only(range), Shape::only_operation);
     }
@@ -98,19 +123,16 @@ void write_one(const LargeAnswers& large, Operation operation, const Reply<Answe
       });
 }
 
-bool is_small(const kv::RangeResult& page) {
-  std::size_t bytes = 0;
-  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
-  return bytes <= small_answer_bytes;
-}
-
 void range(const LargeAnswers& large, const pb::RangeRequest& request, const Reply<pb::RangeResponse>& reply) {
   if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
   kv::RangeOperation range = operation_of(request);
   range.revision = std::max<kv::Revision>(range.revision, 0);
-  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  if (is_in_key_order(range)) range.page_bytes = large.reads.page_bytes();
   const Way way = request.serializable() ? Way::read_here : Way::read;
   kv::Txn first = only(range);
+  if (!large.has_room_for_bulk && !is_in_key_order(range) && may_have_much_bulk(first)) {
+    return run_sparingly(large, way, reply.answers(), std::move(first), Shape::only_operation);
+  }
   run(large.group, way, reply.caller(), std::move(first),
       [&large, way, reply, range = std::move(range)](auto&& outcome) {
         if (is_too_large(outcome))
@@ -118,11 +140,8 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
         auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
         if (result == nullptr) return;
         auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
-        if (!page.is_cut) {
-          const bool can_wait =
-              !reply.caller()->has_room() && !is_small(page) && range.sorted_by != kv::RangeOperation::SortedBy::value;
-          if (!can_wait) return answer_with(large.group, reply, std::move(page));
-          page.items = {};  // the items are read again when there is room
+        if (!page.is_cut && (reply.caller()->has_room() || memory_of(page) <= small_answer_bytes)) {
+          return answer_with(large.group, reply, std::move(page));
         }
         continue_range(large, way, reply.answers(), range, std::move(*result));
       });
@@ -141,6 +160,9 @@ void put(const LargeAnswers& large, const pb::PutRequest& request, const Reply<p
 void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& request,
                   const Reply<pb::DeleteRangeResponse>& reply) {
   if (Status status = check(request); status.code != Status::Code::ok) return reply.refuse(std::move(status));
+  if (!large.has_room_for_bulk && request.prev_kv() && !request.range_end().empty()) {
+    return run_sparingly(large, Way::write, reply.answers(), only(operation_of(request)), Shape::only_operation);
+  }
   write_one<kv::DeleteResult>(large, operation_of(request), reply);
 }
 
@@ -154,6 +176,9 @@ bool is_serializable(const pb::TxnRequest& request) {
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
+  if (!large.has_room_for_bulk && may_have_much_bulk(operations)) {
+    return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
+  }
   auto kept = std::make_unique<Message>(std::move(operations));
   const Message& message = *kept;
   (large.group.*send)(reply.caller(), message, [&large, way, reply, kept = std::move(kept)](auto&& outcome) {

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <array>
+#include <compare>
 #include <deque>
 #include <string>
 #include <utility>
@@ -56,10 +57,12 @@ void append_items(std::vector<kv::MvccKeyValue>&& items, int field, Bytes& out) 
 struct SortedKey {
   Bytes key;
   std::int64_t rank = 0;
+  Bytes value = {};      // only if the list is sorted by it
   std::size_t size = 0;  // encoded size of the item, with its value
 };
 
 std::int64_t rank_of(const kv::MvccKeyValue& item, SortedBy order) {
+  if (order == SortedBy::value) return 0;
   if (order == SortedBy::writes) return item.writes;
   return order == SortedBy::create_revision ? item.create_revision.value : item.mod_revision.value;
 }
@@ -77,7 +80,8 @@ struct List {
     return pb::DeleteRangeResponse::kPrevKvsFieldNumber;
   }
   // Sorts `keys` as the store does: equal ones stay in the order of the keys.
-  void sort();
+  void order();
+  void sort();  // also applies the limit, and adds up the size
 
   Bulk bulk;
   Bytes before = {};     // the bytes of the answer between the previous list and this list
@@ -86,19 +90,25 @@ struct List {
   bool is_kept = true;  // all pages so far are cached in `pages`
   std::deque<KeptPage> pages = {};
   std::deque<SortedKey> keys = {};
-  std::vector<Allowance::Share> shares_of_keys = {};
+  std::size_t bytes_of_keys = 0;
+  Allowance::Share share_of_keys = {};
 };
+
+std::size_t memory_of(const SortedKey& key) { return sizeof key + key.key.size() + key.value.size(); }
+
+void List::order() {
+  const kv::RangeOperation& range = bulk.range;
+  if (range.sorted_by == SortedBy::key && range.limit <= 0) return static_cast<void>(std::ranges::reverse(keys));
+  std::ranges::sort(keys, [&range](const SortedKey& a, const SortedKey& b) {
+    if (range.sorted_by == SortedBy::key) return b.key < a.key;
+    const std::strong_ordering order = a.rank == b.rank ? a.value <=> b.value : a.rank <=> b.rank;
+    return std::is_eq(order) ? a.key < b.key : std::is_lt(order) != range.is_descending;
+  });
+}
 
 void List::sort() {
   const kv::RangeOperation& range = bulk.range;
-  if (range.sorted_by == SortedBy::key) {
-    std::ranges::reverse(keys);
-  } else {
-    std::ranges::sort(keys, [&range](const SortedKey& a, const SortedKey& b) {
-      if (a.rank == b.rank) return a.key < b.key;
-      return range.is_descending ? b.rank < a.rank : a.rank < b.rank;
-    });
-  }
+  order();
   has_more = range.limit > 0 && std::ssize(keys) > range.limit;
   if (has_more) keys.resize(static_cast<std::size_t>(range.limit));
   for (const SortedKey& key : keys) size += key.size;
@@ -168,6 +178,7 @@ void LargeAnswer::measure_next() {
   if (!is_in_key_order(range)) {
     // Reads one item more than the limit, as the store does, to learn whether more exist.
     range.limit = range.has_limit_first && range.limit > 0 && range.limit < INT64_MAX ? range.limit + 1 : 0;
+    range.without_values = range.without_values && range.sorted_by != SortedBy::value;
     range.sorted_by = SortedBy::key;
     range.is_descending = false;
   } else if (auto* first = std::get_if<kv::RangeResult>(&bulk.result->what); first != nullptr && first->is_cut) {
@@ -189,6 +200,7 @@ void LargeAnswer::measure_next() {
 
 void LargeAnswer::measure(kv::RangeResult page) {
   List& list = lists_[at_];
+  if (has_failed_) return;
   if (!is_in_key_order(list.bulk.range)) return remember_keys(std::move(page));
   list.has_more = page.has_more;
   if (!list.is_kept) {
@@ -208,18 +220,28 @@ void LargeAnswer::measure(kv::RangeResult page) {
 
 void LargeAnswer::remember_keys(kv::RangeResult page) {
   List& list = lists_[at_];
-  std::size_t bytes = 0;
-  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof(SortedKey) + item.key.size();
-  list.shares_of_keys.push_back(shared_.sorted_bytes.take(bytes));
-  if (list.shares_of_keys.back() == nullptr) {
-    return fail({.code = Status::Code::resource_exhausted,
-                 .text = "this node sorts too many keys now: read fewer, or read them in the order of the keys"});
-  }
+  const kv::RangeOperation& range = list.bulk.range;
   mvccpb::KeyValue scratch;
   for (kv::MvccKeyValue& item : page.items) {
-    list.keys.push_back({.key = item.key, .rank = rank_of(item, list.bulk.range.sorted_by)});
-    list.keys.back().size = encoded_size(std::move(item), scratch);
+    SortedKey& key = list.keys.emplace_back(SortedKey{.key = item.key, .rank = rank_of(item, range.sorted_by)});
+    if (range.sorted_by == SortedBy::value) key.value = item.value;
+    if (range.without_values) item.value.clear();
+    key.size = encoded_size(std::move(item), scratch);
+    list.bytes_of_keys += memory_of(key);
   }
+  // One key more than the limit shows that more exist.
+  if (range.limit > 0 && std::ssize(list.keys) / 2 > range.limit) {
+    list.order();
+    for (; std::ssize(list.keys) > range.limit + 1; list.keys.pop_back()) {
+      list.bytes_of_keys -= memory_of(list.keys.back());
+    }
+  }
+  list.share_of_keys = nullptr;
+  list.share_of_keys = shared_.sorted_bytes.take(list.bytes_of_keys);
+  if (list.share_of_keys != nullptr) return;
+  list.keys.clear();
+  fail({.code = Status::Code::resource_exhausted,
+        .text = "this node sorts too many keys now: read fewer, or read them in the order of the keys"});
 }
 
 // --- the layout ---
@@ -318,7 +340,8 @@ void LargeAnswer::send_sorted() {
   List& list = lists_[at_];
   if (list.keys.empty()) return end_list();
   kv::Txn page;
-  for (std::size_t bytes = 0; !list.keys.empty() && bytes < range_page_bytes && page.then.size() < keys_per_page_max;
+  for (std::size_t bytes = 0;
+       !list.keys.empty() && bytes < shared_.reads.page_bytes() && page.then.size() < keys_per_page_max;
        list.keys.pop_front()) {
     bytes += list.keys.front().size;
     // With `page_bytes`, the store does not limit the size of the result.
@@ -327,7 +350,7 @@ void LargeAnswer::send_sorted() {
                            .revision = list.bulk.range.revision,
                            .without_values = list.bulk.range.without_values,
                            .without_count = true,
-                           .page_bytes = range_page_bytes});
+                           .page_bytes = shared_.reads.page_bytes()});
   }
   shared_.reads.read_page(answers_, held_, std::move(page), Pace::of_client, [self = shared_from_this()](auto&& read) {
     if (!read) return self->fail(std::move(read.error()));

@@ -4,16 +4,16 @@
 // read twice, from one held state: the first pass adds up its size, and the second one sends it. If memory allows, the
 // first pass keeps the encoded pages, and the second one reads nothing.
 //
-// The store has pages only in the order of the keys. For another order, the first pass keeps the keys without their
-// values and sorts them, and the second one reads them one by one.
+// The store has pages only in the order of the keys. For another order, the first pass keeps the keys with what they
+// are sorted by, and the second one reads them one by one.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 
-#include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/paged_reads.h"
+#include "zraft/etcd/group/allowance.h"
 
 namespace zraft::etcd {
 
@@ -30,6 +30,8 @@ struct LargeAnswers {
   PagedReads& reads;
   Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
   Allowance sorted_bytes;  // memory for keys to sort; beyond this limit, the request is refused
+  // False if the node has no memory for the largest result of the store. Requests with much bulk then never try.
+  bool has_room_for_bulk = true;
 };
 
 }  // namespace zraft::etcd

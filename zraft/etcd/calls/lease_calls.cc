@@ -11,9 +11,9 @@
 #include <variant>
 #include <vector>
 
-#include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/kv/needs.h"

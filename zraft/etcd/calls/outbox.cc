@@ -14,6 +14,14 @@ constexpr std::size_t outbox_window = std::size_t{256} << 10;     // answers wai
 constexpr std::size_t outbox_part_bytes = std::size_t{64} << 10;  // size of a copied part
 constexpr std::size_t outbox_tight_bytes = std::size_t{4} << 10;  // window and part size under backpressure
 constexpr std::size_t outbox_overhead = 200;                      // extra bytes counted for each answer
+constexpr std::size_t outbox_piece_overhead = 64;
+
+struct ChargedBytes {
+  ChargedBytes(Bytes encoded, const WatchHub& hub) : bytes(std::move(encoded)), charge(hub) {}
+
+  const Bytes bytes;
+  WatchHub::Charge charge;
+};
 
 }  // namespace
 
@@ -24,7 +32,13 @@ void Outbox::send(Pieces answer) {
 }
 
 void Outbox::send(const google::protobuf::Message& answer) {
-  waiting_.empty() ? answers_.send(answer) : send(Pieces{piece_of(answer.SerializeAsString())});
+  waiting_.empty() ? answers_.send(answer) : send(Pieces{head_of(answer, 0)});
+}
+
+Piece Outbox::head_of(const google::protobuf::Message& head, std::size_t pieces) const {
+  const auto owner = std::make_shared<ChargedBytes>(head.SerializeAsString(), hub_);
+  owner->charge.add(owner->bytes.size() + outbox_overhead + pieces * outbox_piece_overhead);
+  return {owner, owner->bytes};
 }
 
 void Outbox::pass_on() {

@@ -25,6 +25,8 @@ class Outbox {
   // Answers reach the client in the order of these calls.
   void send(Pieces answer);
   void send(const google::protobuf::Message& answer);
+  // Encodes the first piece of an answer with further `pieces`. The piece counts the overhead of all at the hub.
+  [[nodiscard]] Piece head_of(const google::protobuf::Message& head, std::size_t pieces) const;
   // Passes waiting answers to the transport. Call pass_on() when the client has read data.
   void pass_on();
 

@@ -34,7 +34,7 @@ void continue_after(const kv::RangeResult& page, kv::RangeOperation& range) {
 void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation range, bool is_stale, Take take,
                       Then<kv::Revision> then, Pace pace) {
   range.revision = std::max<kv::Revision>(range.revision, 0);
-  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  if (is_in_key_order(range)) range.page_bytes = page_bytes_;
   const auto held = std::make_shared<HeldState>(group_);
   auto read = std::make_unique<Read>(Read{.caller = std::move(caller),
                                           .held = held,
@@ -49,7 +49,7 @@ void PagedReads::read(std::shared_ptr<const Answers> caller, kv::RangeOperation 
 
 void PagedReads::read_held(std::shared_ptr<const Answers> caller, std::shared_ptr<HeldState> held,
                            kv::RangeOperation range, Take take, Then<kv::Revision> then, Pace pace) {
-  if (is_in_key_order(range)) range.page_bytes = range_page_bytes;
+  if (is_in_key_order(range)) range.page_bytes = page_bytes_;
   read_rest(std::make_unique<Read>(Read{.caller = std::move(caller),
                                         .held = std::move(held),
                                         .range = std::move(range),
@@ -113,7 +113,7 @@ void PagedReads::resume() {
     const auto at = next++;
     const Answers& caller = *at->caller;
     const bool must_wait = at->pace == Pace::of_client && !caller.has_call_ended() &&
-                           (caller.queued_bytes() >= range_page_bytes || !caller.has_room());
+                           (caller.queued_bytes() >= page_bytes_ || !caller.has_room());
     if (must_wait) continue;
     ready.splice(ready.end(), waiting_, at);
     ++in_flight_;

@@ -15,7 +15,7 @@
 
 namespace zraft::etcd {
 
-constexpr std::uint32_t range_page_bytes = 1U << 20;
+constexpr std::uint32_t range_page_bytes = 1U << 20;  // with plenty of memory
 
 // Advances `range` past a cut page. The rest is read at the same revision, with the remaining limit.
 void continue_after(const kv::RangeResult& page, kv::RangeOperation& range);
@@ -24,7 +24,10 @@ class PagedReads {
  public:
   enum class Pace : std::uint8_t { of_store, of_client };
 
-  explicit PagedReads(GroupClient& group) : group_(group) {}
+  explicit PagedReads(GroupClient& group, std::uint32_t page_bytes = range_page_bytes)
+      : group_(group), page_bytes_(page_bytes) {}
+
+  [[nodiscard]] std::uint32_t page_bytes() const { return page_bytes_; }
 
   // `take` gets each page. `then` gets the store's revision at the first page, or `cancelled` if the call has
   // ended.
@@ -68,6 +71,7 @@ class PagedReads {
   void start(QueuedRead waiting);
 
   GroupClient& group_;
+  const std::uint32_t page_bytes_;
   std::list<QueuedRead> waiting_;  // oldest first
   std::size_t in_flight_ = 0;
   bool has_timer_ = false;

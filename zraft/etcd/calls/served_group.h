@@ -27,6 +27,8 @@ struct ServedGroupOptions {
   ClientUrls::Save save_urls = [](const std::string& /*text*/) { return true; };
   Allowance kept_bytes = Allowance(std::size_t{128} << 20);  // see LargeAnswers
   Allowance sorted_bytes = Allowance(std::size_t{256} << 20);
+  std::uint32_t page_bytes = range_page_bytes;
+  bool has_room_for_bulk = true;
 };
 
 struct ServedGroup {
@@ -34,13 +36,14 @@ struct ServedGroup {
   ServedGroup(node::Loop& loop, node::Network& network, ServedGroupOptions options, Random random)
       : client(loop, network, with_users(std::move(options.group)), random),
         credentials(client, std::move(options.auth), std::move(options.jwt)),
-        large{client, pages, std::move(options.kept_bytes), std::move(options.sorted_bytes)},
+        pages(client, options.page_bytes),
+        large{client, pages, std::move(options.kept_bytes), std::move(options.sorted_bytes), options.has_room_for_bulk},
         watches(client, std::move(options.watches)),
         urls(client, options.saved_urls, std::move(options.save_urls)) {}
 
   GroupClient client;
   Credentials credentials;
-  PagedReads pages{client};
+  PagedReads pages;
   LargeAnswers large;
   WatchHub watches;
   LeaseRenewals leases{client};

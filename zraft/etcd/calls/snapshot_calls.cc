@@ -13,12 +13,12 @@
 #include <variant>
 #include <vector>
 
-#include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/cluster_calls.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/files/sha256.h"
+#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/held_state.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
@@ -30,7 +30,6 @@ namespace {
 
 namespace pb = ::etcdserverpb;
 
-constexpr std::size_t snapshots_max = 4;                         // concurrent snapshots; each needs memory per key
 constexpr std::uint32_t read_bytes_max = 1U << 20;               // size of a page of keys
 constexpr std::size_t part_bytes = std::size_t{256} << 10;       // bytes of the file in one answer
 constexpr std::size_t part_items_max = 1000;                     // items in one answer
@@ -278,7 +277,7 @@ void SnapshotCall::wait_for_client() {
 }
 
 void SnapshotCall::send_more() {
-  if (answers_->queued_bytes() >= waiting_bytes_max) return wait_for_client();
+  if (answers_->queued_bytes() >= (answers_->has_room() ? waiting_bytes_max : 1)) return wait_for_client();
   const auto& leaves = keys_->leaves();
   if (next_leaf_ == leaves.size()) return send_end();
   const std::size_t first = std::exchange(next_leaf_, next_leaf_ + 1);
@@ -347,11 +346,11 @@ void SnapshotCall::send_end() {
 
 }  // namespace
 
-void add_snapshot_calls(Methods& methods, ServedGroups groups) {
+void add_snapshot_calls(Methods& methods, ServedGroups groups, std::size_t snapshots) {
   add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
-      methods, "/etcdserverpb.Maintenance/Snapshot", [groups, snapshots = Allowance(snapshots_max)](auto answers) {
+      methods, "/etcdserverpb.Maintenance/Snapshot", [groups, places = Allowance(snapshots)](auto answers) {
         GroupClient& group = groups.of(*answers).client;
-        return std::make_unique<SnapshotCall>(group, std::move(answers), snapshots);
+        return std::make_unique<SnapshotCall>(group, std::move(answers), places);
       });
 }
 

@@ -9,6 +9,9 @@
 
 namespace zraft::etcd {
 
-void add_snapshot_calls(Methods& methods, ServedGroups groups);
+constexpr std::size_t snapshots_max = 4;
+
+// `snapshots` limits the concurrent snapshots, each of which needs memory per key.
+void add_snapshot_calls(Methods& methods, ServedGroups groups, std::size_t snapshots = snapshots_max);
 
 }  // namespace zraft::etcd

@@ -10,11 +10,11 @@
 #include <optional>
 #include <utility>
 
-#include "zraft/etcd/calls/allowance.h"
 #include "zraft/etcd/calls/encoded_events.h"
 #include "zraft/etcd/calls/event_order.h"
 #include "zraft/etcd/calls/outbox.h"
 #include "zraft/etcd/calls/unary_call.h"
+#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
 #include "zraft/net/wire.h"
@@ -23,7 +23,7 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::int64_t no_watch = -1;
-constexpr std::size_t unread_bytes_max = std::size_t{4} << 20;    // a stream's watches pause at this many unread bytes
+constexpr std::size_t unread_pages_max = 4;                       // a stream's watches pause at this many unread pages
 constexpr std::size_t unread_bytes_few = std::size_t{64} << 10;   // that limit while the hub is short of memory
 constexpr std::size_t fragment_bytes_max = std::size_t{1} << 20;  // response size if the client wants fragments
 constexpr Duration stall_time = Duration::seconds(10);
@@ -32,6 +32,7 @@ constexpr Duration progress_pause = Duration::milliseconds(5);  // polling inter
 constexpr std::size_t watch_overhead = 800;                     // bytes of a watch, besides its keys
 constexpr std::size_t copies_of_keys = 4;                       // per watch, here and in the hub
 constexpr std::size_t request_overhead = 200;
+constexpr std::size_t events_overhead = 250;  // bytes of an EventOrder::Events
 
 struct Allowances {
   Allowance watches;
@@ -140,7 +141,9 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   }
   // With several watches, the events wait until the hub has given its page to all of them.
   void send(EventOrder::Events events);
-  [[nodiscard]] bool wants_single_revisions() const { return watches_.size() > 1 && order_.can_split(); }
+  [[nodiscard]] bool wants_single_revisions() const {
+    return watches_.size() > 1 && order_.can_split() && hub_.has_much_memory();
+  }
   // Returns false if the watch must pause.
   bool can_take_more() {
     was_full_ = was_full_ || is_full();
@@ -172,7 +175,10 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   }
   [[nodiscard]] bool is_full() const {
     const std::size_t unread = outbox_.unread_bytes() + order_.bytes();
-    return unread >= (hub_.is_short_of_memory() ? unread_bytes_few : unread_bytes_max);
+    return unread >= (hub_.is_short_of_memory() ? unread_bytes_few : unread_bytes_max());
+  }
+  [[nodiscard]] std::size_t unread_bytes_max() const {
+    return unread_pages_max * std::max(hub_.page_bytes(), unread_bytes_few);
   }
   void send_now(EventOrder::Events events);
   void send_merged();
@@ -201,6 +207,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   const std::shared_ptr<Answers> answers_;
   Outbox outbox_{*answers_, hub_};
   EventOrder order_;
+  WatchHub::Charge order_charge_{hub_};
   std::vector<QueuedRequest> waiting_;
   std::vector<QueuedRequest> batch_;   // the requests that are served now
   std::size_t unchecked_ = 0;          // requests of `batch_` whose rights are not checked yet
@@ -222,7 +229,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
 // outbox is full, so the memory limit for requests also covers a client that does not read.
 void WatchCall::serve_waiting() {
   batch_.clear();
-  if (outbox_.waiting_bytes() >= unread_bytes_max) return;
+  if (outbox_.waiting_bytes() >= unread_bytes_max()) return;
   batch_ = std::exchange(waiting_, {});
   if (batch_.empty()) return;
   unchecked_ = batch_.size();
@@ -459,11 +466,13 @@ void WatchCall::send(EventOrder::Events events) {
       if (was_full_) on_drained();
     });
   }
+  order_charge_.add(events_overhead);
   order_.add(std::move(events));
 }
 
 void WatchCall::send_merged() {
   if (order_.is_empty()) return;
+  order_charge_.clear();
   for (EventOrder::Events& events : order_.take()) send_now(std::move(events));
 }
 
@@ -473,7 +482,7 @@ void WatchCall::send_now(EventOrder::Events events) {
   complete(response, events.header);
   for (Pieces& each : events.responses) {
     response.set_fragment(&each != &events.responses.back());
-    each.insert(each.begin(), piece_of(response.SerializeAsString()));
+    each.insert(each.begin(), outbox_.head_of(response, each.size()));
     outbox_.send(std::move(each));
   }
   if (stall_timer_ == node::TimerId{}) arm_stall_check();
@@ -569,7 +578,7 @@ void OneWatch::on_failed(const Status& why) { call_.finish(why); }
 }  // namespace
 
 void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits) {
-  const Allowances allowances{.watches = Allowance(limits.watches_bytes),
+  const Allowances allowances{.watches = std::move(limits.watches),
                               .requests = Allowance(limits.requests_bytes),
                               .progress_interval = limits.progress_interval};
   add_stream<pb::WatchRequest, pb::WatchResponse>(

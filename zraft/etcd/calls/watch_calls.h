@@ -12,7 +12,7 @@ namespace zraft::etcd {
 
 // The memory limits apply to all clients of a node together.
 struct WatchLimits {
-  std::size_t watches_bytes = std::size_t{1} << 30;     // about a million watches
+  Allowance watches = Allowance(std::size_t{1} << 30);  // bytes; about a million watches
   std::size_t requests_bytes = std::size_t{256} << 20;  // memory for unanswered requests
   Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };

@@ -15,6 +15,9 @@ namespace {
 constexpr HttpField status_ok{":status", "200", true};
 constexpr HttpField grpc_content_type{"content-type", "application/grpc", true};
 
+constexpr std::size_t refused_call_bytes = 512;  // memory of a refused call until its client reads the status
+constexpr std::size_t held_step_bytes = std::size_t{4} << 10;
+
 Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
 
 // True for "application/grpc", also with "+proto" or parameters. Other subtypes do not carry protobuf.
@@ -37,6 +40,8 @@ void GrpcCall::begin(const Http2Head& head) {
   method_ = service.find(head.path);
   if (method_ == nullptr) return finish(service.unimplemented(head.path));
   counted_call_.begin(*method_->counts, service.now());
+  call_share_ = service.take_call(*method_, head.size);
+  if (call_share_ == nullptr && !http::is_probe(head.path)) return finish(too_many_calls());
   if (!head.timeout.empty()) {
     const auto timeout = parse_timeout(head.timeout);
     if (!timeout) return finish({.code = Status::Code::internal, .text = "malformed grpc-timeout"});
@@ -57,6 +62,49 @@ void GrpcCall::begin_call() {
 }
 
 void GrpcCall::on_data(BytesView data) {
+  if (is_finished()) return;
+  if (method_->is_stream || admitted_ || (held_.empty() && admit(data))) return read(data);
+  hold(data);
+}
+
+void GrpcCall::hold(BytesView data) {
+  Service& service = session()->service();
+  const bool is_queued = announced_length(held_).has_value();
+  held_ += data;
+  is_paused = true;
+  if (!is_queued && (!announced_length(held_) || read_held())) return;
+  while (held_shares_.size() * held_step_bytes < held_.size()) {
+    held_shares_.push_back(service.take_waiting(held_step_bytes));
+    if (held_shares_.back() == nullptr) return finish(too_many_calls());
+  }
+  if (is_queued) return;
+  service.await_admission([weak = weak_from_this()] {
+    const auto self = std::static_pointer_cast<GrpcCall>(weak.lock());
+    return self == nullptr || self->is_finished() || self->read_held();
+  });
+}
+
+// `start`: the first bytes of the request. A request that is too large needs no memory, because the reader refuses it.
+bool GrpcCall::admit(BytesView start) {
+  const Service& service = session()->service();
+  const std::optional<std::size_t> size = announced_length(start);
+  if (!size || (*size <= service.limits().message_bytes && !service.admit(*size, request_share_))) return false;
+  admitted_ = size;
+  session()->resume(*this, *size);
+  return true;
+}
+
+// Returns false if the request must go on waiting.
+bool GrpcCall::read_held() {
+  if (!admit(held_)) return false;
+  held_shares_.clear();
+  waited_ = {};
+  read(std::exchange(held_, {}));
+  if (is_complete_) on_end();
+  return true;
+}
+
+void GrpcCall::read(BytesView data) {
   while (!is_finished()) {
     auto message = reader_.take(data);
     count(reader_.memory());
@@ -77,6 +125,8 @@ void GrpcCall::take(BytesView message) {
     if (message.size() > service.limits().request_bytes) {
       return finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
     }
+    // A compressed request has grown.
+    if (message.size() > admitted_ && !service.admit(message.size(), request_share_)) return finish(too_many_calls());
   }
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
@@ -89,8 +139,10 @@ void GrpcCall::take(BytesView message) {
 
 void GrpcCall::on_end() {
   is_complete_ = true;
-  if (is_finished()) return;
-  if (reader_.memory() > 0) return finish({.code = Status::Code::internal, .text = "grpc: the request is cut off"});
+  if (is_finished() || announced_length(held_)) return;
+  if (reader_.memory() > 0 || !held_.empty()) {
+    return finish({.code = Status::Code::internal, .text = "grpc: the request is cut off"});
+  }
   if (call_ == nullptr) {
     return finish({.code = Status::Code::unimplemented, .text = "this method takes one request, and there was none"});
   }
@@ -116,7 +168,7 @@ void GrpcCall::on_check(Instant now) {
   }
   // Without this check, a watch at a partitioned node would stay silent, and its client would not try another node.
   if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
-  const bool is_waiting = reader_.memory() > 0 || (call_ == nullptr && !is_complete_);
+  const bool is_waiting = reader_.memory() > 0 || !held_.empty() || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
   if (waited_ > limits.request_time) {
     finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
@@ -177,6 +229,9 @@ void GrpcCall::finish(Status status) {
   if (is_finished()) return;
   counted_call_.end(status.code, session()->service().now());
   session()->service().destroy_later(std::exchange(call_, nullptr));
+  Bytes().swap(held_);  // an assignment would keep the memory
+  held_shares_.clear();
+  if (call_share_ == nullptr) count(refused_call_bytes);
   if (!status.text.empty()) text_ = percent_encode(status.text);
   const HttpField number{"grpc-status", number_of(status.code), true};
   const HttpField text{"grpc-message", text_};

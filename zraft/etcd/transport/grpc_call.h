@@ -2,12 +2,17 @@
 //
 // One gRPC call: reads the messages of the request body, and sends the answers. A unary call begins when its request is
 // complete. A streaming call begins at once.
+//
+// The first bytes of a unary request tell its size. The request then waits until the service admits it: the stream's
+// window is not renewed, so its client sends no more.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/transport/grpc_format.h"
@@ -44,6 +49,10 @@ class GrpcCall final : public Http2Stream, public Answers {
   [[nodiscard]] bool is_finished() const { return session() == nullptr || is_answered(); }
   void begin_call();
   [[nodiscard]] bool begin_message(std::size_t size, std::size_t copied);
+  void hold(BytesView data);
+  [[nodiscard]] bool admit(BytesView start);
+  [[nodiscard]] bool read_held();
+  void read(BytesView data);
   void take(BytesView message);
   void count(std::size_t memory);
 
@@ -51,6 +60,11 @@ class GrpcCall final : public Http2Stream, public Answers {
   CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
+  Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
+  Allowance::Share request_share_;
+  std::optional<std::size_t> admitted_;  // the size of the unary request. Empty: it is not admitted yet
+  Bytes held_;                           // the bytes that have arrived before that
+  std::vector<Allowance::Share> held_shares_;
   MessageReader reader_;
   std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
   Instant deadline_ = Instant::never();

@@ -108,6 +108,10 @@ std::expected<std::optional<BytesView>, Status> MessageReader::take_as_sent(Byte
   return BytesView(buffer_).substr(prefix_size);
 }
 
+std::optional<std::size_t> announced_length(BytesView input) {
+  return input.size() < prefix_size ? std::nullopt : std::optional(read_length(input));
+}
+
 void append_prefix(Bytes& out, std::size_t length) {
   out.append(prefix_size, '\0');
   write_prefix(&out[out.size() - prefix_size], length);

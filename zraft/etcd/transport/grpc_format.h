@@ -49,6 +49,9 @@ class MessageReader {
   bool is_compressed_ = false;  // the current message is compressed
 };
 
+// Returns the length of the message that begins with `input`. Empty: the prefix is incomplete.
+[[nodiscard]] std::optional<std::size_t> announced_length(BytesView input);
+
 // The value of the header grpc-accept-encoding.
 constexpr std::string_view known_encodings = "identity,deflate,gzip";
 

@@ -15,10 +15,12 @@ namespace zraft::etcd {
 namespace {
 
 constexpr HttpField json_content_type{"content-type", "application/json"};
+constexpr std::size_t json_stream_bytes = 1'024;
 
 }  // namespace
 
 void Http2GatewayCall::begin(const Http2Head& head) {
+  count_overhead(json_stream_bytes + head.size);
   request_ = {.method = head.method,
               .path = head.path,
               .host = head.authority,
@@ -31,6 +33,7 @@ void Http2GatewayCall::begin(const Http2Head& head) {
 void Http2GatewayCall::refuse(Status status) {
   if (session() == nullptr || is_answered()) return;
   if (call_ != nullptr) return call_->finish(std::move(status));
+  count_overhead(json_stream_bytes);
   respond(http_status_of(status.code), {.body = error_json(status)});
 }
 
@@ -51,10 +54,16 @@ void Http2GatewayCall::on_end() {
   http::HttpRequest request = std::exchange(request_, {});
   request_.method = request.method;  // for respond()
   call_->start(std::move(request));
+  if (!is_answered()) count_overhead(0);
+}
+
+void Http2GatewayCall::count_overhead(std::size_t bytes) {
+  session()->count_received(std::exchange(overhead_, bytes), bytes);
 }
 
 void Http2GatewayCall::on_gone() {
   session()->count_received(request_.body.size(), 0);
+  count_overhead(0);
   detach();
   if (call_ != nullptr) call_->detach();
 }

@@ -37,10 +37,12 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   [[nodiscard]] std::string client_address() const override;
 
   void append(BytesView part);
+  void count_overhead(std::size_t bytes);
 
   http::HttpRequest request_;
   std::shared_ptr<GatewayCall> call_;  // null until the request is complete
   Duration waited_;                    // time spent waiting for the request
+  std::size_t overhead_ = 0;           // the memory of this stream, while `call_` does not count it
 };
 
 }  // namespace zraft::etcd

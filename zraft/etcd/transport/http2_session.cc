@@ -18,9 +18,8 @@
 namespace zraft::etcd {
 namespace {
 
-// Flow-control windows: the bytes that a client may send before it must wait for an acknowledgement. Requests are read
-// at once, so the windows only limit throughput at high latency.
-constexpr std::uint32_t stream_window = 1 << 20;
+// The bytes that a client may send before it must wait for an acknowledgement. A connection is always read at once, so
+// this window only limits throughput at high latency. That of a stream stops a request that waits for memory.
 constexpr std::int32_t connection_window = 16 << 20;
 constexpr std::uint64_t cancelled_burst = 20'000;
 constexpr std::uint64_t cancelled_per_second = 2'000;
@@ -102,10 +101,15 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
-  static int on_data(nghttp2_session* /*session*/, std::uint8_t /*flags*/, std::int32_t id, const std::uint8_t* bytes,
+  static int on_data(nghttp2_session* session, std::uint8_t /*flags*/, std::int32_t id, const std::uint8_t* bytes,
                      std::size_t size, void* data) {
-    if (Http2Stream* const stream = self(data).find(id)) stream->on_data(view(bytes, size));
-    return 0;
+    Http2Stream* const stream = self(data).find(id);
+    if (stream != nullptr) stream->on_data(view(bytes, size));
+    const bool is_paused = stream != nullptr && stream->is_paused;
+    if (is_paused) stream->unacknowledged += size;
+    const int error =
+        is_paused ? nghttp2_session_consume_connection(session, size) : nghttp2_session_consume(session, id, size);
+    return error == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
   }
 
   static int on_close(nghttp2_session* /*session*/, std::int32_t id, std::uint32_t /*error*/, void* data) {
@@ -181,6 +185,7 @@ struct Http2Session::Callbacks {
       CHECK(nghttp2_option_new(&option) == 0, "nghttp2 has no memory");
       nghttp2_option_set_no_closed_streams(option, 1);  // no memory for ended requests
       nghttp2_option_set_no_auto_ping_ack(option, 1);
+      nghttp2_option_set_no_auto_window_update(option, 1);
       // Go's clients of etcd put a whole URL into :authority, which nghttp2 would refuse.
       nghttp2_option_set_no_http_messaging(option, 1);
       // The default rate limit would close connections on which many calls reach their deadline.
@@ -199,7 +204,7 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
   const std::size_t streams = limits.streams != 0 ? limits.streams : 2 * limits.calls_per_connection;
   const std::array<nghttp2_settings_entry, 3> settings = {{
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(streams)},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_window},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, service_.first_window()},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(limits.header_bytes)},
   }};
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
@@ -298,6 +303,15 @@ void Http2Session::on_appended(Http2Stream& stream, std::size_t size) {
   outlet_.want_flush();
 }
 
+void Http2Session::resume(Http2Stream& stream, std::size_t request_bytes) {
+  const std::uint32_t window = service_.first_window();
+  const bool is_widened = request_bytes > window && window < stream_window;
+  if (is_widened) nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, stream.id(), stream_window);
+  if (!std::exchange(stream.is_paused, false)) return;
+  nghttp2_session_consume_stream(session_, stream.id(), std::exchange(stream.unacknowledged, 0));
+  outlet_.want_flush();
+}
+
 void Http2Session::open_stream(std::int32_t id, bool is_complete) {
   std::shared_ptr<Http2Stream> stream;
   if (head_.is_grpc()) {
@@ -315,7 +329,7 @@ void Http2Session::open_stream(std::int32_t id, bool is_complete) {
   } else if (outlet_.is_spare() && !http::is_probe(head_.path)) {
     opened.refuse({.code = Status::Code::unavailable, .text = http::too_many_connections});
   } else if (streams_.size() > limits.calls_per_connection && !http::is_probe(head_.path)) {
-    opened.refuse({.code = Status::Code::resource_exhausted, .text = "etcdserver: too many requests"});
+    opened.refuse(too_many_calls());
   } else {
     opened.begin(head_);
   }

@@ -43,6 +43,8 @@ class Http2Session final : public http::Protocol {
   [[nodiscard]] const http::Outlet& outlet() const { return outlet_; }
   void submit_head(Http2Stream& stream, std::span<const HttpField> fields, bool has_body);
   void on_appended(Http2Stream& stream, std::size_t size);
+  // Acknowledges the input of a paused stream, and lets its client send a request of this size quickly.
+  void resume(Http2Stream& stream, std::size_t request_bytes);
   // Records that the memory of an incomplete request has changed from `before` to `now`.
   void count_received(std::size_t before, std::size_t now) { received_bytes_ += now - before; }
 

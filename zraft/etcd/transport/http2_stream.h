@@ -71,6 +71,8 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
 
   std::size_t position = 0;  // index in the session's list of streams
   bool is_deferred = false;  // nghttp2 waits for more of the body
+  bool is_paused = false;    // its input is not acknowledged until Http2Session::resume()
+  std::size_t unacknowledged = 0;
 
  protected:
   [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()

@@ -3,6 +3,7 @@
 // See service.h.
 #include "zraft/etcd/transport/service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "zraft/etcd/messages/json_format.h"
@@ -14,6 +15,13 @@ namespace {
 
 // A message keeps the memory of its strings. After a larger request than this, the memory is released.
 constexpr std::size_t kept_max = std::size_t{64} << 10;
+constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;      // in all layers, with a small request
+constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;  // with what it may queue while the port has no room
+constexpr std::size_t small_request_bytes = 512;
+constexpr std::size_t usual_header_bytes = 1'024;
+constexpr std::size_t requests_that_wait = 64;  // at least so many can send their first window
+constexpr std::size_t least_window = 65'535;    // RFC 9113, 6.9.2: a client begins with this one anyway
+constexpr Duration admission_pause = Duration::milliseconds(1);  // polling interval while requests wait
 
 // JSON has bytes in base64, which needs a third more.
 ServiceOptions with_body_limit(ServiceOptions options) {
@@ -28,7 +36,10 @@ Service::Service(node::Loop& loop, ServiceOptions options, Methods methods)
   look_for_leader();
 }
 
-Service::~Service() { on_stopped(); }
+Service::~Service() {
+  loop_.cancel(retry_timer_);
+  on_stopped();
+}
 
 std::shared_ptr<http::Exchange> Service::begin(http::HttpAnswer& answer) {
   return std::make_shared<GatewayCall>(*this, answer);
@@ -86,6 +97,39 @@ void Service::release() {
   for (http::Outlet* outlet : std::exchange(held_, {})) outlet->want_flush();
 }
 
+Allowance::Share Service::take_call(const Method& method, std::size_t header_bytes) const {
+  const std::size_t more = header_bytes - std::min(header_bytes, usual_header_bytes);
+  return method.is_stream ? options_.streams.take(streaming_call_bytes + more)
+                          : call_bytes_.take(unary_call_bytes + more);
+}
+
+bool Service::admit(std::size_t request_bytes, Allowance::Share& share) const {
+  if (request_bytes <= small_request_bytes) return true;
+  if (!unadmitted_.empty() && !is_retrying_) return false;
+  share = admitted_bytes_.take(request_bytes);
+  return share != nullptr;
+}
+
+void Service::await_admission(std::move_only_function<bool()> retry) {
+  unadmitted_.push_back(std::move(retry));
+  if (retry_timer_ == node::TimerId{}) retry_later();
+}
+
+void Service::retry_later() {
+  retry_timer_ = loop_.wake_at(now() + admission_pause, [this] {
+    is_retrying_ = true;
+    while (!unadmitted_.empty() && unadmitted_.front()()) unadmitted_.pop_front();
+    is_retrying_ = false;
+    retry_timer_ = {};
+    if (!unadmitted_.empty()) retry_later();
+  });
+}
+
+std::uint32_t Service::first_window() const {
+  const std::size_t window = waiting_bytes_.size() / requests_that_wait;
+  return static_cast<std::uint32_t>(std::clamp<std::size_t>(window, least_window, stream_window));
+}
+
 void Service::destroy_later(std::unique_ptr<Call> call) {
   if (call == nullptr) return;
   ended_->push_back(std::move(call));
@@ -97,6 +141,8 @@ void Service::destroy_later(std::unique_ptr<Call> call) {
 void Service::on_stopped() {
   while (!ended_->empty()) const Calls destroyed = std::exchange(*ended_, {});
 }
+
+Status too_many_calls() { return {.code = Status::Code::resource_exhausted, .text = "etcdserver: too many requests"}; }
 
 Status too_much_unread() {
   return {.code = Status::Code::unavailable,

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <set>
@@ -14,6 +15,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/base/time.h"
+#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/transport/probes.h"
 #include "zraft/http/application.h"
@@ -28,6 +30,10 @@ struct Limits : http::Limits {
   std::size_t streams = 0;                              // see PortLimits
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
+  std::size_t call_bytes = std::size_t{1} << 30;        // memory for all unary calls; beyond: refused
+  // Memory for the large requests of unary calls, until they are answered. Further ones wait, or are refused if those
+  // that wait have sent as much again. Requires: at least `message_bytes`.
+  std::size_t admitted_bytes = std::size_t{512} << 20;
   // After this time without a leader, calls with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(3);
 };
@@ -48,6 +54,7 @@ struct ServiceOptions {
   bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};  // gets each header field of HTTP/2; may be null
   bool is_held = false;     // true: HTTP/2 clients get no response until Service::release()
+  Allowance streams = Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
 };
 
 class Service final : public http::Application {
@@ -92,12 +99,25 @@ class Service final : public http::Application {
     return limits().streams == 0 || running < limits().streams ? json_streams_ : nullptr;
   }
 
+  // Returns the memory that a call holds, besides a large request. Null: the call must be refused.
+  [[nodiscard]] Allowance::Share take_call(const Method& method, std::size_t header_bytes) const;
+  // Adds the memory for a unary request to `share`. Returns false if there is none, or if other requests wait for it.
+  [[nodiscard]] bool admit(std::size_t request_bytes, Allowance::Share& share) const;
+  // Calls `retry` in its turn, and again until it returns true. `retry` may call admit().
+  void await_admission(std::move_only_function<bool()> retry);
+  // Returns the memory for the bytes of a request that waits, or null.
+  [[nodiscard]] Allowance::Share take_waiting(std::size_t bytes) const { return waiting_bytes_.take(bytes); }
+  // The flow-control window of a new stream: what a client can send before its request is admitted.
+  [[nodiscard]] std::uint32_t first_window() const;
+
   void destroy_later(std::unique_ptr<Call> call);
   // Destroys the ended calls now: a later task would run after the objects that they use have gone.
   void on_stopped() override;
 
  private:
   using Calls = std::vector<std::unique_ptr<Call>>;
+
+  void retry_later();
 
   node::Loop& loop_;
   const ServiceOptions options_;
@@ -108,7 +128,19 @@ class Service final : public http::Application {
   std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const Presence json_streams_ = std::make_shared<const char>();
+  const Allowance call_bytes_{limits().call_bytes};
+  const Allowance admitted_bytes_{limits().admitted_bytes};
+  const Allowance waiting_bytes_{limits().admitted_bytes};
+  std::deque<std::move_only_function<bool()>> unadmitted_;  // oldest first
+  bool is_retrying_ = false;
+  node::TimerId retry_timer_;
 };
+
+// The flow-control window of a stream whose request is admitted.
+constexpr std::uint32_t stream_window = 1 << 20;
+
+// The status for a call that the node has no memory for.
+[[nodiscard]] Status too_many_calls();
 
 // The status for a call whose answer does not fit into the memory for unread answers: see http::Outlet::can_hold().
 [[nodiscard]] Status too_much_unread();

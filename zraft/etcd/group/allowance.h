@@ -14,7 +14,9 @@ class Allowance {
   using Share = std::shared_ptr<const void>;
 
   // Copies refer to the same allowance.
-  explicit Allowance(std::size_t amount) : left_(std::make_shared<std::size_t>(amount)) {}
+  explicit Allowance(std::size_t amount) : size_(amount), left_(std::make_shared<std::size_t>(amount)) {}
+
+  [[nodiscard]] std::size_t size() const { return size_; }
 
   // Returns a share of `amount`, or null if less than `amount` is left.
   [[nodiscard]] Share take(std::size_t amount) const {
@@ -24,6 +26,7 @@ class Allowance {
   }
 
  private:
+  std::size_t size_;
   std::shared_ptr<std::size_t> left_;
 };
 
