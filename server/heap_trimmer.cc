@@ -20,7 +20,9 @@
 namespace zraft::server {
 namespace {
 
-constexpr std::chrono::seconds interval{1};
+constexpr std::chrono::milliseconds usual_interval{1'000};
+constexpr std::chrono::milliseconds short_interval{100};  // with little memory, which a burst can fragment in a second
+constexpr std::uint64_t little_memory = std::uint64_t{1} << 30;
 constexpr std::uint64_t free_share = 16;  // this part of the memory may be free for a short time
 
 #ifdef ZRAFT_TCMALLOC
@@ -66,7 +68,7 @@ struct HeapTrimmer::Running {
   bool is_ending = false;
   std::thread thread;
 
-  void run(IdleHeap idle);
+  void run(std::uint64_t memory);
 };
 
 std::size_t IdleHeap::take_sample(std::size_t free_bytes) {
@@ -77,7 +79,9 @@ std::size_t IdleHeap::take_sample(std::size_t free_bytes) {
   return excess + std::exchange(least_, SIZE_MAX);
 }
 
-void HeapTrimmer::Running::run(IdleHeap idle) {
+void HeapTrimmer::Running::run(std::uint64_t memory) {
+  IdleHeap idle(memory / free_share);
+  const auto interval = memory < little_memory ? short_interval : usual_interval;
   std::unique_lock lock(mutex);
   while (!ends.wait_for(lock, interval, [this] { return is_ending; })) {
     if (const std::size_t bytes = idle.take_sample(free_heap_bytes()); bytes > 0) return_free_memory(bytes);
@@ -86,7 +90,7 @@ void HeapTrimmer::Running::run(IdleHeap idle) {
 
 HeapTrimmer::HeapTrimmer(std::uint64_t memory) : running_(std::make_unique<Running>()) {
   limit_thread_caches();
-  running_->thread = std::thread([&running = *running_, memory] { running.run(IdleHeap(memory / free_share)); });
+  running_->thread = std::thread([&running = *running_, memory] { running.run(memory); });
 }
 
 HeapTrimmer::~HeapTrimmer() {

@@ -14,7 +14,7 @@
 
 namespace zraft::server {
 
-// Decides how much of the free heap to return, from one sample a second.
+// Decides how much of the free heap to return, from regular samples.
 class IdleHeap {
  public:
   static constexpr int samples_per_period = 15;

@@ -54,6 +54,7 @@ class FrameConnection final : public TcpConnection {
     return reader_.is_tls() ? " requires TLS; set tls_cert, tls_key and tls_ca" : TcpConnection::end_text();
   }
   void on_closed(const Error& why) override {
+    std::exchange(reader_, FrameReader(0));  // frees an incomplete frame now: tasks may keep this object
     if (node::LinkHandler* handler = std::exchange(handler_, nullptr)) handler->on_closed(why);
   }
   [[nodiscard]] bool may_send(std::size_t size);

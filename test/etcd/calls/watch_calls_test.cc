@@ -475,7 +475,8 @@ TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {
   Running stuck = watch(many_);
   const Running large = watch({"large"});
   const Running small = watch({"small"});
-  stuck.heard->unread = 300'000;
+  stuck.heard->unread = 30'000;
+  stuck.heard->is_room_left = false;
   put_many();
   serve_for(1'000);
   put("large", 1'000);
@@ -493,7 +494,8 @@ TEST_F(WatchCalls, LargeEventsWaitWhileClientsKeepTooMuch) {
 TEST_F(WatchCalls, OnlyAClientThatReadsNothingIsCutOffAndOnlyForMemory) {
   const Running stuck = watch({"a"});
   const Running slow = watch(many_);
-  stuck.heard->unread = slow.heard->unread = 300'000;
+  stuck.heard->unread = slow.heard->unread = 30'000;
+  stuck.heard->is_room_left = slow.heard->is_room_left = false;
   put("a");
   serve_for(21'000);
   EXPECT_FALSE(stuck.heard->end);
