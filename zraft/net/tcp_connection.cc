@@ -288,7 +288,7 @@ TcpConnection::Next TcpConnection::on_received(std::ptrdiff_t size, std::span<ch
   if (std::exchange(may_begin_tls_, false) && input.front() == handshake_record && !begin_tls()) return Next::nothing;
   if (!(tls_ == nullptr ? give(input) : decrypt(input))) return Next::nothing;
   count_memory();
-  if (!may_grow(counted_bytes_)) {
+  if (!may_grow(0)) {
     close(Error(*evicted_));
     return Next::nothing;
   }
@@ -373,11 +373,11 @@ void TcpConnection::count_memory() {
 }
 
 // Evicted connections keep their memory until a later task. In one turn of the loop, each further connection could
-// evict another and take its place. So once they hold much, a connection that grows is evicted itself.
+// evict another and take its place. So above 3/2 of the limit, a connection that grows is evicted itself.
 bool TcpConnection::may_grow(std::size_t size) {
-  const std::size_t half = shared_->settings.inbound_bytes_max / 2;
-  const bool is_overdrawn = shared_->evicted_bytes > half && shared_->inbound_bytes > half;
-  if (is_overdrawn && is_inbound_ && !evicted_ && size > small_max) evict();
+  const bool is_overdrawn =
+      (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->settings.inbound_bytes_max / 2;
+  if (is_overdrawn && is_inbound_ && !evicted_ && counted_bytes_ + size > small_max) evict();
   return !evicted_;
 }
 

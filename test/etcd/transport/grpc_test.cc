@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 #include <zlib.h>
 
+#include <algorithm>
+
 #include "test/etcd/transport/http2_client.h"
 #include "test/etcd/transport/protocol_world.h"
 #include "zraft/etcd/messages/json_format.h"
@@ -215,10 +217,11 @@ TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
   run();
   EXPECT_EQ(world_->fake.waiting.size(), 1U);
   EXPECT_EQ(call(range, range_of("small")).field("grpc-status"), "0");
-  std::int32_t last = 0;
-  for (int count = 0; count < 6; ++count) last = client_->call(range, large);
+  std::array<std::int32_t, 6> further{};
+  for (std::int32_t& stream : further) stream = client_->call(range, large);
   run();
-  EXPECT_EQ(client_->answer(last).field("grpc-message"), "etcdserver: too many requests");
+  const auto message_of = [this](std::int32_t stream) { return client_->answer(stream).field("grpc-message"); };
+  EXPECT_EQ(std::ranges::count(further, "etcdserver: too many requests", message_of), 1) << "six windows fit";
   for (const std::int32_t stream : {first, second}) {
     ASSERT_EQ(world_->fake.waiting.size(), 1U);
     std::exchange(world_->fake.waiting, {}).front()->finish({});
