@@ -160,7 +160,7 @@ class Rehearsal {
     const std::string text = "data and history take " + mebibytes_of(store_bytes) + " of the " + mebibytes_of(room) +
                              " that the memory allows";
     if (store_bytes > room / 5 * 4 || settings_.cluster.quota_bytes > room) {
-      say(Kind::warning, text + ", which is a quarter of it. There zraft refuses writes, whatever the quota: give it " +
+      say(Kind::warning, text + ", which is a third of it. There zraft refuses writes, whatever the quota: give it " +
                              "more memory if the data may grow so far");
     } else {
       say(Kind::good, text);
