@@ -140,11 +140,13 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
   return {};
 }
 
-host::Backends built_in_backends(const machines::KvLimits& limits) {
+host::Backends built_in_backends(const machines::KvLimits& limits, const server::MemoryBudget& budget) {
   using Machine = Result<std::unique_ptr<node::StateMachine>>;
-  return {{"memory", [limits] { return std::make_unique<machines::MemoryKv>(limits); }},
-          {"memory-counted",
-           [limits] { return std::make_unique<machines::MemoryKv>(limits, machines::Revisions::counted); }},
+  const auto in_memory = [limits, cache = machines::make_value_cache(budget.value_cache_bytes)](auto revisions) {
+    return [limits, cache, revisions] { return std::make_unique<machines::MemoryKv>(limits, revisions, cache); };
+  };
+  return {{"memory", in_memory(machines::Revisions::index)},
+          {"memory-counted", in_memory(machines::Revisions::counted)},
           {"rocksdb", [limits](const host::MachinePlace& place) -> Machine {
              return machines::RocksKv::open(place.directory, limits);
            }}};
@@ -181,7 +183,7 @@ int serve(server::Settings& settings, const server::Settings& given, const serve
   if (!etcd_tls) return cannot_start(etcd_tls.error());
   // A member that fails is in the log and the status. The node must keep running, so that it can be repaired.
   settings.host.host.on_member = [](const host::MemberEvent&) {};
-  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv), log);
+  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv, budget), log);
   if (!started) return cannot_start(started.error());
   host::EmbeddedHost& host = **started;
   if (has_cluster) server::announce_candidacy(*candidacy, host);
