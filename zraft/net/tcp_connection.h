@@ -166,9 +166,9 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   std::unique_ptr<TlsStream> tls_;     // null: no TLS
   std::optional<Bytes> held_;          // input that waits while the names in the certificate are resolved
   SendQueue queue_;
-  std::size_t counted_bytes_ = 0;  // this connection's part of TcpConnections::inbound_bytes
+  std::size_t counted_bytes_ = 0;   // this connection's part of TcpConnections::inbound_bytes
   std::unique_ptr<Error> evicted_;  // why the connection will be closed; its bytes are then in `evicted_bytes`
-  bool may_begin_tls_ = false;     // can be true only until the first byte has arrived
+  bool may_begin_tls_ = false;      // can be true only until the first byte has arrived
   bool is_flush_wanted_ = false;
   bool is_read_wanted_ = false;
   bool is_waiting_to_write_ = false;  // the kernel's buffer is full

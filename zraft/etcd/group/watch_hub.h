@@ -216,10 +216,10 @@ class WatchHub {
   // The readers that have not begun, so further watches can join. By the bit width of their distance from the newest
   // revision, and by `wants_previous`.
   std::map<std::pair<int, bool>, std::shared_ptr<Reader>> open_;
-  std::deque<std::shared_ptr<Reader>> ready_;                    // readers that wait for their next read
-  std::deque<std::shared_ptr<Reader>> starved_;                  // readers that wait for memory
-  std::weak_ptr<Reader> inside_;                                 // the only reader that may have unfinished watches
-  std::size_t reads_ = 0;                                        // history reads in flight
+  std::deque<std::shared_ptr<Reader>> ready_;    // readers that wait for their next read
+  std::deque<std::shared_ptr<Reader>> starved_;  // readers that wait for memory
+  std::weak_ptr<Reader> inside_;                 // the only reader that may have unfinished watches
+  std::size_t reads_ = 0;                        // history reads in flight
   bool is_watching_memory_ = false;
   bool is_start_posted_ = false;
 

@@ -51,9 +51,9 @@ struct ServiceOptions {
   std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
   std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: the port has no /metrics
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
-  bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
-  LogSink header_log = {};  // gets each header field of HTTP/2; may be null
-  bool is_held = false;     // true: HTTP/2 clients get no response until Service::release()
+  bool has_json = true;                                 // false: the port serves gRPC and the pages, but no JSON API
+  LogSink header_log = {};                              // gets each header field of HTTP/2; may be null
+  bool is_held = false;                                 // true: HTTP/2 clients get no response until Service::release()
   Allowance streams = Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
 };
 
