@@ -17,7 +17,9 @@ inline const KeyRange all{.key = Bytes(no_end), .end = Bytes(no_end)};
 
 class Member {
  public:
-  explicit Member(Revisions revisions = Revisions::index, KvLimits limits = {}) : machine(limits, revisions) {}
+  explicit Member(Revisions revisions = Revisions::index, KvLimits limits = {},
+                  std::shared_ptr<ValueCache> cache = make_value_cache())
+      : machine(limits, revisions, std::move(cache)) {}
 
   RevisionOutcome apply(const RevisionCommand& command) {
     return decode_revision_outcome(apply(encode(command))).value();

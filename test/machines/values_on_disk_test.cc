@@ -35,7 +35,7 @@ struct WithReads {
 class DiskMember : public WithReads, public Member {
  public:
   explicit DiskMember(Revisions revisions = Revisions::counted, KvLimits limits = small_parts)
-      : Member(revisions, limits) {}
+      : Member(revisions, limits, make_value_cache(10'000)) {}
 
   node::LargeState& state() { return *machine.large_state(); }
 
@@ -225,7 +225,7 @@ TEST(ValuesOnDisk, AreNotReadByARestoreAnOverwriteOrADeletion) {
   EXPECT_EQ(member.disk.reads, 0);
 }
 
-TEST(ValuesOnDisk, NeighboursShareAReadAndOnlyRepeatedReadsOfFewFillTheCache) {
+TEST(ValuesOnDisk, NeighboursShareAReadAndOnlyHotKeysFillTheCache) {
   DiskMember member;
   member.put_keys(70);
   member.save();
@@ -236,7 +236,12 @@ TEST(ValuesOnDisk, NeighboursShareAReadAndOnlyRepeatedReadsOfFewFillTheCache) {
   }
   member.disk.reads = 0;
   for (int round = 0; round < 5; ++round) ASSERT_TRUE(member.ask_in_trials(encode(kv::Query(Get{"7"}))).has_value());
-  EXPECT_EQ(member.disk.reads, 2);
+  EXPECT_EQ(member.disk.reads, 1);
+  member.put_keys(3);
+  member.save();
+  member.disk.reads = 0;
+  EXPECT_EQ(member.read({.keys = {.key = "2"}}).items.at(0).value, value_of(member.index - 1));
+  EXPECT_EQ(member.disk.reads, 0);
 }
 
 TEST(ValuesOnDisk, ADamagedOneEndsTheMemberAndIsNeverAResult) {
@@ -307,6 +312,24 @@ TEST(ValuesOnDisk, AHeldStateKeepsThePartsThatSnapshotsHaveDropped) {
   static_cast<void>(member.ask(Hold{.id = 1, .step = Hold::Step::release}));
   member.wait(Duration::seconds(1));
   EXPECT_EQ(member.open_files(), 0);
+}
+
+TEST(ValuesOnDisk, CostAHeldStateNoMemory) {
+  for (const bool saves : {true, false}) {
+    DiskMember member;
+    member.apply(RevisionCommand(Configure{.default_quota = 40'000}));
+    member.put_keys(100);
+    if (saves) member.save();
+    static_cast<void>(member.ask(Hold{.id = 1, .step = Hold::Step::freeze}));
+    member.apply(RevisionCommand(Compact{member.run(erase(all)).revision}));
+    member.run(put("later", ""));
+    member.apply(RevisionCommand(Compact{member.status().revision}));
+    member.wait(Duration::seconds(10));
+    member.wait(Duration::seconds(10));
+    member.wait(Duration::seconds(1));
+    const RevisionAnswer answer = member.ask(Hold{.id = 1, .step = Hold::Step::read});
+    EXPECT_EQ(std::holds_alternative<TxnResult>(answer), saves);
+  }
 }
 
 class SparseParts : public testing::Test {

@@ -102,6 +102,16 @@ Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWrite
   return out.end();
 }
 
+void move_value(const CowMap::Item& item, ValuePlace place) {
+  if (item.large()->is_hot()) {
+    const std::variant<Piece, ValuePlace> found = item.large()->find();
+    const ValueDisk& disk = place.file->disk();
+    if (const auto* value = std::get_if<Piece>(&found))
+      disk.cache().add(disk.slot_of(item.key()), key_of(place), value->bytes);
+  }
+  item.large()->move_to(std::move(place));
+}
+
 // Returns the size of the large values, or 0 if they stay in memory.
 std::uint64_t bytes_to_move(const HeldItems& items, const PartRules& rules) {
   if (rules.disk == nullptr) return 0;
@@ -140,9 +150,9 @@ Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& 
     std::uint64_t offset = begin;
     auto checksum = checksums.begin();
     for (const CowMap::Item* item : items.all()) {
-      if (const LargeValue* large = item->large()) {
-        large->move_to({file, std::exchange(offset, offset + large->size()), large->size(), *checksum++});
-      }
+      if (item->large() == nullptr) continue;
+      move_value(*item, {file, offset, item->large()->size(), *checksum++});
+      offset += item->value_size();
     }
   });
   return {};

@@ -35,7 +35,8 @@ kv::RevisionAnswer HeldStates::answer(const kv::Hold& query, ValueReader& values
   release(query.id);
   if (query.step == Step::release) return kv::Overview{};
   if (holds_.size() >= holds_max) return kv::Refusal{.why = kv::Refusal::Why::no_space};
-  Held& held = holds_.emplace_back(Held{.id = query.id, .bytes = store_bytes(), .began = progress()});
+  Held& held =
+      holds_.emplace_back(Held{.id = query.id, .bytes = store_bytes(), .memory = store_memory(), .began = progress()});
   if (query.step == Step::keep) {
     held.kept = store_.compacted();
     return overview_of_held(store_);
@@ -73,12 +74,18 @@ std::uint64_t HeldStates::changes_since(std::uint64_t id) const {
 }
 
 HeldStates::Progress HeldStates::progress() const {
-  return {.freed_bytes = store_.values().freed_bytes(), .changed_keys = store_.changed_keys()};
+  const VersionedMap& values = store_.values();
+  return {.freed_bytes = values.freed_bytes() - values.freed_on_disk(), .changed_keys = store_.changed_keys()};
 }
 
 std::uint64_t HeldStates::store_bytes() const {
   const Quota& quota = store_.quota();
   return store_.contents().data_bytes() + quota.history_bytes(store_.values()) + quota.spared_bytes();
+}
+
+std::uint64_t HeldStates::store_memory() const {
+  if (!store_.quota().has_values_on_disk()) return store_bytes();
+  return store_.contents().data_memory() + store_.values().history_memory();
 }
 
 // An item that several states hold counts for the newest of them.
@@ -93,10 +100,13 @@ bool HeldStates::costs_too_much() const {
     const std::uint64_t copied = std::min((next.changed_keys - held->began.changed_keys) * copied_bytes_of_change,
                                           held->state->values().now().size() * tree_bytes_of_key);
     const std::uint64_t freed = next.freed_bytes - held->began.freed_bytes;
-    cost += held->is_replaced ? held->bytes : std::min(held->bytes, freed + copied);
+    cost += held->is_replaced ? held->memory : std::min(held->bytes, freed + copied);
     next = held->began;
   }
-  return cost > limit;
+  const std::uint64_t memory = store_.quota().has_values_on_disk() ? store_.quota().settings().default_quota : 0;
+  if (memory == 0) return cost > limit;
+  const std::uint64_t room = memory + memory / kv::history_share;
+  return cost > memory / 2 + room - std::min(room, store_memory());
 }
 
 void HeldStates::on_command(ClusterTime time) {

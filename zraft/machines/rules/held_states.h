@@ -7,7 +7,8 @@
 // No command, digest or snapshot depends on a hold. A hold can end at any time, and its reader then gets `compacted`:
 //   - it was not read for `patience`, or not frozen within `keeping_time`
 //   - there are `holds_max` others
-//   - it is the oldest, and all together cost more than the quota of the memory, and than the largest of them
+//   - it is the oldest, and all together cost more than half the default quota and what the store leaves free. Without
+//     that quota, or before version 11: more than the quota of the memory, and than the largest of them
 #pragma once
 
 #include <cstddef>
@@ -47,7 +48,7 @@ class HeldStates {
  private:
   // What the store has done so far.
   struct Progress {
-    std::uint64_t freed_bytes = 0;
+    std::uint64_t freed_bytes = 0;  // of memory
     std::uint64_t changed_keys = 0;
   };
   struct Held {
@@ -55,6 +56,7 @@ class HeldStates {
     std::shared_ptr<const MemoryStore> state = {};  // null: not frozen yet
     kv::Revision kept = INT64_MAX;                  // until it is frozen, the store frees no change from here on
     std::uint64_t bytes = 0;                        // the size of the store at the beginning
+    std::uint64_t memory = 0;                       // and its memory
     Progress began = {};
     bool is_replaced = false;  // the store shares no memory with this state any more
     bool was_used = true;      // since the last command
@@ -63,6 +65,7 @@ class HeldStates {
 
   [[nodiscard]] Progress progress() const;
   [[nodiscard]] std::uint64_t store_bytes() const;
+  [[nodiscard]] std::uint64_t store_memory() const;
   [[nodiscard]] bool costs_too_much() const;
 
   MemoryStore& store_;

@@ -124,7 +124,8 @@ Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, co
   if (!range.only_count) {
     const Result<Rest> rest = take_chosen(store, values, range, overhead, [&](const KvItem& item) {
       if (!fits(item)) return false;
-      result.items.push_back(stored_of(item, values, range.without_values));
+      Bytes& value = result.items.emplace_back(stored_of(item, values, true)).value;
+      if (!range.without_values) value = values.read(item, range.keys.end.empty()).bytes;
       return true;
     });
     if (!rest) return fail(rest);

@@ -31,6 +31,7 @@ constexpr std::size_t slots_min = slots / 4;
 constexpr std::uint32_t key_size_max = (1U << 28) - 1;
 constexpr std::uint64_t revision_max = (std::uint64_t{1} << 56) - 1;
 constexpr unsigned revisions_skipped = 64;
+constexpr std::uint64_t hot_revisions = 50'000;  // see LargeValue::is_hot()
 constexpr std::size_t loaded_bytes = 384;  // of each item that is needed soon; the processor itself loads the rest
 
 // The four bytes after the first `skip`, as a number of the same order.
@@ -77,7 +78,8 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
     CHECK(fresh.place->size > small_value_bytes, "a small value cannot be on the disk");
     new (memory) LargeValue(*fresh.place, fresh.head);
   } else if (is_large) {
-    new (memory) LargeValue(fresh.value, fresh.buffer, checksum_of_some(fresh.key, fresh.value));
+    const bool is_hot = before != nullptr && fresh.revision - before->revision_ < hot_revisions;
+    new (memory) LargeValue(fresh.value, fresh.buffer, checksum_of_some(fresh.key, fresh.value), is_hot);
   }
   const Item* item = new (memory + large_size) Item(fresh);
   char* rest = memory + large_size + members_size;

@@ -25,8 +25,12 @@ class LargeValue::Locked {
   std::atomic_flag& flag_;
 };
 
-LargeValue::LargeValue(BytesView value, std::shared_ptr<const void> buffer, std::uint32_t head)
-    : holder_(std::move(buffer)), data_(value.data()), size_(static_cast<std::uint32_t>(value.size())), head_(head) {
+LargeValue::LargeValue(BytesView value, std::shared_ptr<const void> buffer, std::uint32_t head, bool is_hot)
+    : holder_(std::move(buffer)),
+      data_(value.data()),
+      size_(static_cast<std::uint32_t>(value.size())),
+      head_(head),
+      is_hot_(is_hot) {
   if (holder_ != nullptr) return;
   auto copy = std::make_shared_for_overwrite<char[]>(value.size());
   value.copy(copy.get(), value.size());

@@ -33,13 +33,15 @@ struct ValuePlace {
 class LargeValue {
  public:
   // `buffer` keeps the value valid and unchanged; null: the value is copied.
-  LargeValue(BytesView value, std::shared_ptr<const void> buffer, std::uint32_t head);
+  LargeValue(BytesView value, std::shared_ptr<const void> buffer, std::uint32_t head, bool is_hot);
   LargeValue(const ValuePlace& place, std::uint32_t head);
 
   [[nodiscard]] std::uint32_t size() const { return size_; }
   // checksum_of_some() of the key and the value. With it, replacing an item updates the digest without reading
   // anything.
   [[nodiscard]] std::uint32_t head() const { return head_; }
+  // Its key was written shortly before too. Such a value goes to the cache when it leaves the memory.
+  [[nodiscard]] bool is_hot() const { return is_hot_; }
 
   [[nodiscard]] std::variant<Piece, ValuePlace> find() const;
   // Requires: the file has the same bytes, and was verified.
@@ -56,6 +58,7 @@ class LargeValue {
   const std::uint32_t size_;
   const std::uint32_t head_;
   mutable std::uint32_t checksum_ = 0;
+  const bool is_hot_ = false;
   mutable bool is_on_disk_ = false;
   mutable std::atomic_flag is_locked_;  // guards the mutable members. A mutex would double the size
 };

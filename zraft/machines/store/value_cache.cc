@@ -5,43 +5,36 @@
 
 #include <utility>
 
-#include "zraft/base/digest.h"
-
 namespace zraft::machines {
 namespace {
 
 constexpr std::size_t cache_entry_bytes = 160;  // besides the value
 constexpr std::size_t cached_values_min = 4;    // one value may take this part of the cache at most
-constexpr std::size_t offers_remembered = std::size_t{1} << 16;
 
 }  // namespace
 
-std::size_t ValueCache::Hash::operator()(const Key& key) const { return mix(mix(0, key.file), key.offset); }
-
-std::uint64_t ValueCache::number_file() {
+std::uint64_t ValueCache::new_number() {
   const std::scoped_lock lock(mutex_);
-  return ++files_;
+  return ++numbers_;
 }
 
-std::optional<Piece> ValueCache::find(Key key) {
+std::optional<Piece> ValueCache::find(std::uint64_t slot, Key key) {
   const std::scoped_lock lock(mutex_);
-  const auto found = entries_.find(key);
-  if (found == entries_.end()) return std::nullopt;
+  const auto found = entries_.find(slot);
+  if (found == entries_.end() || found->second.key != key) return std::nullopt;
   found->second.was_used = true;
   return found->second.value;
 }
 
-void ValueCache::offer(Key key, BytesView value) {
+void ValueCache::add(std::uint64_t slot, Key key, BytesView value) {
   if (value.size() + cache_entry_bytes > bytes_max_ / cached_values_min) return;
-  const std::uint64_t hash = Hash()(key);
-  const auto tag = static_cast<std::uint16_t>(hash >> 48 | 1U);
+  Piece copy = piece_of(Bytes(value));
   const std::scoped_lock lock(mutex_);
-  offered_.resize(offers_remembered);
-  if (std::exchange(offered_[hash % offers_remembered], tag) != tag || entries_.contains(key)) return;
-  bytes_ += value.size() + cache_entry_bytes;
+  const auto [entry, is_new] = entries_.try_emplace(slot);
+  if (is_new) order_.push_back(slot);
+  bytes_ += value.size() + (is_new ? cache_entry_bytes : 0) - entry->second.value.bytes.size();
+  entry->second = {key, std::move(copy), !is_new};
   make_room();
-  entries_.emplace(key, Entry{piece_of(Bytes(value))});
-  order_.push_back(key);
 }
 
 void ValueCache::make_room() {

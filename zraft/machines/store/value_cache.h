@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Values that were read from the disk repeatedly. The system's page cache is the large cache; this one saves the way to
-// a worker and back. The stores of a host can share it. Thread-safe.
+// Values on the disk that will probably be read soon: those that a client has read by their key, and those of keys that
+// are written often. The system's page cache is the large cache; this one saves the way to a worker and back. The
+// stores of a host can share it. Thread-safe.
 //
-// A value enters with its second read, so those that a watch or a write needs once take no memory. When the cache is
-// full, the oldest value leaves that was not used since it was last passed over (the clock algorithm).
+// Each key has one slot, so a new value drives out the old one. When the cache is full, the oldest value leaves that
+// was not used since it was last passed over (the clock algorithm).
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,6 @@
 #include <mutex>
 #include <optional>
 #include <unordered_map>
-#include <vector>
 
 #include "zraft/base/piece.h"
 
@@ -28,16 +28,14 @@ class ValueCache {
 
   explicit ValueCache(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  [[nodiscard]] std::uint64_t number_file();  // for Key::file; never the same twice
-  [[nodiscard]] std::optional<Piece> find(Key key);
-  // Reports a read from the disk. The cache may copy the value.
-  void offer(Key key, BytesView value);
+  [[nodiscard]] std::uint64_t new_number();  // for files and stores; never the same twice
+  // `slot`: see ValueDisk::slot_of(). Keys may share one.
+  [[nodiscard]] std::optional<Piece> find(std::uint64_t slot, Key key);
+  void add(std::uint64_t slot, Key key, BytesView value);  // copies it
 
  private:
-  struct Hash {
-    std::size_t operator()(const Key& key) const;
-  };
   struct Entry {
+    Key key;
     Piece value;
     bool was_used = false;
   };
@@ -46,11 +44,10 @@ class ValueCache {
 
   const std::size_t bytes_max_;
   std::mutex mutex_;
-  std::unordered_map<Key, Entry, Hash> entries_;
-  std::deque<Key> order_;
-  std::vector<std::uint16_t> offered_;  // by the hash of a key: further bits of this hash
+  std::unordered_map<std::uint64_t, Entry> entries_;  // by slot
+  std::deque<std::uint64_t> order_;
   std::size_t bytes_ = 0;
-  std::uint64_t files_ = 0;
+  std::uint64_t numbers_ = 0;
 };
 
 }  // namespace zraft::machines

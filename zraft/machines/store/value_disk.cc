@@ -70,7 +70,7 @@ std::vector<std::shared_ptr<const node::OpenPart>> ValueDisk::take_retired() {
 }
 
 ValueFile::ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part)
-    : disk_(std::move(disk)), name_(std::move(name)), part_(std::move(part)), number_(disk_->cache().number_file()) {}
+    : disk_(std::move(disk)), name_(std::move(name)), part_(std::move(part)), number_(disk_->cache().new_number()) {}
 
 void announce_values(std::span<const ValuePlace> places) {
   while (!places.empty()) {

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/digest.h"
 #include "zraft/machines/store/large_value.h"
 #include "zraft/machines/store/value_cache.h"
 #include "zraft/node/state_machine.h"
@@ -21,9 +22,11 @@ namespace zraft::machines {
 
 class ValueDisk {
  public:
-  explicit ValueDisk(std::shared_ptr<ValueCache> cache = std::make_shared<ValueCache>(0)) : cache_(std::move(cache)) {}
+  explicit ValueDisk(std::shared_ptr<ValueCache> cache = std::make_shared<ValueCache>(0))
+      : cache_(std::move(cache)), number_(cache_->new_number()) {}
 
   [[nodiscard]] ValueCache& cache() const { return *cache_; }
+  [[nodiscard]] std::uint64_t slot_of(BytesView key) const { return mix(mix(0, number_), key); }
 
   void fail(const Error& why);
   [[nodiscard]] std::optional<Error> failure() const;
@@ -39,6 +42,7 @@ class ValueDisk {
 
  private:
   const std::shared_ptr<ValueCache> cache_;
+  const std::uint64_t number_;
   mutable std::mutex mutex_;
   std::optional<Error> failure_;
   std::vector<std::shared_ptr<const node::OpenPart>> retired_;

@@ -11,7 +11,6 @@ namespace zraft::machines {
 namespace {
 
 constexpr std::uint64_t missed_bytes_max = std::uint64_t{32} << 20;  // a trial notes no more
-constexpr std::size_t offered_values_max = 8;  // a request for more is a list, which would only empty the cache
 
 }  // namespace
 
@@ -19,8 +18,11 @@ constexpr std::size_t offered_values_max = 8;  // a request for more is a list, 
 // earlier one.
 class ValueReader::Fetch final : public node::Fetch {
  public:
-  Fetch(std::vector<ValuePlace> places, std::uint64_t bytes, std::shared_ptr<node::Fetch> earlier)
-      : places_(std::move(places)), bytes_(bytes), earlier_(std::move(earlier)) {
+  Fetch(Missed missed, std::shared_ptr<node::Fetch> earlier)
+      : places_(std::move(missed.places)),
+        bytes_(missed.bytes),
+        sought_(std::move(missed.sought)),
+        earlier_(std::move(earlier)) {
     std::ranges::sort(places_, {}, key_of);
     places_.erase(std::ranges::unique(places_, {}, key_of).begin(), places_.end());
   }
@@ -31,9 +33,9 @@ class ValueReader::Fetch final : public node::Fetch {
 
   void run() override {
     values_ = read_values(places_).value_or(Pieces());
-    if (values_.size() > offered_values_max) return;
-    for (std::size_t at = 0; at < values_.size(); ++at) {
-      places_[at].file->disk().cache().offer(key_of(places_[at]), values_[at].bytes);
+    for (const auto& [slot, place] : sought_) {
+      if (const Piece* value = find(this, key_of(place)))
+        place.file->disk().cache().add(slot, key_of(place), value->bytes);
     }
   }
 
@@ -50,6 +52,7 @@ class ValueReader::Fetch final : public node::Fetch {
  private:
   std::vector<ValuePlace> places_;
   const std::uint64_t bytes_;
+  const std::vector<std::pair<std::uint64_t, ValuePlace>> sought_;
   const std::shared_ptr<node::Fetch> earlier_;
   Pieces values_;
 };
@@ -68,29 +71,31 @@ void ValueReader::begin_pinning() {
 std::shared_ptr<node::Fetch> ValueReader::end_trial() {
   mode_ = Mode::blocking;
   std::shared_ptr<node::Fetch> earlier = std::move(fetched_);
-  if (missed_.empty()) return nullptr;
-  return std::make_shared<Fetch>(std::exchange(missed_, {}), std::exchange(missed_bytes_, 0), std::move(earlier));
+  if (!has_missed()) return nullptr;
+  return std::make_shared<Fetch>(std::exchange(missed_, {}), std::move(earlier));
 }
 
-Piece ValueReader::read(const LargeValue& value) {
-  std::variant<Piece, ValuePlace> found = value.find();
+Piece ValueReader::read_large(const KvItem& item, bool is_sought) {
+  std::variant<Piece, ValuePlace> found = item.large->find();
   const auto* place = std::get_if<ValuePlace>(&found);
-  Piece piece = place == nullptr ? std::get<Piece>(std::move(found)) : read(value, *place);
-  if (mode_ == Mode::pinning) pinned_.emplace_back(&value, piece);
+  Piece piece = place == nullptr ? std::get<Piece>(std::move(found)) : read_at(*place, item, is_sought);
+  if (mode_ == Mode::pinning) pinned_.emplace_back(item.large, piece);
   return piece;
 }
 
-Piece ValueReader::read(const LargeValue& value, const ValuePlace& place) {
+Piece ValueReader::read_at(const ValuePlace& place, const KvItem& item, bool is_sought) {
   if (const Piece* fetched = Fetch::find(fetched_.get(), key_of(place))) return *fetched;
-  ValueCache& cache = place.file->disk().cache();
-  if (std::optional<Piece> cached = cache.find(key_of(place))) return std::move(*cached);
+  const ValueDisk& disk = place.file->disk();
+  const std::uint64_t slot = disk.slot_of(item.key);
+  if (std::optional<Piece> cached = disk.cache().find(slot, key_of(place))) return std::move(*cached);
   if (mode_ != Mode::blocking) {
-    if (missed_bytes_ < missed_bytes_max) missed_.push_back(place);
-    missed_bytes_ += place.size;
+    if (missed_.bytes < missed_bytes_max) missed_.places.push_back(place);
+    if (missed_.bytes < missed_bytes_max && is_sought) missed_.sought.emplace_back(slot, place);
+    missed_.bytes += place.size;
     return {};
   }
   for (const auto& [pinned, piece] : pinned_) {
-    if (pinned == &value && piece.bytes.size() == place.size && crc32c(piece.bytes) == place.checksum) return piece;
+    if (pinned == item.large && piece.bytes.size() == place.size && crc32c(piece.bytes) == place.checksum) return piece;
   }
   Result<Pieces> values = read_values({&place, 1});
   return values ? std::move(values->front()) : Piece();

@@ -22,9 +22,10 @@ namespace zraft::machines {
 
 class ValueReader {
  public:
-  // The result of a small value is valid as long as the item's views.
-  [[nodiscard]] Piece read(const KvItem& item) {
-    return item.large == nullptr ? Piece{nullptr, item.value} : read(*item.large);
+  // The result of a small value is valid as long as the item's views. `is_sought`: a client has named the key, so a
+  // fetch adds the value to the cache.
+  [[nodiscard]] Piece read(const KvItem& item, bool is_sought = false) {
+    return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
 
   // `fetched`: the result of end_trial() for the same request, after it has run. May be null.
@@ -32,7 +33,7 @@ class ValueReader {
   // Begins the trial of a command. Until unpin(), the reader keeps the values that it finds, so that the command
   // needs no disk even if they leave the memory in between.
   void begin_pinning();
-  [[nodiscard]] bool has_missed() const { return !missed_.empty(); }
+  [[nodiscard]] bool has_missed() const { return missed_.bytes != 0; }
   // Returns null if nothing was missing.
   [[nodiscard]] std::shared_ptr<node::Fetch> end_trial();
   void unpin() { pinned_.clear(); }
@@ -41,13 +42,18 @@ class ValueReader {
   class Fetch;
   enum class Mode : std::uint8_t { blocking, trial, pinning };
 
-  [[nodiscard]] Piece read(const LargeValue& value);
-  [[nodiscard]] Piece read(const LargeValue& value, const ValuePlace& place);
+  struct Missed {
+    std::vector<ValuePlace> places;
+    std::uint64_t bytes = 0;
+    std::vector<std::pair<std::uint64_t, ValuePlace>> sought;  // with their slots in the cache
+  };
+
+  [[nodiscard]] Piece read_large(const KvItem& item, bool is_sought);
+  [[nodiscard]] Piece read_at(const ValuePlace& place, const KvItem& item, bool is_sought);
 
   Mode mode_ = Mode::blocking;
   std::shared_ptr<node::Fetch> fetched_;
-  std::vector<ValuePlace> missed_;
-  std::uint64_t missed_bytes_ = 0;
+  Missed missed_;
   std::vector<std::pair<const LargeValue*, Piece>> pinned_;
 };
 

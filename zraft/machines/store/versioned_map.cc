@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 namespace zraft::machines {
 namespace {
@@ -16,6 +17,11 @@ std::uint64_t count_in(const CowMap& map, Keys keys) {
 
 std::uint64_t bytes_of(const ChangeLog::Change& change) {
   return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value_size());
+}
+
+std::uint64_t bytes_on_disk(const CowMap::Item* item) {
+  const LargeValue* large = item == nullptr ? nullptr : item->large();
+  return large != nullptr && std::holds_alternative<ValuePlace>(large->find()) ? large->size() : 0;
 }
 
 }  // namespace
@@ -127,6 +133,7 @@ void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_
     const ChangeLog::Change change = history_->log.front();
     if (kv::revision_of_number(change.revision) >= kept) return;
     history_->freed_bytes += bytes_of(change);
+    history_->freed_on_disk += bytes_on_disk(change.before);
     history_->unfreed_bytes -= bytes_of(change);
     history_->first_unfreed = std::max(history_->first_unfreed, kv::revision_of_number(change.revision) + 1);
     if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
@@ -148,6 +155,7 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
   history_->bare_changes =
       history_->log.drop_replaced(history_->bare_changes.value_or(0), changes_max, [this](const Item& item) {
         history_->freed_bytes += item.key().size() + item.value_size();
+        history_->freed_on_disk += bytes_on_disk(&item);
         history_->unfreed_bytes -= item.key().size() + item.value_size();
       });
 }

@@ -114,6 +114,8 @@ class VersionedMap {
   // The sizes of the changes that are in memory, and of those that were freed since the start or restore.
   [[nodiscard]] std::uint64_t unfreed_bytes() const { return history_ == nullptr ? 0 : history_->unfreed_bytes; }
   [[nodiscard]] std::uint64_t freed_bytes() const { return history_ == nullptr ? 0 : history_->freed_bytes; }
+  // The part of freed_bytes() that was on the disk.
+  [[nodiscard]] std::uint64_t freed_on_disk() const { return history_ == nullptr ? 0 : history_->freed_on_disk; }
   [[nodiscard]] bool can_free_compacted(std::uint64_t spared_bytes) const;
   // Frees the items that at most `changes_max` changes of the compacted revision have replaced, once all earlier
   // changes are freed. Watches then get these changes without their previous values, as in etcd.
@@ -157,8 +159,9 @@ class VersionedMap {
     Numbers numbers;
     std::deque<Moment> moments;
     kv::Revision first_unfreed = -1;
-    std::uint64_t unfreed_bytes = 0;               // total size of the changes in `log`
-    std::uint64_t freed_bytes = 0;                 // and of those that have left it
+    std::uint64_t unfreed_bytes = 0;  // total size of the changes in `log`
+    std::uint64_t freed_bytes = 0;    // and of those that have left it
+    std::uint64_t freed_on_disk = 0;
     ChangeLog::Sizes sizes = {};                   // of the changes after the compacted revision
     kv::Revision bare = -1;                        // free_replaced() has begun with this revision
     std::optional<std::size_t> bare_changes = {};  // and has passed so many of its changes; empty: all
