@@ -9,9 +9,6 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import base64
-import concurrent.futures
-import os
 import pathlib
 import sys
 import time
@@ -20,13 +17,14 @@ import clusters
 import results
 from clusters import Load
 from harness import wait
+from harness.clients import Clients
 from harness.etcd_json import call, encoded
+from harness.memory import drop_from_page_cache
 
 VALUE_BYTES = 4096
 KEY_BYTES = 11  # key00000000
 WRITE_RATE = 20e6  # bytes of values a second
 START_MAX = 300  # seconds
-PUTS_IN_TRANSACTION = 125
 
 
 class OneNode(clusters.Cluster):
@@ -41,11 +39,7 @@ class OneNode(clusters.Cluster):
     def restart(self) -> float:
         """Returns the seconds from the start to the first answer. No file is in the page cache, as after a reboot."""
         self.nodes[0].stop(START_MAX)
-        for path in self.place.rglob("*"):
-            if path.is_file():
-                with open(path, "rb") as file:
-                    os.fdatasync(file)
-                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        drop_from_page_cache(self.place)
         begun = time.monotonic()
         self.nodes[0].launch()
         self.wait_for_answer()
@@ -106,15 +100,9 @@ class Etcd(OneNode, clusters.Etcd):
         return self.succeeds("kv/range")
 
     def fill(self, keys: int) -> None:
-        value = base64.b64encode(os.urandom(VALUE_BYTES)).decode()
-
-        def put_from(first: int) -> None:
-            numbers = range(first, min(first + PUTS_IN_TRANSACTION, keys))
-            puts = [{"requestPut": {"key": encoded(f"key{number:08}"), "value": value}} for number in numbers]
-            call(self.endpoints[0], "kv/txn", START_MAX, success=puts)
-
-        with concurrent.futures.ThreadPoolExecutor(4) as threads:
-            list(threads.map(put_from, range(0, keys, PUTS_IN_TRANSACTION)))
+        with Clients("large", *self.nodes) as clients:
+            for step in (f"keys {keys}", f"size {VALUE_BYTES}", "fill"):
+                clients.step(step)
 
 
 def told(what: str, figure: float) -> float:
@@ -162,9 +150,9 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
-    if not arguments.etcd and not arguments.no_etcd:
-        clusters.fetch_etcd()
-        arguments.etcd = str(clusters.etcd_program())
+    if not arguments.no_etcd:
+        clusters.build_go_load()
+        arguments.etcd = arguments.etcd or str(clusters.etcd_program())
     if arguments.write and not results.wait_until_quiet():
         clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
     rows = measure(arguments)

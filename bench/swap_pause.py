@@ -72,9 +72,8 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
-    if not arguments.etcd:
-        clusters.fetch_etcd()
-        arguments.etcd = str(clusters.etcd_program())
+    clusters.build_go_load()
+    arguments.etcd = arguments.etcd or str(clusters.etcd_program())
     rows = []
     for keys in arguments.keys:
         runs = [measure(arguments, keys, recipe) for recipe in arguments.recipes]
