@@ -10,7 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       fuzz::view(data, size), fuzz::memory_of_an_import, [](BytesView input) -> Result<machines::StoreImport> {
         const Result<etcd::Database> database = etcd::Database::open(etcd::input_of("db", input));
         if (!database) return fail(database);
-        if (const Result<std::uint64_t> bytes = database->store_bytes(); !bytes) return fail(bytes);
+        if (const Result<etcd::StoreSize> stored = database->store_size(); !stored) return fail(stored);
         return database->load();
       });
   store ? fuzz::expect_restorable(std::move(*store)) : fuzz::expect_refusal(store.error());

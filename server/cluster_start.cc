@@ -18,6 +18,7 @@
 #include "zraft/etcd/cluster/initial_cluster.h"
 #include "zraft/etcd/files/old_files.h"
 #include "zraft/host/host.h"
+#include "zraft/machines/store/large_value.h"
 #include "zraft/net/system_seed.h"
 
 namespace zraft::server {
@@ -114,7 +115,7 @@ Result<etcd::Candidacy> candidacy_with_data(const Settings& settings, const LogS
   log(LogLevel::info, "zraftd reads the data of etcd in " + directory.member);
   const auto found = etcd::survey(directory, log);
   if (!found) return fail(found);
-  if (const Result<> fits = check_room_for(found->store_bytes, settings); !fits) return fail(fits);
+  if (const Result<> fits = check_room_for(found->store_memory, settings); !fits) return fail(fits);
   const auto self = std::ranges::find(found->members, found->member_id, &etcd::Member::id);
   if (self == found->members.end()) return std::unexpected(etcd::removal_of(places_of(settings)));
   const auto initial = etcd::candidacy_of(settings.cluster, settings.host.host.name);
@@ -175,9 +176,8 @@ etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, c
   if (chosen != 0) earlier.chosen_quota = room == 0 ? chosen : std::min(chosen, room);
   if (chosen == 0 && wanted.retention && wanted.retention->by == kv::Retention::By::off) earlier.retention.reset();
   if (room != 0 && chosen > room) {
-    log(LogLevel::warning, "the store is full at " + mebibytes_of(room) + " or earlier, because zraft keeps its data " +
-                               "in memory; the chosen quota needs at least " + mebibytes_of(memory_for_store(chosen)) +
-                               " of memory");
+    log(LogLevel::info, "whatever the quota, the store is full when " + what_stays_in_memory() + " take " +
+                            mebibytes_of(room) + " of memory. Before group version 11, all values count");
   }
   return {.now = wanted, .before_etcd_rules = earlier};
 }
@@ -188,11 +188,15 @@ etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster) {
   return {.member = cluster.etcd_data, .wal = cluster.etcd_wal};
 }
 
-Result<> check_room_for(std::uint64_t store_bytes, const Settings& settings) {
+std::string what_stays_in_memory() {
+  return "keys, history and values of up to " + std::to_string(machines::small_value_bytes) + " bytes";
+}
+
+Result<> check_room_for(std::uint64_t store_memory, const Settings& settings) {
   const std::uint64_t room = settings.host.host.quota_bytes;
-  if (room == 0 || store_bytes <= room) return {};
-  return fail(Code::no_space, "the data of etcd needs " + mebibytes_of(memory_for_store(store_bytes)) +
-                                  " of memory in zraft, and this process may use " +
+  if (room == 0 || store_memory <= room) return {};
+  return fail(Code::no_space, "the data of etcd needs " + mebibytes_of(memory_for_store(store_memory)) +
+                                  " of memory in zraft, for " + what_stays_in_memory() + ", and this process may use " +
                                   mebibytes_of(memory_for_store(room)) +
                                   ". Nothing was changed. Give it more, or make the data smaller while etcd runs: "
                                   "etcdctl compact");
@@ -248,13 +252,28 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
       loop->post([then, callers = running.callers()] { then(callers); });
     });
   };
-  options.import = [&host, &it, directory = etcd_directory_of(settings.cluster),
-                    log = callbacks.log](const net::RestorePeer& first) {
+  const etcd::Import import{
+      .from = etcd_directory_of(settings.cluster),
+      .snapshot_dir = settings.host.snapshot_dir.empty() ? settings.host.data_dir : settings.host.snapshot_dir,
+      .is_stopped = [&it] { return it.is_stopped_.load(); },
+      .log = callbacks.log};
+  options.import = [&host, &it, import](const net::RestorePeer& first) {
     it.rehearsal_.request_stop();
-    return etcd::import_member(directory, host, first, [&it] { return it.is_stopped_.load(); }, log);
+    return etcd::import_member(import, host, first);
+  };
+  options.stage = [&it, import] {
+    it.rehearsal_.request_stop();
+    const Result<> staged = etcd::stage_import(import, etcd_group);
+    if (staged || staged.error().code == Code::cancelled) return;
+    const std::string& why = staged.error().text;
+    import.log(LogLevel::warning, "this node will fetch all data from the others, because its own import has failed: " +
+                                      why.substr(0, why.find(". Nothing was changed")));
   };
   if (!settings.cluster.etcd_data.empty()) {
-    options.on_formed = [settings, log = callbacks.log] { set_files_of_etcd_aside(settings, log); };
+    options.on_formed = [settings, import] {
+      etcd::remove_staged_import(import, etcd_group);
+      set_files_of_etcd_aside(settings, import.log);
+    };
   }
   options.report = [&host](const std::string& problem) {
     host.post([problem](host::Host& running) { running.set_problem(etcd_group, problem); });

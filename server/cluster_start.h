@@ -24,8 +24,10 @@ namespace zraft::server {
 
 [[nodiscard]] etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster);
 
-// Fails if data of etcd with this size does not fit into the memory. Errors: no_space.
-[[nodiscard]] Result<> check_room_for(std::uint64_t store_bytes, const Settings& settings);
+// Fails if DirectorySurvey::store_memory does not fit into the memory. Errors: no_space.
+[[nodiscard]] Result<> check_room_for(std::uint64_t store_memory, const Settings& settings);
+// Names what counts for `store_memory`, for messages.
+[[nodiscard]] std::string what_stays_in_memory();
 
 // Returns the text of an error with which a node cannot start. If the node's own files are damaged and it finds its
 // cluster by itself, the text names the steps for such a node.

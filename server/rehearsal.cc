@@ -28,8 +28,8 @@ constexpr int reading_attempts = 4;  // a compaction of the running etcd may rep
 constexpr std::uint64_t log_room_bytes = std::uint64_t{128} << 20;
 constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/operations.md
 
-// After every member has read its files, one imports them, and writes and loads a snapshot. The others then copy and
-// load that. The factors are measured with bench/swap_pause.py, with three members on one disk.
+// After every member has read its files, all import them and write a snapshot. The first member verifies and loads its
+// own, and then the others do. The factors are measured with bench/swap_pause.py, with three members on one disk.
 Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, Duration election_timeout) {
   constexpr std::uint64_t copied_per_millisecond = 100'000;
   const auto copying = Duration::milliseconds(static_cast<std::int64_t>(bytes / copied_per_millisecond));
@@ -51,7 +51,7 @@ class Rehearsal {
     if (found) {
       check_members(*found);
       check_disk(found->store_bytes);
-      if (check_memory(found->store_bytes)) check_import(*found);
+      if (check_memory(found->store_memory)) check_import(*found);
     }
     if (is_stopped()) return false;
     if (problems_ != 0) {
@@ -151,21 +151,21 @@ class Rehearsal {
   }
 
   // Returns true if the import can be tried.
-  bool check_memory(std::uint64_t store_bytes) {
-    if (const Result<> fits = check_room_for(store_bytes, settings_); !fits) {
+  bool check_memory(std::uint64_t store_memory) {
+    if (const Result<> fits = check_room_for(store_memory, settings_); !fits) {
       say(Kind::problem, fits.error().text);
       return false;
     }
     const std::uint64_t room = settings_.host.host.quota_bytes;
-    const std::string text = "data and history take " + mebibytes_of(store_bytes) + " of the " + mebibytes_of(room) +
-                             " that the memory allows";
-    if (store_bytes > room / 5 * 4 || settings_.cluster.quota_bytes > room) {
-      say(Kind::warning, text + ", which is a quarter of it. There zraft refuses writes, whatever the quota: give it " +
-                             "more memory if the data may grow so far");
+    const std::string text = what_stays_in_memory() + " take " + mebibytes_of(store_memory) + " of the " +
+                             mebibytes_of(room) + " that the memory allows";
+    if (store_memory > room / 5 * 4) {
+      say(Kind::warning,
+          text + ". There zraft refuses writes, whatever the quota: give it more memory if they may grow so far");
     } else {
       say(Kind::good, text);
     }
-    if (store_bytes + store_bytes / 2 <= available_memory()) return true;
+    if (store_memory + store_memory / 2 <= available_memory()) return true;
     say(Kind::problem, "only " + mebibytes_of(available_memory()) +
                            " of memory are free, too little to try the import " +
                            "beside etcd. Free some, or rehearse on another machine with a restored snapshot");

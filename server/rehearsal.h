@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds out whether this member of etcd will serve after the swap. etcd may run, and nothing is written or locked. The
-// rehearsal shakes hands as zraft would, imports the data into its own memory, and compares that with the hash which
+// rehearsal shakes hands as zraft would, imports the keys into its own memory, and compares that with the hash which
 // etcd gives its peers. So it needs only the settings of the member, and no login.
 #pragma once
 

@@ -136,7 +136,7 @@ std::uint64_t quota_in(const net::Reply& reply) {
 
 // A host that refuses, or does not answer, is reported by the restore itself.
 Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
-                                       std::uint64_t store_bytes) {
+                                       std::uint64_t store_memory) {
   if (Result<> valid = check_names(options.peers, "name@host:port", net::parse_peer); !valid) return fail(valid);
   auto tls = net::TlsContext::load(options.tls);
   if (!tls) return fail(tls);
@@ -159,13 +159,13 @@ Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std:
   (*loop)->run();
   if (peers_by_quota.empty()) return 0;
   const auto& [quota, peer] = *peers_by_quota.begin();
-  if (store_bytes <= quota) return quota;
-  const std::uint64_t mebibytes = (store_bytes >> 20) + 1;
+  if (store_memory <= quota) return quota;
+  const std::uint64_t mebibytes = (store_memory >> 20) + 1;
   return fail(Code::too_large,
-              "the keys and their history need " + std::to_string(mebibytes) + " MiB in memory, and " + peer +
-                  " has room for " + std::to_string(quota >> 20) + " MiB. Nothing was done. Give each node " +
-                  std::to_string(4 * mebibytes) + " MiB of memory for this group, or run `etcdctl compaction` and " +
-                  "save a new snapshot");
+              "the keys, their history and the small values need " + std::to_string(mebibytes) +
+                  " MiB in memory, and " + peer + " has room for " + std::to_string(quota >> 20) +
+                  " MiB. Nothing was done. Give each node " + std::to_string(store_memory / quota + 1) +
+                  " times its memory, or run `etcdctl compaction` and save a new snapshot");
 }
 
 Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state) {

@@ -26,12 +26,19 @@ struct ImportedState {
 // The files of the result can be read only once, in order. Errors: those of the task; io.
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
+// Writes the state as the staged snapshot of a group (snapshots/staged_snapshot.h), and replaces an earlier one. Needs
+// only `write`. `directory`: the host's snapshot_dir. The files of the result stay readable when they are moved.
+// After an error nothing remains. Errors: those of the task; no_space, io.
+[[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
+// Does nothing if the group has no staged snapshot, for example because a member has taken it over.
+void remove_staged(const std::string& directory, const std::string& group);
+
 // Returns the default quota for a new store, from a host's reply to CheckPeer. 0: no quota, or not reported.
 [[nodiscard]] std::uint64_t quota_in(const net::Reply& reply);
 
-// Returns the smallest default quota among the peers. Errors: too_large (it is below `store_bytes`); bad_request.
+// Returns the smallest default quota among the peers. Errors: too_large (it is below `store_memory`); bad_request.
 [[nodiscard]] Result<std::uint64_t> quota_for_import(const RestoreOptions& options, const std::string& backend,
-                                                     std::uint64_t store_bytes);
+                                                     std::uint64_t store_memory);
 
 // Like restore_backup(), but from an imported state.
 [[nodiscard]] Result<Restoration> restore_import(const RestoreOptions& options, ImportedState state);

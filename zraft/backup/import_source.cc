@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Implements source_of() of import.h. A snapshot task pushes its bytes, but a SnapshotSender pulls them. So the task
-// runs on its own thread, and blocks until the sender has taken the previous chunk.
+// Implements stage() and source_of() of import.h. A snapshot task pushes its bytes, but a SnapshotSender pulls them. So
+// for source_of() the task runs on its own thread, and blocks until the sender has taken the previous chunk.
 #include <condition_variable>
+#include <filesystem>
 #include <functional>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <system_error>
@@ -13,7 +15,10 @@
 #include "zraft/backup/import.h"
 #include "zraft/base/checksum.h"
 #include "zraft/base/versions.h"
+#include "zraft/net/event_loop.h"
 #include "zraft/session/session_machine.h"
+#include "zraft/snapshots/staged_snapshot.h"
+#include "zraft/storage/real_files.h"
 
 namespace zraft::backup {
 namespace {
@@ -21,7 +26,10 @@ namespace {
 // Cuts the files of a snapshot into chunks, and records their sizes and checksums for the manifest.
 class ChunkCutter final : public node::SnapshotWriter {
  public:
-  explicit ChunkCutter(std::function<Result<>(Bytes)> take) : take_(std::move(take)) {}
+  // `take` gets each chunk. `begun`, which may be null, gets the name of each file before its chunks.
+  using Take = std::function<Result<>(BytesView chunk)>;
+  using Begun = std::function<Result<>(const std::string& file)>;
+  explicit ChunkCutter(Take take, Begun begun = nullptr) : take_(std::move(take)), begun_(std::move(begun)) {}
 
   Result<std::vector<storage::SnapshotFile>> run(node::SnapshotTask task) {
     session::SessionTable sessions(false);
@@ -38,7 +46,7 @@ class ChunkCutter final : public node::SnapshotWriter {
   Result<> begin(const std::string& file) override {
     Result<> taken = cut();
     files_.push_back({.name = file, .size = 0, .chunks = {}});
-    return taken;
+    return taken && begun_ ? begun_(file) : taken;
   }
   Result<> append(BytesView bytes) override {
     while (!bytes.empty()) {
@@ -57,10 +65,13 @@ class ChunkCutter final : public node::SnapshotWriter {
     if (chunk_.empty()) return {};
     files_.back().size += chunk_.size();
     files_.back().chunks.push_back(crc32c(chunk_));
-    return take_(std::exchange(chunk_, {}));
+    Result<> taken = take_(chunk_);
+    chunk_.clear();
+    return taken;
   }
 
-  const std::function<Result<>(Bytes)> take_;
+  const Take take_;
+  const Begun begun_;
   std::vector<storage::SnapshotFile> files_;
   Bytes chunk_;
 };
@@ -69,7 +80,7 @@ class ChunkStream {
  public:
   explicit ChunkStream(node::SnapshotTask task)
       : thread_([this, task = std::move(task)]() mutable {
-          static_cast<void>(ChunkCutter([this](Bytes chunk) { return offer(std::move(chunk)); }).run(std::move(task)));
+          static_cast<void>(ChunkCutter([this](BytesView chunk) { return offer(Bytes(chunk)); }).run(std::move(task)));
           close();
         }) {}
   ~ChunkStream() {
@@ -130,10 +141,9 @@ class StreamedFile final : public node::SendableFile {
   const std::uint64_t size_;
 };
 
-}  // namespace
-
-Result<RestoreSource> source_of(ImportedState state) {
-  auto files = ChunkCutter([](const Bytes&) { return Result<>(); }).run(std::move(state.write));
+// Runs `state.write`. The result lacks the contents of the files.
+Result<RestoreSource> describe(ImportedState& state, ChunkCutter cutter) {
+  auto files = cutter.run(std::move(state.write));
   if (!files) return fail(files);
   RestoreSource source;
   source.manifest.backend = state.backend;
@@ -145,6 +155,84 @@ Result<RestoreSource> source_of(ImportedState state) {
                     .index = state.index,
                     .state_files = source.manifest.files.size(),
                     .state_bytes = source.manifest.bytes()};
+  return source;
+}
+
+// Syncs each file while the next one is written. So the disk works at the same time, and few pages are dirty.
+class FolderWriter {
+ public:
+  FolderWriter(storage::Files& files, std::string folder) : files_(files), folder_(std::move(folder)) {}
+
+  Result<> begin(const std::string& name) {
+    if (Result<> synced = begin_sync(); !synced) return synced;
+    auto created = files_.open(storage::join(folder_, name), storage::OpenMode::create);
+    if (!created) return fail(created);
+    file_ = std::move(*created);
+    offset_ = 0;
+    return {};
+  }
+  Result<> append(BytesView bytes) { return file_->write_now(std::exchange(offset_, offset_ + bytes.size()), bytes); }
+  Result<> end() {
+    const Result<> synced = begin_sync();
+    return synced ? await_sync() : synced;
+  }
+
+ private:
+  Result<> await_sync() { return sync_.valid() ? sync_.get() : Result<>(); }
+  Result<> begin_sync() {
+    Result<> synced = await_sync();
+    if (synced && file_ != nullptr) sync_ = std::async([file = std::move(file_)] { return file->sync(); });
+    return synced;
+  }
+
+  storage::Files& files_;
+  const std::string folder_;
+  std::shared_ptr<storage::File> file_;
+  std::uint64_t offset_ = 0;
+  std::future<Result<>> sync_;  // of the previous file
+};
+
+Result<RestoreSource> write_staged(ImportedState state, storage::Files& files, const std::string& folder) {
+  if (const Result<> made = files.make_directory(folder); !made) return fail(made);
+  FolderWriter writer(files, folder);
+  Result<RestoreSource> source =
+      describe(state, ChunkCutter([&writer](BytesView chunk) { return writer.append(chunk); },
+                                  [&writer](const std::string& name) { return writer.begin(name); }));
+  if (!source) return source;
+  if (const Result<> ended = writer.end(); !ended) return fail(ended);
+  if (const Result<> written = storage::write_manifest(files, folder, source->manifest); !written) return fail(written);
+  for (const storage::SnapshotFile& one : source->manifest.files) {
+    auto opened = files.open_to_send(storage::join(folder, one.name));
+    if (!opened) return fail(opened);
+    source->files.push_back(std::move(*opened));
+  }
+  return source;
+}
+
+}  // namespace
+
+Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group) {
+  remove_staged(directory, group);
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  const auto files = storage::RealFiles::make(**loop, directory, storage::RealFiles::Method::thread);
+  if (!files) return fail(files);
+  state.write_again = nullptr;
+  const std::string folder = snapshots::staged_folder_of(group, {state.term, state.index});
+  Result<RestoreSource> source = write_staged(std::move(state), **files, folder);
+  if (!source) remove_staged(directory, group);
+  return source;
+}
+
+// After an error, the next start of the host removes the rest.
+void remove_staged(const std::string& directory, const std::string& group) {
+  std::error_code ignored;
+  std::filesystem::remove_all(storage::join(directory, snapshots::staged_directory_of(group)), ignored);
+}
+
+Result<RestoreSource> source_of(ImportedState state) {
+  Result<RestoreSource> source = describe(state, ChunkCutter([](BytesView) { return Result<>(); }));
+  if (!source) return source;
   std::shared_ptr<ChunkStream> stream;
   try {
     stream = std::make_shared<ChunkStream>(std::move(state.write_again));
@@ -152,8 +240,8 @@ Result<RestoreSource> source_of(ImportedState state) {
     return fail(Code::io, std::string("cannot start a thread: ") + error.what() + "; raise the limit of processes");
   }
   std::uint64_t chunks = 0;
-  for (const storage::SnapshotFile& file : source.manifest.files) {
-    source.files.push_back(std::make_shared<StreamedFile>(stream, chunks, file.size));
+  for (const storage::SnapshotFile& file : source->manifest.files) {
+    source->files.push_back(std::make_shared<StreamedFile>(stream, chunks, file.size));
     chunks += file.chunks.size();
   }
   return source;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/codec.h"
+#include "zraft/snapshots/staged_snapshot.h"
 
 namespace zraft::host {
 namespace {
@@ -175,7 +176,26 @@ void Shard::Creations::on(net::StartPeer&& body, Answer answer) {
     return answer(reply_of({Code::bad_request, "invalid request: a first member cannot have lost entries"}));
   }
   starting_.push_back(**entry);
-  begin_start(**entry, first_state(body), std::move(answer));
+  adopt_staged(**entry, body.membership, std::move(answer),
+               [this, entry = **entry, first = first_state(body)](Answer later) mutable {
+                 begin_start(entry, std::move(first), std::move(later));
+               });
+}
+
+// Only the import of a cluster of etcd stages a snapshot. Such a group has a note that belongs to no member.
+void Shard::Creations::adopt_staged(const directories::CatalogueEntry& entry, const raft::Membership& membership,
+                                    Answer answer, std::move_only_function<void(Answer)> then) {
+  if (!membership.notes.contains({})) return then(std::move(answer));
+  const auto adopted = std::make_shared<Result<>>();
+  shard_.seams_.worker.run(
+      [&files = shard_.seams_.snapshot_files, entry, adopted] {
+        const std::string directory = snapshots::snapshot_directory_of(entry.log);
+        *adopted = snapshots::adopt_staged(files, entry.group, entry.group_id, directory);
+      },
+      [this, life = lifetime_.watch(), entry, adopted, answer = std::move(answer), then = std::move(then)]() mutable {
+        if (life.is_over()) return;
+        *adopted ? then(std::move(answer)) : give_up_start(entry, adopted->error(), std::move(answer));
+      });
 }
 
 void Shard::Creations::on(net::RestorePeer&&, Answer answer) {
@@ -193,8 +213,16 @@ void Shard::Creations::restore(const net::RestorePeer& body, Fetch fetch, Answer
   if (!*known) return answer(reply_of(Error{}));
   const directories::CatalogueEntry entry = **known;
   starting_.push_back(entry);
+  adopt_staged(entry, body.membership, std::move(answer),
+               [this, entry, membership = body.membership, fetch = std::move(fetch)](Answer later) mutable {
+                 fetch_first(entry, membership, std::move(fetch), std::move(later));
+               });
+}
+
+void Shard::Creations::fetch_first(const directories::CatalogueEntry& entry, const raft::Membership& membership,
+                                   Fetch fetch, Answer answer) {
   fetch(snapshots::snapshot_directory_of(entry.log),
-        [this, life = lifetime_.watch(), entry, membership = body.membership,
+        [this, life = lifetime_.watch(), entry, membership,
          answer = std::move(answer)](Result<storage::SnapshotManifest> fetched) mutable {
           if (life.is_over()) return;
           if (!fetched) return give_up_start(entry, fetched.error(), std::move(answer));

@@ -43,6 +43,10 @@ class Shard::Creations {
  private:
   [[nodiscard]] Result<> check_new(const directories::CatalogueEntry& entry) const;
   [[nodiscard]] Result<std::optional<directories::CatalogueEntry>> entry_of(const auto& body);
+  void adopt_staged(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
+                    std::move_only_function<void(Answer)> then);
+  void fetch_first(const directories::CatalogueEntry& entry, const raft::Membership& membership, Fetch fetch,
+                   Answer answer);
   void begin_start(const directories::CatalogueEntry& entry, raft::Recovered first, Answer answer);
   void start(const directories::CatalogueEntry& entry, PreparedPeer prepared, Answer answer);
   void enter_in_catalogue(const directories::CatalogueEntry& entry, PreparedPeer prepared, Answer answer);

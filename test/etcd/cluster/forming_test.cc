@@ -131,6 +131,14 @@ TEST(Forming, TheNewestLogOfEtcdFounds) {
   EXPECT_EQ(cluster_note_of(founder(newest, longest)).first_term, raft::Term{5});
 }
 
+TEST(Forming, ANodeLearnsThatAnotherOneFoundsOnlyWhenAMajorityIsThere) {
+  const Candidacy own = node_with_data(0, 5, 700);
+  const Candidacy newest = node_with_data(2, 5, 800);
+  EXPECT_FALSE(std::get<Wait>(next_step(own, {})).is_for_founder);
+  EXPECT_TRUE(std::get<Wait>(next_step(own, {waiting(newest)})).is_for_founder);
+  EXPECT_TRUE(std::get<Wait>(next_step(own, {status_of(newest, "kv", /*is_founding=*/true)})).is_for_founder);
+}
+
 TEST(Forming, EmptyNodesMakeNoMajorityBesideDataOfEtcd) {
   const Candidacy full = node_with_data(2, 5, 800);
   EXPECT_TRUE(why_it_waits(next_step(full, {waiting(empty_node(0)), waiting(empty_node(1))})).contains("majority"));

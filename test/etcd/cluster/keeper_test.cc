@@ -29,6 +29,8 @@ class Cluster {
     std::string ending;
     std::string waits;
     bool has_formed = false;
+    raft::Position end_of_etcd;  // 0: the node has no data of etcd
+    int stagings = 0;
   };
 
   Cluster(std::size_t size, std::uint64_t seed) : random(seed), seed_(seed) {
@@ -68,6 +70,10 @@ class Cluster {
     host.must_start();
     ClusterKeeper::Options options{.own_address = host.options.listen, .own = *candidacy_of(node.settings, name_of(n))};
     options.store = store;
+    options.own.last = node.end_of_etcd;
+    options.own.has_data = node.end_of_etcd != raft::Position{};
+    options.import = [](const net::RestorePeer&) { return fail(Code::cancelled, "it imports"); };
+    options.stage = [&node] { ++node.stagings; };
     options.announce = [this, &host](const auto& forming, const auto& then) {
       host.host().set_forming(forming);
       ClusterKeeper::Callers callers = host.host().callers();
@@ -251,6 +257,21 @@ TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
 }
 
 // n2 listens on another port than the membership says.
+TEST(ClusterKeeper, NodesWithDataStageItOnceWhileAnotherOneImports) {
+  Cluster cluster(3, 1);
+  cluster.nodes[0].end_of_etcd = {{2}, {8}};
+  cluster.nodes[1].end_of_etcd = {{2}, {9}};
+  cluster.start(0);
+  cluster.start(2);
+  cluster.run_ms(5'000);
+  EXPECT_EQ(cluster.nodes[0].stagings, 0) << "without a majority, the operator may still go back";
+  cluster.start(1);
+  cluster.run_ms(5'000);
+  EXPECT_EQ(cluster.nodes[1].ending, "it imports");
+  EXPECT_EQ(cluster.nodes[0].stagings, 1);
+  EXPECT_EQ(cluster.nodes[1].stagings + cluster.nodes[2].stagings, 0);
+}
+
 TEST(ClusterKeeper, ChangesOfMembersReachALeaderThatHasMoved) {
   Cluster cluster(3, 7);
   ASSERT_TRUE(cluster.becomes_ready());

@@ -11,14 +11,17 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <ranges>
 
 #include "test/etcd/files/samples.h"
+#include "zraft/base/versions.h"
 #include "zraft/etcd/files/old_files.h"
 #include "zraft/etcd/files/sha256.h"
 #include "zraft/etcd/files/snapshot_file.h"
+#include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
 
@@ -83,16 +86,19 @@ class EtcdDirectory : public testing::Test {
   }
   [[nodiscard]] bool has(const std::string& name) const { return std::filesystem::exists(place_ / name); }
 
-  void start_host(std::uint64_t quota = 1U << 30) {
+  [[nodiscard]] std::unique_ptr<host::EmbeddedHost> new_host(const std::string& name, std::uint64_t quota) const {
     host::EmbedOptions options;
-    options.host = {.name = "n1", .listen = "127.0.0.1:0", .election_timeout = Duration::milliseconds(50)};
+    options.host = {.name = name, .listen = "127.0.0.1:0", .election_timeout = Duration::milliseconds(50)};
     options.host.max_segment_size = std::size_t{64} << 10;
     options.host.quota_bytes = quota;
-    options.data_dir = place_ / "zraft";
+    options.data_dir = place_ / name;
     const auto make = [] {
       return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted);
     };
-    host_ = host::EmbeddedHost::start(std::move(options), {{"memory-counted", make}}, nullptr).value();
+    return host::EmbeddedHost::start(std::move(options), {{"memory-counted", make}}, nullptr).value();
+  }
+  void start_host(std::uint64_t quota = 1U << 30) {
+    host_ = new_host("n1", quota);
     peer_ = "n1@" + host_->address();
   }
   Result<> import(bool is_stopped = false) {
@@ -103,7 +109,44 @@ class EtcdDirectory : public testing::Test {
                                 .self = {1},
                                 .peer = peer_,
                                 .membership = raft::membership_of({{{1}, peer_}})};
-    return import_member(saved(), *host_, peer, [is_stopped] { return is_stopped; }, nullptr);
+    return import_member({saved(), place_ / "n1", [is_stopped] { return is_stopped; }}, *host_, peer);
+  }
+  // Requires: the snapshots of this node have one part.
+  [[nodiscard]] std::filesystem::path part_at(const std::string& node) const {
+    for (const auto& file : std::filesystem::recursive_directory_iterator(place_ / node / "snapshots")) {
+      if (file.path().filename().string().starts_with(node::snapshot_part_prefix)) return file;
+    }
+    return {};
+  }
+  // n2 stages a directory with the value `own`, and joins n1, which has imported `first`. Returns the value at n2, and
+  // whether its snapshot has the file that it has staged.
+  std::pair<Bytes, bool> after_joining(const Bytes& own, const Bytes& first) {
+    const auto with_value = [this](const Bytes& value) {
+      database_ = {};
+      database_.put(2, "a", value, 2, 1);
+      return saved();
+    };
+    start_host();
+    const auto second = new_host("n2", 1U << 30);
+    const std::string joining = "n2@" + second->address();
+    EXPECT_EQ(stage_import({with_value(own), place_ / "n2"}, "kv"), Result<>());
+    std::filesystem::create_hard_link(part_at("n2"), place_ / "staged");
+    raft::Membership both = raft::membership_of({{{1}, peer_}, {{2}, joining}});
+    raft::Membership others = raft::membership_of({{{1}, peer_}});
+    both.notes[{}] = others.notes[{}] = "cluster";
+    const net::RestorePeer founder{"kv", {77}, "memory-counted", {1}, peer_, both};
+    EXPECT_EQ(import_member({with_value(first), place_ / "n1"}, *host_, founder), Result<>());
+    const net::StartPeer start{"kv", {77}, "memory-counted", {2}, joining, others, versions::newest};
+    EXPECT_EQ(second->call(start, Duration::seconds(20)).error, Error());
+    const net::Query get{"kv", net::Consistency::follower, encode(kv::Query(kv::Get{"a"}))};
+    net::Reply reply;
+    for (const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+         !std::holds_alternative<net::Data>(reply.body) && std::chrono::steady_clock::now() < end;) {
+      reply = second->call(get, Duration::seconds(20));
+    }
+    EXPECT_FALSE(has("n1/snapshots/staged-kv") || has("n2/snapshots/staged-kv"));
+    const auto answer = kv::decode_answer(std::get<net::Data>(reply.body).data);
+    return {std::get<kv::Found>(answer.value()).value, std::filesystem::equivalent(part_at("n2"), place_ / "staged")};
   }
   // "REVISION KEY" for each change in the history of the group.
   std::string history() {
@@ -157,6 +200,42 @@ TEST_F(EtcdDirectory, ImportsTheDatabaseAndAllLaterEntries) {
   EXPECT_EQ(import(true).error().code, Code::cancelled);
   ASSERT_EQ(import(), Result<>());
   EXPECT_EQ(history(), "2+a 3+b 4-b 5+c ");
+  EXPECT_GT(found.store_bytes, 3U << 20);
+  EXPECT_LT(found.store_memory, 4096U);
+  EXPECT_FALSE(has("n1/snapshots/staged-kv"));
+}
+
+TEST_F(EtcdDirectory, AJoiningMemberKeepsThePartsThatItHasStaged) {
+  const Bytes value(5000, 'v');
+  EXPECT_EQ(after_joining(value, value), std::pair(value, true));
+}
+
+TEST_F(EtcdDirectory, AJoiningMemberFetchesAPartThatDiffersFromTheFirstMembers) {
+  const Bytes value(5000, 'v');
+  EXPECT_EQ(after_joining(value.substr(1) + 'x', value), std::pair(value, false));
+}
+
+TEST_F(EtcdDirectory, ATransactionOfTheWalComparesAValueOfTheDatabase) {
+  const Bytes value(5000, 'v');
+  database_.put(2, "a", value, 2, 1);
+  request("txn { compare { target: VALUE key: 'a' value: '" + value + "' } success { request_put { key: 'same' } } }");
+  ASSERT_EQ(import(), Result<>());
+  EXPECT_EQ(history(), "2+a 3+same ");
+}
+
+TEST_F(EtcdDirectory, ReadsOnlyTheLastSegmentsOfTheWal) {
+  for (const char* key : {"a", "b", "c", "d"}) {
+    request(std::string("put { key: '") + key + "' }");
+    wal_.cut();
+  }
+  database_.set_applied(3);
+  wal_.segments[0] = "unread";
+  for (std::size_t number = 1; number < wal_.segments.size(); ++number) {
+    write("member/wal/" + std::to_string(number) + "-" + std::to_string(number + 1) + ".wal", wal_.segments[number]);
+  }
+  EXPECT_EQ(survey(saved(), nullptr).value().last, (raft::Position{{1}, {4}}));
+  ASSERT_EQ(import(), Result<>());
+  EXPECT_EQ(history(), "2+d ");
 }
 
 TEST_F(EtcdDirectory, TakesTheDatabaseThatTheLeaderHasSent) {
@@ -295,7 +374,7 @@ TEST_F(EtcdDirectory, ImportsWhatEtcdStartsOn) {
 TEST_F(EtcdDirectory, ATrialComparesTheImportedStoreWithTheHashOfARunningEtcd) {
   database_.grant(5, 60);
   database_.put(2, "a", "dropped", 2, 1);
-  database_.put(3, "b", "1", 3, 1, 5);
+  database_.put(3, "b", Bytes(5000, '1'), 3, 1, 5);
   database_.put(4, "a", "2", 2, 2);
   database_.set_compacted(4, /*is_finished=*/false);
   std::uint32_t hash = crc32c("key");
@@ -375,16 +454,16 @@ TEST_F(EtcdDirectory, HasAFingerprintUnlessEtcdRunsOrNeverCameUp) {
 
 TEST_F(EtcdDirectory, ASnapshotFileIsRestoredIfItIsIntactAndFits) {
   start_host(1U << 20);
-  database_.put(2, "a", "", 2, 1);
+  database_.put(2, "a", Bytes(2 << 20, 'v'), 2, 1);
   database_.erase(3, "a");
   const Bytes bytes = database_.bytes();
   Sha256 sum;
   sum.add(bytes);
   EXPECT_NE(restore(bytes + Bytes(32, 'x')).error().text.find("its hash is wrong"), std::string::npos);
-  database_.put(4, "large", Bytes(2 << 20, 'v'), 4, 1);
+  for (int key = 0; key < 3000; ++key) database_.put(4, std::to_string(key), Bytes(256, 'v'), 4, 1);
   const Error large = restore(database_.bytes()).error();
   EXPECT_EQ(large.code, Code::too_large);
-  EXPECT_NE(large.text.find("Give each node 12 MiB"), std::string::npos) << large.text;
+  EXPECT_NE(large.text.find("Give each node 2 times its memory"), std::string::npos) << large.text;
   ASSERT_TRUE(restore(bytes + sum.end()));
   EXPECT_EQ(history(), "2+a 3-a ");
 }

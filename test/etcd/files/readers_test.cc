@@ -5,11 +5,13 @@
 
 #include "test/etcd/files/samples.h"
 #include "test/machines/memory_snapshot.h"
+#include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
 #include "zraft/etcd/files/database.h"
 #include "zraft/etcd/files/wal_reader.h"
 #include "zraft/machines/files/store_snapshot.h"
 #include "zraft/machines/rules/revision_rules.h"
+#include "zraft/machines/store/value_reader.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::etcd {
@@ -30,8 +32,12 @@ Result<MemoryStore> imported(const Bytes& file, std::uint64_t quota = 0) {
   test::MemorySnapshotReader reader(writer.files);
   Result<MemoryStore> restored = machines::restore_store(reader);
   const std::uint64_t used = restored.value().usage().data_bytes + restored->usage().history_bytes;
-  EXPECT_GE(database->store_bytes().value(), used);
-  EXPECT_LE(database->store_bytes().value(), used + used / 10 + 256);
+  const StoreSize size = database->store_size().value();
+  EXPECT_GE(size.bytes, used);
+  EXPECT_LE(size.bytes, used + used / 10 + 512);
+  const std::uint64_t memory = restored->contents().data_memory() + restored->values().history_memory();
+  EXPECT_GE(size.memory, memory);
+  EXPECT_LE(size.memory, memory + memory / 10 + 512);
   EXPECT_GE(database->database_bytes().value(), restored->values().database_bytes());
   EXPECT_LT(database->database_bytes().value(), file.size());
   return restored;
@@ -40,8 +46,9 @@ Result<MemoryStore> imported(const Bytes& file, std::uint64_t quota = 0) {
 // "REVISION KEY=VALUE CREATED/VERSION <PREVIOUS" for each change.
 std::vector<std::string> changes_in(const MemoryStore& store) {
   const kv::ReadChanges query{.from = store.compacted(), .keys = kv::KeyRange::of_prefix(""), .wants_previous = true};
-  const auto answer =
-      kv::decode_revision_answer(machines::answer_revision_query(store, encode(kv::RevisionQuery(query)))->result);
+  machines::ValueReader values;
+  const auto answer = kv::decode_revision_answer(
+      machines::answer_revision_query(store, values, encode(kv::RevisionQuery(query)))->result);
   std::vector<std::string> lines;
   for (const kv::ChangeOfKey& change : std::get<kv::Changes>(*answer).changes) {
     const kv::MvccKeyValue& now = change.now;
@@ -97,6 +104,53 @@ TEST(EtcdDatabase, GetsARetentionOnlyIfTheDefaultWouldDropItsHistory) {
     EXPECT_EQ(store.compacted(), -1);
     EXPECT_EQ(store.quota().settings().retention.by == kv::Retention::By::size, quota == 2U << 20);
   }
+}
+
+// Before the compacted revision, in it and after it; with a lease, and with a negative one.
+DatabaseSample with_large_values() {
+  DatabaseSample sample;
+  sample.put(3, "old", Bytes(5000, 'a'), 2, 2);
+  sample.put(9, "first", Bytes(257, 'b'), 9, 1, 7);
+  sample.put(10, "later", Bytes(9000, 'c'), 10, 1, -7);
+  sample.set_compacted(9);
+  return sample;
+}
+
+TEST(EtcdDatabase, LeavesLargeValuesInItsFile) {
+  const Bytes file = with_large_values().bytes();
+  const machines::StoreImport import = Database::open(input_of("db", file))->load().value();
+  const MemoryStore restored = imported(file).value();
+  EXPECT_EQ(restored.contents().digest(), import.store().contents().digest());
+  for (const auto& [key, value] : {std::pair("old", Bytes(5000, 'a')), std::pair("first", Bytes(257, 'b')),
+                                   std::pair("later", Bytes(9000, 'c'))}) {
+    const machines::LargeValue& large = *import.store().values().now().find(key)->large();
+    EXPECT_TRUE(std::holds_alternative<machines::ValuePlace>(large.find())) << key;
+    EXPECT_EQ(large.head(), checksum_of_some(key, value));
+    EXPECT_EQ(machines::ValueReader().read(restored.values().now().find(key)->view()).bytes, value);
+  }
+}
+
+TEST(EtcdDatabase, AValueThatChangesAfterTheLoadEndsTheImport) {
+  Bytes file = with_large_values().bytes();
+  machines::StoreImport import = Database::open(input_of("db", file))->load().value();
+  file[file.find("cccc")] = 'x';
+  test::MemorySnapshotWriter writer;
+  const Error changed{Code::corrupt, "a value in db has changed between two reads"};
+  EXPECT_EQ(std::move(import).finish(0).write(writer).error(), changed);
+}
+
+TEST(EtcdDatabase, AValueThatCannotBeReadDecidesNoTransaction) {
+  const Bytes bytes = with_large_values().bytes();
+  Input file = input_of("db", bytes);
+  bool is_broken = false;
+  file.read = [&is_broken, read = file.read](std::uint64_t offset, std::size_t length) {
+    return is_broken ? fail(Code::io, "broken") : read(offset, length);
+  };
+  machines::StoreImport import = Database::open(file)->load().value();
+  is_broken = true;
+  kv::Txn rewrite;
+  rewrite.then.push_back({kv::PutOperation{.key = "old", .keeps_value = true}});
+  EXPECT_EQ(import.apply(rewrite).error().text, "broken");
 }
 
 TEST(EtcdDatabase, RefusesAHistoryWithAGap) {

@@ -154,7 +154,9 @@ Step elect(const Candidacy& own, const Rows& candidates) {
   for (const Member& member : own.members) {
     const auto row = std::ranges::find(candidates, raft::NodeId{member.id}, &net::PeerStatus::self);
     const bool is_there = row != candidates.end();
-    if (is_there && row->role == founding_role) return Wait{row->peer + " founds the cluster"};
+    if (is_there && row->role == founding_role) {
+      return Wait{.why = row->peer + " founds the cluster", .is_for_founder = true};
+    }
     if (is_there && !own.has_data && row->last != raft::Index{}) return Wait{row->peer + " has data of etcd"};
     if (member.is_learner) continue;
     ++voters;
@@ -174,7 +176,9 @@ Step elect(const Candidacy& own, const Rows& candidates) {
     const auto member = std::ranges::find(own.members, row.self.value, &Member::id);
     if (member == own.members.end() || member->is_learner) continue;
     const bool is_better = rank(own.last, own.self.id) < rank({row.term, row.last}, row.self.value);
-    if (is_better || own.self.is_learner) return Wait{row.peer + " is to found the cluster"};
+    if (is_better || own.self.is_learner) {
+      return Wait{.why = row.peer + " is to found the cluster", .is_for_founder = true};
+    }
   }
   return found(own, candidates, present == voters);
 }

@@ -64,6 +64,7 @@ struct Join {
 struct Wait {
   std::string why = {};
   bool needs_operator = false;  // waiting alone may not help
+  bool is_for_founder = false;  // another node founds the group, or is about to
 };
 // An Error means that the node must not start.
 using Step = std::variant<Found, Join, Wait, Error>;

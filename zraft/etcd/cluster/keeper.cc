@@ -120,6 +120,10 @@ void ClusterKeeper::take(const Wait& step) {
     told_ = step.why;
     told_at_ = loop_.now();
   }
+  if (step.is_for_founder && options_.own.has_data && options_.stage) {
+    std::exchange(options_.stage, nullptr)();
+    return look_later({});
+  }
   look_later(forming_pause);
 }
 

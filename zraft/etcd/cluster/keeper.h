@@ -40,6 +40,8 @@ class ClusterKeeper {
     std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
     // Starts the first member with the data of etcd. May block.
     std::function<Result<>(const net::RestorePeer& first)> import = {};
+    // Called at most once, when this node has data of etcd and another node founds the group. May block.
+    std::function<void()> stage = {};
     // Called once, when the group has had an election. From then on it may have writes that etcd's files lack.
     std::function<void()> on_formed = {};
     // Calls Host::set_problem(), when a second cluster with the same id appears or goes.

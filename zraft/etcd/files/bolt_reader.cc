@@ -57,7 +57,7 @@ Result<Reader::Head> newest_head(const Input& file) {
 // One traversal of a B+ tree, which visits the items in key order and validates the pages.
 class Walk {
  public:
-  Walk(const Input& file, const Reader::Head& head, const Reader::Visit& visit,
+  Walk(const Input& file, const Reader::Head& head, const Reader::VisitAt& visit,
        Reader::Pages pages = Reader::Pages::all)
       : file_(file), head_(head), visit_(visit), pages_(pages), pages_left_(head.pages) {}
 
@@ -116,7 +116,8 @@ class Walk {
       const BytesView key = bytes.substr(begin, key_size);
       if (key <= last_key_) return invalid(number);
       last_key_ = key;
-      if (Result<> taken = visit_(key, bytes.substr(begin + key_size, value_size)); !taken) return taken;
+      const auto offset = number == 0 ? std::nullopt : std::optional(number * head_.page_size + begin + key_size);
+      if (Result<> taken = visit_(key, bytes.substr(begin + key_size, value_size), offset); !taken) return taken;
     }
     return {};
   }
@@ -127,7 +128,7 @@ class Walk {
 
   const Input& file_;
   const Reader::Head& head_;
-  const Reader::Visit& visit_;
+  const Reader::VisitAt& visit_;
   const Reader::Pages pages_;
   std::uint64_t pages_left_;
   Bytes last_key_;
@@ -145,7 +146,7 @@ Result<Reader> Reader::open(Input file) {
   const Result<Head> head = newest_head(file);
   if (!head) return fail(head);
   Reader reader(std::move(file), *head);
-  const Visit note = [&reader](BytesView name, BytesView place) -> Result<> {
+  const VisitAt note = [&reader](BytesView name, BytesView place, auto /*offset*/) -> Result<> {
     reader.buckets_.emplace(name, place);
     return {};
   };
@@ -154,6 +155,10 @@ Result<Reader> Reader::open(Input file) {
 }
 
 Result<> Reader::visit(BytesView bucket, const Visit& visit, Pages pages) const {
+  return visit_at(bucket, [&visit](BytesView key, BytesView value, auto) { return visit(key, value); }, pages);
+}
+
+Result<> Reader::visit_at(BytesView bucket, const VisitAt& visit, Pages pages) const {
   const auto found = buckets_.find(bucket);
   return found == buckets_.end() ? Result<>() : Walk(file_, head_, visit, pages).bucket(found->second);
 }

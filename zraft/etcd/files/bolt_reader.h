@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "zraft/etcd/files/input.h"
@@ -20,6 +21,8 @@ class Reader {
  public:
   // The views are valid during the call. An error ends the visit.
   using Visit = std::function<Result<>(BytesView key, BytesView value)>;
+  // `offset`: that of the value in the file. The values of a small bucket have none.
+  using VisitAt = std::function<Result<>(BytesView key, BytesView value, std::optional<std::uint64_t> offset)>;
 
   // Errors, here and below: corrupt, and those of the file.
   [[nodiscard]] static Result<Reader> open(Input file);
@@ -27,7 +30,9 @@ class Reader {
   enum class Pages : std::uint8_t { all, last };
   // Visits the items in the order of their keys. A bucket that does not exist is empty.
   [[nodiscard]] Result<> visit(BytesView bucket, const Visit& visit, Pages pages = Pages::all) const;
+  [[nodiscard]] Result<> visit_at(BytesView bucket, const VisitAt& visit, Pages pages = Pages::all) const;
   [[nodiscard]] std::uint64_t transaction() const { return head_.transaction; }  // rises with each write
+  [[nodiscard]] const Input& file() const { return file_; }
   [[nodiscard]] const std::string& name() const { return file_.name; }
 
   struct Head {

@@ -9,6 +9,7 @@
 #include "zraft/etcd/files/data_directory.h"
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
@@ -28,6 +29,7 @@
 namespace zraft::etcd {
 namespace {
 
+constexpr const char* imported_backend = "memory-counted";
 constexpr std::chrono::seconds import_report_interval{5};
 constexpr std::uint64_t fingerprint_part_bytes = std::uint64_t{1} << 20;
 
@@ -51,6 +53,17 @@ Result<std::vector<std::string>> segment_names_in(const DataDirectory& directory
     return !skip_number("-") || !skip_number(".wal");
   });
   return names;
+}
+
+// Drops the segments that have only entries up to `applied`. A name has the index of the first entry. The last of them
+// stays, because the next one may be empty.
+void drop_applied_segments(std::vector<std::string>& names, raft::Index applied) {
+  const auto needed = std::ranges::find_if(names | std::views::reverse, [applied](std::string_view name) {
+    std::uint64_t first = 0;
+    std::from_chars(name.begin() + name.find('-') + 1, name.end(), first, 16);
+    return first <= applied.value;
+  });
+  names.erase(names.begin(), names.begin() + std::max<std::ptrdiff_t>(needed.base() - names.begin() - 2, 0));
 }
 
 // Adds recovery instructions to an error about a damaged or missing file.
@@ -90,7 +103,7 @@ class MemberFiles {
     Result<Database> database = read_with(directory_.may_be_in_use ? open_live_database : Database::open,
                                           file_at(directory_.member + "/snap/db"));
     if (!database) return fail(database);
-    Result<WalReader> wal = read_with(WalReader::open, segments());
+    Result<WalReader> wal = read_with(WalReader::open, segments(*database));
     if (!wal) return fail(wal);
     raft::Index applied = database->applied();
     if (!wal->snapshots().empty() && wal->snapshots().back().index > applied) {
@@ -121,15 +134,16 @@ class MemberFiles {
     return file;
   }
 
-  [[nodiscard]] Result<std::vector<Input>> segments() const {
+  [[nodiscard]] Result<std::vector<Input>> segments(const Database& database) const {
     const std::string folder = directory_.wal_folder() + "/";
-    const auto names = segment_names_in(directory_);
+    auto names = segment_names_in(directory_);
     if (!names) return fail(names);
     if (names->empty()) {
       return fail(Code::not_found, "there is a database of etcd in " + directory_.member + ", but no WAL in " + folder +
                                        ". If that is elsewhere, name its folder with --wal-dir. To use the database "
                                        "alone, restore it with --skip-hash-check");
     }
+    if (database.has_true_members()) drop_applied_segments(*names, database.applied());
     std::vector<Input> files;
     for (const std::string& name : *names) {
       Result<Input> file = file_at(folder + name);
@@ -191,9 +205,9 @@ Result<std::optional<std::string>> read_fingerprint(const DataDirectory& directo
   }
   // An etcd that never finished its first start leaves an empty database, which counts as no data.
   if (wal->empty() && database->applied() == raft::Index{}) {
-    const Result<std::uint64_t> bytes = database->store_bytes();
-    if (!bytes) return fail(bytes);
-    if (*bytes == 0) return std::nullopt;
+    const Result<StoreSize> size = database->store_size();
+    if (!size) return fail(size);
+    if (size->bytes == 0) return std::nullopt;
   }
   return "db " + std::to_string(database->transaction()) + " " + std::to_string(database->applied().value) + *wal;
 }
@@ -204,8 +218,8 @@ raft::Term last_term_of(const WalReader& wal) { return std::max(wal.last().term,
 Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSink& log) {
   Result<MemberFiles::Opened> files = MemberFiles(directory, nullptr).open();
   if (!files) return fail(files);
-  const Result<std::uint64_t> bytes = files->database.store_bytes();
-  if (!bytes) return fail(bytes);
+  const Result<StoreSize> size = files->database.store_size();
+  if (!size) return fail(size);
   const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), nullptr);
   if (!end) return fail(end);
   if (end->guards.alarms.contains({etcdserverpb::CORRUPT, files->wal.owner().member()})) {
@@ -223,7 +237,8 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .members = end->members.all(),
                          .last = {last_term_of(files->wal), std::max(files->wal.last().index, files->applied)},
                          .committed = std::max(files->wal.committed(), files->applied),
-                         .store_bytes = *bytes + end->growth,
+                         .store_bytes = size->bytes + end->growth,
+                         .store_memory = size->memory + end->growth,
                          .has_corruption = end->guards.has(etcdserverpb::CORRUPT)};
 }
 
@@ -236,6 +251,7 @@ Result<machines::StoreImport> read_store(const DataDirectory& directory, const M
   Result<machines::StoreImport> store = files->database.load();
   if (!store) return store;
   if (const Result<> seen = on_loaded(*files, store->store()); !seen) return fail(seen);
+  if (const Result<> read = store->check_reads(); !read) return fail(read);
   const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), &*store);
   if (!end) return fail(end);
   return store;
@@ -267,12 +283,42 @@ class ImportProgress {
   std::chrono::steady_clock::time_point due_;
 };
 
-Result<> hand_to_host(backup::ImportedState state, host::EmbeddedHost& host, const net::RestorePeer& peer,
+// `quota`: see StoreImport::finish(). The parts do not depend on it.
+Result<backup::RestoreSource> stage_store(const Import& import, const std::string& group, std::uint64_t quota,
+                                          ImportProgress& progress) {
+  progress.say("reading " + import.from.member);
+  std::uint64_t bytes_read = 0;
+  raft::Term term;
+  const auto count = [&](const Input& file, std::size_t bytes) {
+    bytes_read += bytes;
+    return progress.step([&] { return std::to_string(bytes_read >> 20) + " MiB read, now in " + file.name; });
+  };
+  Result<machines::StoreImport> store = read_store(import.from, count, [&term](const auto& opened, const auto&) {
+    term = last_term_of(opened.wal);
+    return Result<>();
+  });
+  if (!store) return refusal_of(import.from, store.error());
+  machines::StoreImport::Finished done = std::move(*store).finish(quota);
+  progress.say(done.summary);
+  Result<backup::RestoreSource> source = backup::stage({.backend = imported_backend,
+                                                        .index = done.index,
+                                                        .term = term,
+                                                        .write = std::move(done.write),
+                                                        .write_again = std::move(done.write_again)},
+                                                       import.snapshot_dir, group);
+  if (source) {
+    progress.say("wrote " + std::to_string(source->manifest.bytes() >> 20) + " MiB");
+    return source;
+  }
+  if (source.error().code != Code::no_space) return refusal_of(import.from, source.error());
+  return fail(Code::no_space, "the data of etcd does not fit into " + import.snapshot_dir + ": " + source.error().text +
+                                  ". Nothing was changed. Free space there, and start this node again");
+}
+
+Result<> hand_to_host(const backup::RestoreSource& source, host::EmbeddedHost& host, const net::RestorePeer& peer,
                       ImportProgress& progress) {
   const auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
-  Result<backup::RestoreSource> source = backup::source_of(std::move(state));
-  if (!source) return fail(source);
   host::EmbeddedNetwork network(host, **loop);
   Result<> result;
   const auto end = [&](Result<> how) {
@@ -284,7 +330,7 @@ Result<> hand_to_host(backup::ImportedState state, host::EmbeddedHost& host, con
   };
   const backup::SnapshotUpload upload(**loop, network,
                                       {.peer = peer,
-                                       .snapshot = backup::snapshot_for(peer, *source),
+                                       .snapshot = backup::snapshot_for(peer, source),
                                        .progress = tell,
                                        .address = host.address(),
                                        .name = net::etcd_front_end},
@@ -315,7 +361,10 @@ Result<bool> has_run_since(const DataDirectory& directory, std::string_view fing
   const std::string_view of_database = fingerprint.substr(0, fingerprint.find(" wal "));
   const bool is_same_database = !database || of_database.ends_with(" " + std::to_string(database->applied().value));
   if (is_same_database && fingerprint.ends_with(*wal)) return false;
-  if (wal->empty()) return database->store_bytes() != 0U;
+  if (wal->empty()) {
+    const Result<StoreSize> size = database->store_size();
+    return !size || size->bytes != 0;
+  }
   const Result<DirectorySurvey> found = read_survey(directory, nullptr);
   return !found || found->store_bytes != 0;
 }
@@ -354,31 +403,24 @@ Result<DirectorySurvey> survey(const DataDirectory& directory, const LogSink& lo
   return found;
 }
 
-Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host, const net::RestorePeer& peer,
-                       const std::function<bool()>& is_stopped, const LogSink& log) {
-  ImportProgress progress(is_stopped, log);
-  progress.say("reading " + directory.member);
-  std::uint64_t bytes_read = 0;
-  raft::Term term;
-  const auto count = [&](const Input& file, std::size_t bytes) {
-    bytes_read += bytes;
-    return progress.step([&] { return std::to_string(bytes_read >> 20) + " MiB read, now in " + file.name; });
-  };
-  Result<machines::StoreImport> store = read_store(directory, count, [&term](const auto& files, const auto&) {
-    term = last_term_of(files.wal);
-    return Result<>();
-  });
-  if (!store) return refusal_of(directory, store.error());
+Result<> import_member(const Import& import, host::EmbeddedHost& host, const net::RestorePeer& peer) {
+  ImportProgress progress(import.is_stopped, import.log);
   const net::CheckPeer check{.group = peer.group, .peer = peer.peer, .backend = peer.backend};
-  const net::Reply room = host.call(check, Duration::seconds(5));
-  machines::StoreImport::Finished done = std::move(*store).finish(backup::quota_in(room));
-  progress.say(done.summary);
-  return hand_to_host({.backend = peer.backend,
-                       .index = done.index,
-                       .term = term,
-                       .write = std::move(done.write),
-                       .write_again = std::move(done.write_again)},
-                      host, peer, progress);
+  const std::uint64_t quota = backup::quota_in(host.call(check, Duration::seconds(5)));
+  const Result<backup::RestoreSource> source = stage_store(import, peer.group, quota, progress);
+  Result<> started = source ? hand_to_host(*source, host, peer, progress) : fail(source);
+  remove_staged_import(import, peer.group);
+  return started;
+}
+
+Result<> stage_import(const Import& import, const std::string& group) {
+  ImportProgress progress(import.is_stopped, import.log);
+  const Result<backup::RestoreSource> source = stage_store(import, group, /*quota=*/0, progress);
+  return source ? Result<>() : fail(source);
+}
+
+void remove_staged_import(const Import& import, const std::string& group) {
+  backup::remove_staged(import.snapshot_dir, group);
 }
 
 }  // namespace zraft::etcd

@@ -37,10 +37,11 @@ struct DirectorySurvey {
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;  // the member that owns the directory
   std::vector<Member> members = {};
-  raft::Position last = {};       // the last position of etcd's log
-  raft::Index committed = {};     // the commit index that this member knows
-  std::uint64_t store_bytes = 0;  // memory for keys, leases and history, as the quota counts it
-  bool has_corruption = false;    // etcd has the alarm CORRUPT, for another member or for none in particular
+  raft::Position last = {};        // the last position of etcd's log
+  raft::Index committed = {};      // the commit index that this member knows
+  std::uint64_t store_bytes = 0;   // of keys, values, leases and history, as the quota counts them
+  std::uint64_t store_memory = 0;  // the part of them that an import holds in memory
+  bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for none in particular
 };
 
 // Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns
@@ -66,17 +67,28 @@ struct TrialImport {
 };
 // Returns, for each running member that answers, its JSON for GET /members/hashkv at this revision.
 using AskForHashes = std::function<std::map<std::string, std::string>(std::int64_t revision)>;
-// Builds the store in memory as import_member() does, compares it with etcd's, and drops it. Errors: as survey(), and
+// Builds the store as import_member() does, compares it with etcd's, and drops it. Errors: as survey(), and
 // cancelled.
 [[nodiscard]] Result<TrialImport> try_import(const DataDirectory& directory, const AskForHashes& ask,
                                              const std::function<bool()>& is_stopped);
 
-// Starts the first member of a new group on `host`, with the state that survey() describes: keys, revisions, history
-// and leases. The group has the latest version, and its terms follow those of etcd. Nothing remains of a call that
-// fails or is killed. Logs its progress. `is_stopped` is asked regularly. Requires: `peer` has the backend
-// `memory-counted`. Errors: as survey(), cancelled, and those of the host.
-[[nodiscard]] Result<> import_member(const DataDirectory& directory, host::EmbeddedHost& host,
-                                     const net::RestorePeer& peer, const std::function<bool()>& is_stopped,
-                                     const LogSink& log);
+// An import writes the state that survey() describes into the snapshot directory of a host: keys, revisions, history
+// and leases. Large values go from file to file. An import logs its progress. Nothing remains of one that fails or is
+// killed. Errors: as survey(), cancelled, no_space, and those of the host.
+struct Import {
+  DataDirectory from = {};
+  std::string snapshot_dir = {};
+  std::function<bool()> is_stopped = nullptr;  // is asked regularly
+  LogSink log = nullptr;
+};
+
+// Starts the first member of a new group on `host`. The group has the latest version, and its terms follow those of
+// etcd. Requires: `peer` has the backend `memory-counted`.
+[[nodiscard]] Result<> import_member(const Import& import, host::EmbeddedHost& host, const net::RestorePeer& peer);
+
+// For a node that will join the group: its member then fetches only the parts that differ from the first member's.
+[[nodiscard]] Result<> stage_import(const Import& import, const std::string& group);
+// Removes what stage_import() has written, unless a member has taken it over.
+void remove_staged_import(const Import& import, const std::string& group);
 
 }  // namespace zraft::etcd

@@ -3,6 +3,8 @@
 // See database.h.
 #include "zraft/etcd/files/database.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -19,7 +21,16 @@ bool parse_into(google::protobuf::MessageLite& message, BytesView bytes) {
   return bytes.size() <= INT32_MAX && message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
-// Computes the bytes that a store needs for a history, without keeping the keys. Each version of a key counts once: as
+// Returns the offset of the value in its encoded record. etcd writes the fields in order, so only the lease follows.
+std::optional<std::size_t> offset_in(BytesView record, BytesView value, std::int64_t lease) {
+  using google::protobuf::io::CodedOutputStream;
+  const std::size_t tail = lease == 0 ? 0 : 1 + CodedOutputStream::VarintSize64(static_cast<std::uint64_t>(lease));
+  if (record.size() < value.size() + tail) return std::nullopt;
+  const std::size_t offset = record.size() - tail - value.size();
+  return record.substr(offset).starts_with(value) ? std::optional(offset) : std::nullopt;
+}
+
+// Computes the size that a store needs for a history, without keeping the keys. Each version of a key counts once: as
 // current data, or as history after a change has replaced that version.
 class HistorySize {
  public:
@@ -27,28 +38,28 @@ class HistorySize {
 
   void add(const kv::ChangeOfKey& change) {
     const kv::MvccKeyValue& item = change.now;
-    const std::int64_t whole = machines::quota_bytes(item.key.size(), item.value.size(), item.owner != 0);
+    const machines::Growth whole = change.is_deletion
+                                       ? machines::Growth()
+                                       : machines::growth_of(item.key.size(), item.value.size(), item.owner != 0);
+    size_ += whole;
     if (item.mod_revision < compacted_) {
-      const std::int64_t kept = change.is_deletion ? 0 : whole;
-      bytes_ += kept - (is_done_ ? 0 : std::exchange(newest_[std::hash<Bytes>()(item.key)], kept));
+      if (!is_done_) size_ -= std::exchange(newest_[std::hash<Bytes>()(item.key)], whole);
       return;
     }
-    const std::int64_t of_any_key = machines::quota_bytes(0, 0, false);
     const bool is_first = item.mod_revision == compacted_;  // a stand-in for the previous version may be needed
-    bytes_ += std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
-    if (change.is_deletion) {
-      bytes_ -= is_first ? 0 : of_any_key;
-    } else {
-      bytes_ += item.writes == 1 || is_first ? whole : whole - of_any_key;
-    }
+    std::int64_t more = std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
+    if (!is_first && (change.is_deletion || item.writes != 1)) more -= machines::quota_bytes(0, 0, false);
+    size_ += {more, more};
   }
-  [[nodiscard]] std::uint64_t bytes() const { return static_cast<std::uint64_t>(bytes_); }
+  [[nodiscard]] StoreSize size() const {
+    return {static_cast<std::uint64_t>(size_.bytes), static_cast<std::uint64_t>(size_.memory)};
+  }
 
  private:
   const kv::Revision compacted_;
   const bool is_done_;  // etcd has finished the compaction; if not, a key may have many versions before `compacted_`
-  std::map<std::size_t, std::int64_t> newest_;
-  std::int64_t bytes_ = 0;
+  std::map<std::size_t, machines::Growth> newest_;
+  machines::Growth size_;
 };
 
 }  // namespace
@@ -137,10 +148,10 @@ Result<> Database::read_changing_pages() const {
   return bolt_.visit("lease", ignore);
 }
 
-Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const {
+Result<> Database::visit_changes(const TakeChange& take) const {
   mvccpb::KeyValue record;
   kv::ChangeOfKey change;
-  return bolt_.visit("key", [&](BytesView key, BytesView value) -> Result<> {
+  return bolt_.visit_at("key", [&](BytesView key, BytesView value, std::optional<std::uint64_t> offset) -> Result<> {
     change.is_deletion = key.size() == revision_key_size + 1 && key.back() == 't';
     change.now.mod_revision = kv::revision_of_number(bolt::number_at(key));
     // `etcdutl snapshot restore --bump-revision` writes an empty record.
@@ -151,32 +162,35 @@ Result<> Database::visit_changes(const std::function<bool(const kv::ChangeOfKey&
       change.now.create_revision = record.create_revision();
       change.now.writes = record.version();
       change.now.owner = kv::owner_of_lease(record.lease());
-      if ((change.is_deletion || record.mod_revision() == change.now.mod_revision) && take(change)) return {};
+      const std::optional<std::size_t> inner = offset_in(value, change.now.value, record.lease());
+      const auto at = offset && inner ? std::optional(*offset + *inner) : std::nullopt;
+      if ((change.is_deletion || record.mod_revision() == change.now.mod_revision) && take(change, at)) return {};
     }
     return damaged(name(), "its revision " + std::to_string(change.now.mod_revision.value) +
                                " is invalid, or does not follow from the revisions before it");
   });
 }
 
-Result<std::uint64_t> Database::store_bytes() const {
-  HistorySize size(compacted_, removed_before_ == compacted_);
-  Result<> read = visit_changes([&size](const kv::ChangeOfKey& change) {
-    size.add(change);
+Result<StoreSize> Database::store_size() const {
+  HistorySize history(compacted_, removed_before_ == compacted_);
+  Result<> read = visit_changes([&history](const kv::ChangeOfKey& change, auto) {
+    history.add(change);
     return true;
   });
   if (!read) return fail(read);
-  std::uint64_t bytes = size.bytes();
-  read = bolt_.visit("lease", [&bytes](BytesView, BytesView) -> Result<> {
-    bytes += machines::lease_bytes;
+  StoreSize size = history.size();
+  read = bolt_.visit("lease", [&size](BytesView, BytesView) -> Result<> {
+    size.bytes += machines::lease_bytes;
+    size.memory += machines::lease_bytes;
     return {};
   });
   if (!read) return fail(read);
-  return bytes;
+  return size;
 }
 
 Result<std::uint64_t> Database::database_bytes() const {
   std::uint64_t bytes = 0;
-  Result<> read = visit_changes([this, &bytes](const kv::ChangeOfKey& change) {
+  Result<> read = visit_changes([this, &bytes](const kv::ChangeOfKey& change, auto) {
     const bool is_dropped = change.is_deletion && change.now.mod_revision <= compacted_;
     if (!is_dropped) bytes += machines::database_bytes(change.now.key.size(), change.now.value.size());
     return true;
@@ -191,8 +205,8 @@ Result<std::uint64_t> Database::database_bytes() const {
 }
 
 Result<machines::StoreImport> Database::load() const {
-  machines::StoreImport store(compacted_);
-  Result<> read = visit_changes([&store](const kv::ChangeOfKey& change) { return store.add(change); });
+  machines::StoreImport store(compacted_, {.name = name(), .read = bolt_.file().read});
+  Result<> read = visit_changes([&store](const kv::ChangeOfKey& change, auto at) { return store.add(change, at); });
   if (!read) return fail(read);
   if (!store.end_history()) return damaged(name(), "the changes of its compacted revision contradict each other");
   read = bolt_.visit("lease", [&](BytesView, BytesView value) -> Result<> {

@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -36,6 +37,11 @@ struct Guards {
   void warn(const LogSink& log) const;  // logs what the import leaves behind
 };
 
+struct StoreSize {
+  std::uint64_t bytes = 0;   // of keys, values, leases and history
+  std::uint64_t memory = 0;  // the same without what large values take on the disk
+};
+
 class Database {
  public:
   // Reads everything but keys and leases. Errors, here and below: corrupt, unsupported, and those of the file.
@@ -50,11 +56,12 @@ class Database {
   // The etcd that wrote the file had at least this minor version, for example 5 for 3.5. 0: unknown.
   [[nodiscard]] int minor_version() const { return minor_version_; }
 
-  // Returns an upper bound for the memory that load() needs, as the quota counts it. This call needs little memory.
-  [[nodiscard]] Result<std::uint64_t> store_bytes() const;
+  // Returns upper bounds for the size of the loaded store, as the quota counts it. This call needs little memory.
+  [[nodiscard]] Result<StoreSize> store_size() const;
   // Returns what the loaded store counts against a quota of etcd. It is less than the pages in use of this file. The
   // result is too large while etcd has not finished a compaction. This call needs little memory.
   [[nodiscard]] Result<std::uint64_t> database_bytes() const;
+  // The large values of the result stay in the file, which it keeps open.
   [[nodiscard]] Result<machines::StoreImport> load() const;
   // Visits the items of the bucket `key` up to this revision, as they are stored.
   [[nodiscard]] Result<> visit_records(kv::Revision last, const std::function<void(BytesView, BytesView)>& take) const;
@@ -66,7 +73,8 @@ class Database {
   [[nodiscard]] bool take_meta(BytesView key, BytesView value);
   [[nodiscard]] bool take_alarm(BytesView key);
   [[nodiscard]] bool take_version(BytesView key, BytesView value);
-  [[nodiscard]] Result<> visit_changes(const std::function<bool(const kv::ChangeOfKey&)>& take) const;
+  using TakeChange = std::function<bool(const kv::ChangeOfKey&, std::optional<std::uint64_t> value_offset)>;
+  [[nodiscard]] Result<> visit_changes(const TakeChange& take) const;
 
   bolt::Reader bolt_;
   raft::Index applied_;

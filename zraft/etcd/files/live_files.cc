@@ -3,6 +3,7 @@
 // See live_files.h.
 #include "zraft/etcd/files/live_files.h"
 
+#include <iterator>
 #include <map>
 #include <memory>
 #include <utility>
@@ -16,15 +17,17 @@ constexpr int copying_attempts = 5;
 // Remembers the pages that any write replaces, and reads the others when they are needed.
 Result<Database> open_with_changing_pages(Input file) {
   struct Remembered {
-    std::map<std::pair<std::uint64_t, std::size_t>, Bytes> parts;
+    std::map<std::uint64_t, Bytes> parts;  // by offset
     bool is_complete = false;
   };
   const auto remembered = std::make_shared<Remembered>();
   file.read = [remembered, read = file.read](std::uint64_t offset, std::size_t length) -> Result<Bytes> {
-    const auto known = remembered->parts.find({offset, length});
-    if (known != remembered->parts.end()) return known->second;
+    if (const auto after = remembered->parts.upper_bound(offset); after != remembered->parts.begin()) {
+      const auto& [begin, known] = *std::prev(after);
+      if (offset + length <= begin + known.size()) return known.substr(offset - begin, length);
+    }
     Result<Bytes> bytes = read(offset, length);
-    if (bytes && !remembered->is_complete) remembered->parts[{offset, length}] = *bytes;
+    if (bytes && !remembered->is_complete) remembered->parts[offset] = *bytes;
     return bytes;
   };
   Result<Database> database = Database::open(std::move(file));

@@ -33,7 +33,8 @@ struct MembersAt {
 struct Replayed {
   MemberList members = {};
   Guards guards = {};
-  std::uint64_t growth = 0;  // an upper bound for the bytes that the writes add, without values that a put keeps
+  // An upper bound for the bytes that the writes add, without values that a put keeps. An import holds all in memory.
+  std::uint64_t growth = 0;
 };
 
 // Applies the writes after the entry `applied` to `store`, which may be null. Errors: corrupt, unsupported, and those

@@ -44,10 +44,10 @@ Result<backup::Restoration> restore_database(const backup::RestoreOptions& optio
   const Result<Database> database = read_with(Database::open, without_hash(*file, log));
   if (!database) return fail(database);
   database->guards().warn(log);
-  const Result<std::uint64_t> bytes = database->store_bytes();
-  if (!bytes) return fail(bytes);
+  const Result<StoreSize> size = database->store_size();
+  if (!size) return fail(size);
   const std::string backend = "memory-counted";
-  const Result<std::uint64_t> quota = backup::quota_for_import(options, backend, *bytes);
+  const Result<std::uint64_t> quota = backup::quota_for_import(options, backend, size->memory);
   if (!quota) return fail(quota);
   Result<machines::StoreImport> store = database->load();
   if (!store) return fail(store);

@@ -8,6 +8,8 @@
 #include <utility>
 #include <variant>
 
+#include "zraft/base/checksum.h"
+#include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
 #include "zraft/machines/files/store_snapshot.h"
 #include "zraft/machines/rules/account_rules.h"
@@ -52,7 +54,35 @@ std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (
 
 }  // namespace
 
-StoreImport::StoreImport(kv::Revision compacted) : compacted_(compacted), store_(std::make_unique<MemoryStore>(true)) {
+class StoreImport::SourceFile final : public node::OpenPart {
+ public:
+  explicit SourceFile(Source source) : source_(std::move(source)) {}
+
+  [[nodiscard]] Result<Bytes> read(std::uint64_t offset, std::size_t length) const override {
+    Result<Bytes> bytes = source_.read(offset, length);
+    if (!bytes && !error_) error_ = bytes.error();
+    return bytes;
+  }
+
+  // Replaces the failure of the disk, whose text is about the snapshot of a member.
+  [[nodiscard]] Result<> check(const ValueDisk& disk) const {
+    if (!disk.failure()) return {};
+    if (error_) return std::unexpected(*error_);
+    return fail(Code::corrupt, "a value in " + source_.name + " has changed between two reads");
+  }
+
+  [[nodiscard]] const std::string& name() const { return source_.name; }
+
+ private:
+  const Source source_;
+  mutable std::optional<Error> error_;  // the first one
+};
+
+StoreImport::StoreImport(kv::Revision compacted, Source source)
+    : compacted_(compacted),
+      store_(std::make_unique<MemoryStore>(true)),
+      source_(std::make_shared<const SourceFile>(std::move(source))),
+      file_(std::make_shared<const ValueFile>(store_->disk(), source_->name(), source_)) {
   store_->quota().configure({.chosen_quota = quota_of_import});
   begin_entry();
 }
@@ -62,24 +92,38 @@ void StoreImport::begin_entry() {
   store_->begin_entry({.index = index_, .time = {}, .version = versions::newest});
 }
 
-bool StoreImport::add(const kv::ChangeOfKey& change) {
-  if (!is_possible(change) || change.now.mod_revision < std::exchange(last_, change.now.mod_revision)) return false;
-  if (change.now.mod_revision > compacted_) return end_history() && record(change);
-  change.now.mod_revision < compacted_ ? set_first(change) : at_compacted_.push_back(change);
+bool StoreImport::add(const kv::ChangeOfKey& change, std::optional<std::uint64_t> value_offset) {
+  const kv::MvccKeyValue& now = change.now;
+  if (!is_possible(change) || now.mod_revision < std::exchange(last_, now.mod_revision)) return false;
+  Located value;
+  if (value_offset && now.value.size() > small_value_bytes) {
+    value = {.place = {file_, *value_offset, static_cast<std::uint32_t>(now.value.size()), crc32c(now.value)},
+             .head = checksum_of_some(now.key, now.value)};
+  }
+  if (now.mod_revision > compacted_) return end_history() && record(change, value);
+  if (now.mod_revision < compacted_) {
+    set_first(change, value);
+  } else if (Bytes& copy = at_compacted_.emplace_back(change, value).first.now.value; value.place.file != nullptr) {
+    Bytes().swap(copy);
+  }
   return true;
 }
 
-void StoreImport::set_first(const kv::ChangeOfKey& change) {
-  const kv::MvccKeyValue& item = change.now;
-  first_.erase(item.key);
+CowMap::NewItem StoreImport::item_of(const kv::MvccKeyValue& now, const Located& value) {
+  if (value.place.file == nullptr) return {.key = now.key, .value = now.value, .owner = now.owner};
+  return {.key = now.key, .value = {}, .owner = now.owner, .place = &value.place, .head = value.head};
+}
+
+void StoreImport::set_first(const kv::ChangeOfKey& change, const Located& value) {
+  const kv::MvccKeyValue& now = change.now;
+  first_.erase(now.key);
   if (change.is_deletion) return;
-  first_.exchange({.key = item.key,
-                   .revision = kv::number_of(item.mod_revision),
-                   .value = item.value,
-                   .owner = item.owner,
-                   .keeps_past = true,
-                   .create_revision = kv::number_of(item.create_revision),
-                   .writes = static_cast<std::uint64_t>(item.writes)});
+  CowMap::NewItem item = item_of(now, value);
+  item.revision = kv::number_of(now.mod_revision);
+  item.keeps_past = true;
+  item.create_revision = kv::number_of(now.create_revision);
+  item.writes = static_cast<std::uint64_t>(now.writes);
+  first_.exchange(item);
 }
 
 // Adds the placeholder before `change`, which is the first change of its key in the compacted revision.
@@ -93,14 +137,14 @@ void StoreImport::prepare_first(const kv::ChangeOfKey& change) {
     before.create_revision = change.now.create_revision;
     before.writes = change.now.writes - 1;
   }
-  set_first({.now = before, .is_deletion = before.writes == 0 || before.create_revision > before.mod_revision});
+  set_first({.now = before, .is_deletion = before.writes == 0 || before.create_revision > before.mod_revision}, {});
 }
 
 bool StoreImport::end_history() {
   if (std::exchange(is_first_complete_, true)) return true;
-  const std::vector<kv::ChangeOfKey> changes = std::move(at_compacted_);
+  const auto changes = std::move(at_compacted_);
   std::set<BytesView> prepared;
-  for (const kv::ChangeOfKey& change : changes) {
+  for (const auto& [change, value] : changes) {
     if (prepared.insert(change.now.key).second) prepare_first(change);
   }
   VersionedMap values(std::exchange(first_, {}));
@@ -108,16 +152,16 @@ bool StoreImport::end_history() {
   if (compacted_ > 0) values.skip_to(compacted_);
   if (compacted_ == 0) values.compact(compacted_);
   store_->set_contents({.values = std::move(values)});
-  return std::ranges::all_of(changes, [this](const kv::ChangeOfKey& change) { return record(change); });
+  return std::ranges::all_of(changes, [this](const auto& one) { return record(one.first, one.second); });
 }
 
-bool StoreImport::record(const kv::ChangeOfKey& change) {
+bool StoreImport::record(const kv::ChangeOfKey& change, const Located& value) {
   const kv::MvccKeyValue& item = change.now;
   // Notes a moment before each new revision, because the history is measured and compacted from moment to moment.
   if (item.mod_revision > store_->revision()) store_->forget({}, 0);
   store_->values().begin_change(kv::number_of(item.mod_revision));
   if (change.is_deletion) return store_->erase(item.key).value();
-  static_cast<void>(store_->put({.key = item.key, .value = item.value, .owner = item.owner}, nullptr));
+  store_->put(item_of(item, value));
   const CowMap::Item* now = store_->values().now().find(item.key);
   return now->create_revision() == kv::number_of(item.create_revision) && std::cmp_equal(now->writes(), item.writes);
 }
@@ -130,7 +174,7 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
   if (auto* operations = std::get_if<kv::Txn>(&command)) {
     drop_results(*operations);
     const auto result = Evaluator(*store_, values, index_).run(*operations);
-    if (result || result.error() != kv::Refusal::Why::result_too_large) return {};
+    if (result || result.error() != kv::Refusal::Why::result_too_large) return check_reads();
     return cannot_take("a large transaction at the end of the WAL", "stop it with SIGTERM");
   }
   if (auto* grant = std::get_if<kv::GrantLease>(&command)) {
@@ -146,8 +190,10 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
       kv::RevisionOutcome(kv::Denied{store_->revision(), kv::Denial::too_large})) {
     return cannot_take("names of more than 1,000 bytes, or more than 16 MiB of users and roles", "delete some");
   }
-  return {};
+  return check_reads();
 }
+
+Result<> StoreImport::check_reads() const { return source_->check(*store_->disk()); }
 
 StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
   const std::unique_ptr<MemoryStore> store = std::move(store_);
@@ -171,10 +217,15 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
     summary += ". Until a retention is set, the store keeps " + mebibytes_of(wanted) + " of history";
   }
   store->quota().configure(settings);
-  return {.index = index_,
-          .write = snapshot_of_store(*store),
-          .write_again = snapshot_of_store(*store),
-          .summary = std::move(summary)};
+  const auto write = [&]() -> node::SnapshotTask {
+    return [task = snapshot_of_store(*store), source = source_,
+            disk = store->disk()](node::SnapshotWriter& writer) mutable {
+      const Result<> written = task(writer);
+      const Result<> read = source->check(*disk);
+      return read ? written : read;
+    };
+  };
+  return {.index = index_, .write = write(), .write_again = write(), .summary = std::move(summary)};
 }
 
 }  // namespace zraft::machines

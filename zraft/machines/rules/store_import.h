@@ -6,10 +6,14 @@
 //
 // A store derives a key's create revision and write count from the key's previous item. For changes at the compacted
 // revision that item is gone, so the import adds a placeholder without a value, which nobody can read.
+//
+// Large values of the history stay in the other system's file. The snapshot copies them from there, and verifies them.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,22 +27,31 @@ class StoreImport {
   static constexpr kv::Revision revision_max = std::int64_t{1} << 55;
   static constexpr std::int64_t lease_seconds_max = 9'000'000'000;
 
+  // The file that has the values of the history. Until the tasks of finish() have run, one thread at a time reads it.
+  struct Source {
+    std::string name = {};  // for errors
+    std::function<Result<Bytes>(std::uint64_t offset, std::size_t length)> read = nullptr;
+  };
   // `compacted`: the oldest readable revision; -1: all. Requires: compacted <= revision_max.
-  explicit StoreImport(kv::Revision compacted);
+  StoreImport(kv::Revision compacted, Source source);
 
   // Call add() in the order of the changes. Changes before the compacted revision only build the first state, and may
   // have gaps. Both functions return false for an impossible change; the import cannot continue then.
-  [[nodiscard]] bool add(const kv::ChangeOfKey& change);
+  // `value_offset`: where the source has the value; empty: the store keeps a copy.
+  [[nodiscard]] bool add(const kv::ChangeOfKey& change, std::optional<std::uint64_t> value_offset);
   [[nodiscard]] bool end_history();
   void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
-  // Runs the command without a quota. A refusal that etcd would also give is not an error. Errors: unsupported.
+  // Runs the command without a quota. A refusal that etcd would also give is not an error. Errors: unsupported,
+  // and those of check_reads().
   [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
+  // Fails if a read of a value has failed, so that a result may be wrong. Errors: corrupt, and those of the source.
+  [[nodiscard]] Result<> check_reads() const;
 
   struct Finished {
     raft::Index index;  // index of the snapshot, whose cluster time is 0
-    // Both tasks write the same files. The store's memory is freed when both have run.
+    // Both tasks write the same files. The store's memory is freed when both have run. Errors: as check_reads().
     node::SnapshotTask write;
     node::SnapshotTask write_again;
     std::string summary;  // describes the import for users
@@ -48,17 +61,28 @@ class StoreImport {
   [[nodiscard]] Finished finish(std::uint64_t quota) &&;
 
  private:
-  void set_first(const kv::ChangeOfKey& change);
+  class SourceFile;
+  // A value that stays in the source. Without a file, the change has its value.
+  struct Located {
+    ValuePlace place = {};
+    std::uint32_t head = 0;
+  };
+
+  [[nodiscard]] static CowMap::NewItem item_of(const kv::MvccKeyValue& now, const Located& value);
+  void set_first(const kv::ChangeOfKey& change, const Located& value);
   void prepare_first(const kv::ChangeOfKey& change);
-  [[nodiscard]] bool record(const kv::ChangeOfKey& change);
+  [[nodiscard]] bool record(const kv::ChangeOfKey& change, const Located& value);
   void begin_entry();
 
   kv::Revision compacted_;
-  kv::Revision last_ = 2;                      // revision of the last change so far
-  CowMap first_;                               // the state before the compacted revision
-  std::vector<kv::ChangeOfKey> at_compacted_;  // these changes wait until `first_` is complete
+  kv::Revision last_ = 2;  // revision of the last change so far
+  CowMap first_;           // the state before the compacted revision
+  // These changes wait until `first_` is complete.
+  std::vector<std::pair<kv::ChangeOfKey, Located>> at_compacted_;
   bool is_first_complete_ = false;
   std::unique_ptr<MemoryStore> store_;
+  std::shared_ptr<const SourceFile> source_;
+  std::shared_ptr<const ValueFile> file_;  // reads `source_`
   raft::Index index_;
 };
 

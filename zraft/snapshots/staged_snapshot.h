@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A snapshot that a node has written for a member that it does not have yet. The member takes it over as an interrupted
+// fetch, and so fetches only the parts that differ from those of its source:
+//
+//   snapshots/staged-<group>/part-<index>-<term>/   --the member starts-->   snapshots/<its log>/part-<index>-<term>/
+//
+// Nothing trusts the staged files: the fetch verifies each chunk against the manifest of the source, and makes it
+// durable (storage::IncomingSnapshot). A start of the host removes a staged snapshot. All functions block.
+#pragma once
+
+#include <string>
+
+#include "zraft/snapshots/peer_snapshots.h"
+#include "zraft/storage/directory.h"
+#include "zraft/storage/snapshot_files.h"
+
+namespace zraft::snapshots {
+
+[[nodiscard]] inline std::string staged_directory_of(const std::string& group) {
+  return storage::join(snapshots_directory, "staged-" + group);
+}
+
+// The folder for the files and the manifest.
+[[nodiscard]] inline std::string staged_folder_of(const std::string& group, raft::Position last) {
+  return storage::join(staged_directory_of(group), storage::snapshot_name(storage::partial_prefix, last));
+}
+
+// Does nothing if the group has no staged snapshot. Requires: `directory` does not exist. Errors: io, no_space.
+[[nodiscard]] inline Result<> adopt_staged(storage::Files& files, const std::string& group, raft::GroupId id,
+                                           const std::string& directory) {
+  Result<storage::FoundSnapshots> found = storage::look_for_snapshots(files, staged_directory_of(group));
+  if (!found) return fail(found);
+  if (!found->partial) return {};
+  storage::SnapshotManifest& manifest = *found->partial;
+  manifest.group = id;
+  const std::string folder = staged_folder_of(group, manifest.meta.last);
+  Result<> done = files.remove(storage::join(folder, storage::manifest_name));
+  if (done) done = storage::write_manifest(files, folder, manifest);
+  if (done) done = files.rename(staged_directory_of(group), directory);
+  return done ? files.sync_directory(snapshots_directory) : done;
+}
+
+}  // namespace zraft::snapshots
