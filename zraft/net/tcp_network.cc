@@ -54,6 +54,7 @@ class FrameConnection final : public TcpConnection {
     return reader_.is_tls() ? " requires TLS; set tls_cert, tls_key and tls_ca" : TcpConnection::end_text();
   }
   void on_closed(const Error& why) override {
+    std::exchange(reader_, FrameReader(0));  // frees an incomplete frame now: tasks may keep this object
     if (node::LinkHandler* handler = std::exchange(handler_, nullptr)) handler->on_closed(why);
   }
   [[nodiscard]] bool may_send(std::size_t size);
@@ -98,7 +99,7 @@ void FrameConnection::resume(Suspended& from) {
 // A frame that the other side would refuse closes the link.
 bool FrameConnection::may_send(std::size_t size) {
   if (is_closed()) return false;
-  if (size <= size_max_) return true;
+  if (size <= size_max_) return may_grow(size);
   close_soon({Code::too_large, "cannot send a frame of " + std::to_string(size) + " bytes to " + remote() +
                                    "; the limit is " + std::to_string(size_max_)});
   return false;

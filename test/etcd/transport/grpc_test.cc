@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 #include <zlib.h>
 
+#include <algorithm>
+
 #include "test/etcd/transport/http2_client.h"
 #include "test/etcd/transport/protocol_world.h"
 #include "zraft/etcd/messages/json_format.h"
@@ -202,6 +204,46 @@ TEST_F(GrpcTest, SendsTheNextAnswerWhenTheOneBeforeHasLeft) {
   const Answer answer = call(watch, watch_of("flood"));
   EXPECT_EQ(answer.messages().size(), 100U);
   EXPECT_EQ(answer.field("grpc-status"), "0");
+}
+
+TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
+  ServiceOptions options;
+  options.limits.admitted_bytes = 400'000;
+  open(options);
+  run();
+  const Bytes large = range_of("wait", std::string(300'000, 'x'));
+  const std::int32_t first = client_->call(range, large);
+  const std::int32_t second = client_->call(range, large);
+  run();
+  EXPECT_EQ(world_->fake.waiting.size(), 1U);
+  EXPECT_EQ(call(range, range_of("small")).field("grpc-status"), "0");
+  std::array<std::int32_t, 6> further{};
+  for (std::int32_t& stream : further) stream = client_->call(range, large);
+  run();
+  const auto message_of = [this](std::int32_t stream) { return client_->answer(stream).field("grpc-message"); };
+  EXPECT_EQ(std::ranges::count(further, "etcdserver: too many requests", message_of), 1) << "six windows fit";
+  for (const std::int32_t stream : {first, second}) {
+    ASSERT_EQ(world_->fake.waiting.size(), 1U);
+    std::exchange(world_->fake.waiting, {}).front()->finish({});
+    run();
+    EXPECT_EQ(client_->answer(stream).field("grpc-status"), "0");
+    world_->loop.advance(Duration::milliseconds(5));
+    run();
+  }
+}
+
+TEST_F(GrpcTest, CallsAndStreamsAreRefusedWhenTheirMemoryIsUsed) {
+  ServiceOptions options{.streams = Allowance(10'000)};
+  options.limits.call_bytes = 4'000;
+  open(options);
+  const std::int32_t stream = client_->call(watch, watch_of("a"), false);
+  EXPECT_EQ(call(watch, watch_of("end")).field("grpc-status"), "8");
+  EXPECT_EQ(call(range, range_of("wait")).field("grpc-status"), "") << "streams leave room for other calls";
+  EXPECT_EQ(call(range, range_of("key")).field("grpc-status"), "8");
+  EXPECT_EQ(call("/v3/kv/range", "{}", {{"content-type", "text"}}).field(":status"), "429");
+  client_->cancel(stream);
+  run();
+  EXPECT_EQ(call(watch, watch_of("end")).field("grpc-status"), "0");
 }
 
 TEST_F(GrpcTest, KeepsWhatAClientDoesNotTake) {
