@@ -31,7 +31,8 @@ Model contents(const CowMap& map) {
   Model found;
   for (auto cursor = map.begin(); cursor.item() != nullptr; cursor.advance()) {
     const CowMap::Item& item = *cursor.item();
-    found.emplace_hint(found.end(), Bytes(item.key()), Held{item.revision(), Bytes(item.value_in_memory().bytes), item.owner()});
+    found.emplace_hint(found.end(), Bytes(item.key()),
+                       Held{item.revision(), Bytes(item.value_in_memory().bytes), item.owner()});
   }
   return found;
 }

@@ -90,7 +90,8 @@ class MemorySnapshotWriter final : public node::SnapshotWriter {
 class MemorySnapshotReader final : public node::SnapshotReader {
  public:
   // Without `reads`, parts cannot stay open.
-  explicit MemorySnapshotReader(const SnapshotFiles& files, PartReads* reads = nullptr) : files_(files), reads_(reads) {}
+  explicit MemorySnapshotReader(const SnapshotFiles& files, PartReads* reads = nullptr)
+      : files_(files), reads_(reads) {}
 
   Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& part) override {
     if (reads_ == nullptr) return SnapshotReader::open_part(part);

@@ -98,11 +98,8 @@ void run_against_a_model(std::uint64_t seed) {
       for (auto at = states.lower_bound(lowest); at != states.end(); ++at) {
         ASSERT_EQ(state_at(restored, at->first), at->second) << "restored, at revision " << at->first.value;
       }
-      // The changes of the compacted revision lose their previous values.
-      for (const ReadChanges& changes : {ReadChanges{.from = lowest, .keys = all},
-                                         ReadChanges{.from = lowest + 1, .keys = all, .wants_previous = true}}) {
-        EXPECT_EQ(restored.ask(changes), member.ask(changes));
-      }
+      const ReadChanges later{.from = lowest + 1, .keys = all, .wants_previous = true};  // `lowest` has no previous
+      for (const ReadChanges& one : {later, ReadChanges{lowest, all}}) EXPECT_EQ(restored.ask(one), member.ask(one));
       // The restored one continues in its place.
       std::ignore = test::restore(member.machine, files);
     }

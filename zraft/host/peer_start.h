@@ -37,8 +37,8 @@ struct PeerFiles {
 };
 
 // Blocks; may run on any thread. `recovered`: from the log. Once `is_cancelled` returns true, the state machine gets no
-// more data of a snapshot. With `doubts_values`, a store's snapshot is verified whole, although its restoration does not
-// read the values. Problems: corrupt (the files do not match, or no snapshot
+// more data of a snapshot. With `doubts_values`, a store's snapshot is verified whole, although its restoration reads
+// no values. Problems: corrupt (the files do not match, or no snapshot
 // can be restored), unsupported, io, and those of the machine.
 [[nodiscard]] PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& entry,
                                         const Factory& factory, const Options& options, raft::Recovered recovered,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The built-in backend `memory`: a key-value store in an ordered map. A snapshot shares the map and writes it on another
-// thread. Since version 11 of the group, values of more than 256 bytes then leave the memory, and are read from the
-// snapshot. The store understands the commands and queries of kv/messages.h, and those of kv/revisions.h, the first of
-// which begins the history of the keys.
+// The built-in backend `memory`: a key-value store in an ordered map. A snapshot shares the map and writes it on
+// another thread. Since version 11 of the group, values of more than 256 bytes then leave the memory, and are read from
+// the snapshot. The store understands the commands and queries of kv/messages.h, and those of kv/revisions.h, the first
+// of which begins the history of the keys.
 //
 // An index lists the keys that each session owns. It is not part of snapshots. It takes about 100 bytes plus the key
 // for each key with an owner.

@@ -13,8 +13,9 @@
 //
 // A snapshot is due when the log has grown by SnapshotRules::bytes, and at every multiple of SnapshotRules::entries,
 // shifted by an offset that depends on the group. All members of a group therefore write the same snapshots, and
-// different groups write at different times. A LargeState can ask for it sooner, to free memory or disk space. After an error, the snapshot is retried after a pause. A machine
-// that can sync does so instead, and writes a snapshot only if somebody asks for one.
+// different groups write at different times. A LargeState can ask for it sooner, to free memory or disk space. After an
+// error, the snapshot is retried after a pause. A machine that can sync does so instead, and writes a snapshot only if
+// somebody asks for one.
 //
 // Everything runs on the loop. Thesis 5.1.1, 5.1.2.
 #pragma once

@@ -39,7 +39,7 @@ struct IncomingSnapshot::State {
   const std::string path;
   const SnapshotManifest manifest;
   std::string trusted_path;       // of a snapshot whose parts need no check; empty: none
-  std::set<std::size_t> trusted;  // the files that are links to these
+  std::set<std::size_t> trusted;  // the files that are links to these, or that start() has verified
   std::set<Chunk> missing;
   std::optional<SnapshotManifest> stayed;
   // Only one file is open at a time, because a snapshot can have more files than a process may open.
@@ -95,11 +95,18 @@ Result<> IncomingSnapshot::State::start() {
   if (!parts) return fail(parts);
   if (auto made = files.make_directory(path); !made) return made;
   missing.clear();
+  trusted.clear();
   for (std::size_t which = 0; which < manifest.files.size(); ++which) {
     const auto part = parts->find(manifest.files[which].name);
     if (part != parts->end() && files.link(part->second, path_of(which))) {
       if (part->second == join(trusted_path, part->first)) trusted.insert(which);
-      if (look_at(which)) continue;
+      // A part that is whole after its sync is durable and verified, so finish() need not read it again.
+      const std::size_t missing_before = missing.size();
+      const Result<File*> linked = open(which);
+      if (trusted.contains(which) || (linked && (*linked)->sync() && look_at(which))) {
+        if (missing.size() == missing_before) trusted.insert(which);
+        continue;
+      }
       file.reset();  // the part cannot be read, so it is fetched into a new file
       if (auto removed = files.remove(path_of(which)); !removed) return removed;
     }
@@ -129,6 +136,7 @@ Result<> IncomingSnapshot::State::look_at(std::size_t which) {
   if (!size) return fail(size);
   if (*size > about.size) {
     if (auto cut = (*opened_file)->truncate(about.size); !cut) return cut;
+    if (auto synced = (*opened_file)->sync(); !synced) return synced;
   }
   for (std::uint64_t chunk = 0; chunk < about.chunks.size(); ++chunk) {
     const auto bytes = read_chunk(**opened_file, path_of(which), about, chunk, Reading::once);

@@ -49,7 +49,8 @@ class HistorySize {
     const bool is_first = item.mod_revision == compacted_;  // a stand-in for the previous version may be needed
     std::int64_t more = std::int64_t{machines::change_bytes} + (is_first ? std::ssize(item.key) : 0);
     if (!is_first && (change.is_deletion || item.writes != 1)) more -= machines::quota_bytes(0, 0, false);
-    size_ += {more, more};
+    const bool is_creation = !is_first && !change.is_deletion && item.writes == 1;
+    size_ += {more, is_creation ? 0 : more};
   }
   [[nodiscard]] StoreSize size() const {
     return {static_cast<std::uint64_t>(size_.bytes), static_cast<std::uint64_t>(size_.memory)};

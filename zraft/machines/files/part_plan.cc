@@ -133,9 +133,12 @@ std::vector<Run> joined(const std::vector<Run>& runs, std::uint64_t small_bytes)
   return result;
 }
 
-// Cuts a run into parts of about the same size. The records of one revision stay together.
-void cut_run(const Run& run, std::uint64_t part_bytes, std::vector<PlannedPart>& parts) {
-  const std::uint64_t wanted = run.bytes / (run.bytes / part_bytes + 1) + 1;
+// Cuts a run into parts of about the same size. The records of one revision stay together. Since version 11, the cuts
+// of a long run do not depend on its end, so members that import logs of different lengths write the same first parts.
+void cut_run(const Run& run, const PartRules& rules, std::vector<PlannedPart>& parts) {
+  const std::uint64_t part_bytes = std::max<std::size_t>(rules.part_bytes, 1);
+  const bool is_long = rules.disk != nullptr && run.bytes >= 2 * part_bytes;
+  const std::uint64_t wanted = is_long ? part_bytes : run.bytes / (run.bytes / part_bytes + 1) + 1;
   for (PartRecords rest = run.records; !rest.empty();) {
     std::size_t count = 0;
     for (std::uint64_t bytes = 0; count < rest.size() && bytes < wanted; ++count) bytes += bytes_of(rest[count]);
@@ -206,7 +209,7 @@ PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_
     if (run.shared) {
       parts.push_back({.name = *run.shared, .records = run.records, .is_shared = true});
     } else {
-      cut_run(run, std::max<std::size_t>(rules.part_bytes, 1), parts);
+      cut_run(run, rules, parts);
     }
   }
   return {std::move(parts), leaves_waste};

@@ -36,7 +36,8 @@ namespace zraft::machines {
 [[nodiscard]] Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::SessionId session);
 // Returns an encoded kv::Answer. A get can be watched by its key, a scan and a count by their prefix. Errors:
 // bad_request (invalid query), and those of the store.
-[[nodiscard]] Result<node::Queried> answer_query(const KvStore& store, ValueReader& values, BytesView query, const KvLimits& limits);
+[[nodiscard]] Result<node::Queried> answer_query(const KvStore& store, ValueReader& values, BytesView query,
+                                                 const KvLimits& limits);
 // Returns the same digest for all stores with the same keys, values, revisions and owners, also across backends.
 // Reads the whole store. Errors: those of the store.
 [[nodiscard]] Result<std::uint64_t> digest_of(const KvStore& store);

@@ -10,9 +10,9 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <optional>
-#include <unordered_map>
 
 #include "zraft/base/piece.h"
 
@@ -44,7 +44,7 @@ class ValueCache {
 
   const std::size_t bytes_max_;
   std::mutex mutex_;
-  std::unordered_map<std::uint64_t, Entry> entries_;  // by slot
+  std::map<std::uint64_t, Entry> entries_;  // by slot
   std::deque<std::uint64_t> order_;
   std::size_t bytes_ = 0;
   std::uint64_t numbers_ = 0;
