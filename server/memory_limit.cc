@@ -121,6 +121,7 @@ MemoryBudget budget_of(std::uint64_t memory) {
                    .request_bytes = std::min(4 * part, usual.request_bytes),
                    .unread_bytes = std::min(3 * part, usual.unread_bytes),
                    .event_bytes = std::min(4 * part, usual.event_bytes),
+                   .revision_bytes = 32 * part,
                    .sorted_bytes = std::min(3 * part, usual.sorted_bytes)},
           .admin_bytes = std::min(4 * part, http::AdminLimits().memory_bytes),
           .inbound_bytes = 6 * part,

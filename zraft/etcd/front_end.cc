@@ -83,6 +83,7 @@ std::uint32_t page_bytes_for(std::size_t memory) {
 void set_memory(ServedGroupOptions& group, const PortMemory& memory) {
   constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // of the store
   group.watches.kept_bytes = memory.event_bytes;
+  group.watches.revision_bytes = memory.revision_bytes;
   group.watches.page_bytes = page_bytes_for(memory.event_bytes);
   group.kept_bytes = Allowance(memory.unread_bytes / 2);
   group.sorted_bytes = Allowance(memory.sorted_bytes);

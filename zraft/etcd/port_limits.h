@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include "zraft/base/time.h"
 
@@ -17,6 +18,7 @@ struct PortMemory {
   std::size_t request_bytes = std::size_t{512} << 20;   // large requests, from their first byte to their answer
   std::size_t unread_bytes = std::size_t{256} << 20;    // answers; twice as much for those that cannot wait
   std::size_t event_bytes = std::size_t{256} << 20;     // see WatchHubOptions::kept_bytes
+  std::size_t revision_bytes = SIZE_MAX;                // see WatchHubOptions
   std::size_t sorted_bytes = std::size_t{256} << 20;    // keys that are being sorted
 };
 

@@ -93,10 +93,12 @@ bool LogWriter::has_room(std::size_t bytes) const {
   return fits;
 }
 
-// Snapshots take space between two segments. So the first call lets the pool measure again when the end is near.
+// Spare segments do not help a snapshot, so only the free disk counts for `bytes`. Snapshots take space between two
+// segments, so the pool measures again when the end is near.
 bool LogWriter::has_room_to_grow(std::size_t bytes) const {
-  const std::uint64_t needed = bytes + segments_for_deletions * pool_->segment_size();
-  return has_room(4 * needed) || has_room(needed);
+  const std::uint64_t deletions = segments_for_deletions * pool_->segment_size();
+  if (pool_->left() / 4 < bytes + deletions) pool_->measure();
+  return pool_->lacks_descriptors() || (bytes <= pool_->left() && has_room(deletions));
 }
 
 // Runs at the end of the current turn of the loop, so that the writes of all groups in one turn form one batch.

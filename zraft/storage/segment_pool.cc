@@ -161,6 +161,7 @@ void SegmentPool::on_failed(const Error& why) {
     wanted_.reset();
     return then(std::unexpected(why));
   }
+  lacks_descriptors_ = why.code == Code::busy;
   if (!std::exchange(is_short_, true)) {
     tell_("cannot make the next segment of the log: " + why.text +
           "; retrying. Writes are refused when the existing segments are full");

@@ -56,6 +56,10 @@ class SegmentPool {
   [[nodiscard]] std::uint64_t segment_size() const { return options_.segment_size; }
   // Updates room() soon. Otherwise free space is checked only when a segment is created.
   void measure();
+  // The free disk space beyond the reserve for snapshots, at the last check.
+  [[nodiscard]] std::uint64_t left() const { return left_; }
+  // True if room() is small because no file descriptor is free.
+  [[nodiscard]] bool lacks_descriptors() const { return is_short_ && lacks_descriptors_; }
   // True if old segments should be freed early.
   [[nodiscard]] bool is_low() const { return room() < low_segments * options_.segment_size; }
 
@@ -108,6 +112,7 @@ class SegmentPool {
   bool is_short_ = false;           // the last attempt to create a segment failed
   std::uint64_t left_ = unlimited;  // disk space for segments at the last check
   bool is_measuring_ = false;
+  bool lacks_descriptors_ = false;
   Instant measured_;
   node::TimerId retry_timer_;
   Duration retry_after_;

@@ -19,7 +19,7 @@ class WatchCalls : public test::OneNode {
  protected:
   void SetUp() override {
     const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
-    serve_group({.watches = {.kept_bytes = 40'000, .page_bytes = 4'000, .log = log}});
+    serve_group({.watches = {.kept_bytes = 40'000, .page_bytes = 4'000, .log = log, .revision_bytes = 3'000'000}});
     add_watch_calls(methods_, *group_, {.watches = Allowance(100'000), .requests_bytes = 100'000});
     apply(kv::KeepHistory{});
   }
@@ -555,6 +555,23 @@ TEST_F(WatchCalls, TheSlowReaderOfALargeRevisionStopsNobody) {
   serve_for(1'000);
   put("other", 1'000);
   serve_for(200);
+  EXPECT_EQ(events(other), std::vector{1});
+}
+
+TEST_F(WatchCalls, ARevisionThatExceedsTheMemoryEndsItsWatchesAsCompacted) {
+  put_many(400, 10'000);
+  const Running large = watch_with(with_previous(creation(many_)));
+  const Running other = watch({"other"});
+  const kv::Revision deletion = delete_many();
+  serve_for(2'000);
+  put("other");
+  serve_for(200);
+  const Running resumed = watch_with(with_previous(creation(many_, deletion)));
+  serve_for(2'000);
+  for (const Running* one : {&large, &resumed}) {
+    EXPECT_EQ(one->heard->last<WatchResponse>().compact_revision(), deletion.value + 1);
+    EXPECT_TRUE(events(*one).empty());
+  }
   EXPECT_EQ(events(other), std::vector{1});
 }
 

@@ -26,6 +26,7 @@ namespace pb = ::etcdserverpb;
 
 constexpr Duration transfer_time = Duration::seconds(10);
 constexpr Duration defragment_time = Duration::seconds(3600);
+constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;  // of a snapshot, for sessions and users
 
 const Status no_downgrade{Status::Code::failed_precondition, "etcdserver: no inflight downgrade job"};
 const Status no_target_version{Status::Code::invalid_argument, "etcdserver: invalid downgrade target version"};
@@ -150,24 +151,54 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
                         });
 }
 
-void tidy(GroupClient& group, const Reply<pb::DefragmentResponse>& reply) {
-  group.client().ask(group.options().own_address, net::SaveSnapshot{.group = group.options().name, .tidies = true},
-                     group.loop().now() + defragment_time, [reply](const net::Reply& saved) {
-                       saved.error.code == Code::ok ? reply({}) : reply.refuse(status_of(saved.error));
-                     });
-}
+// Has this node's member write snapshots without the waste. On a nearly full disk, each frees room for the next.
+class Defragmentation : public std::enable_shared_from_this<Defragmentation> {
+ public:
+  Defragmentation(GroupClient& group, Reply<pb::DefragmentResponse> reply) : group_(group), reply_(std::move(reply)) {}
 
-// This member writes a snapshot without the waste. A snapshot needs an entry after the last one, which the write adds
-// and the read awaits. As in etcd, a member without a leader does what it can alone.
+  // A snapshot needs an entry after the last one, which the write adds and the read awaits. As in etcd, a member
+  // without a leader does what it can alone.
+  void go_on() {
+    if (member().leader.empty()) return save(false);
+    group_.write(nullptr, kv::KeepHistory{}, [self = shared_from_this()](auto&& written) {
+      if (!written) return self->save(false);
+      self->group_.read(nullptr, kv::ReadOverview{}, [self](auto&& read) { self->save(read.has_value()); });
+    });
+  }
+
+ private:
+  [[nodiscard]] const net::PeerStatus& member() const { return group_.status().member(); }
+
+  void save(bool has_entry) {
+    const GroupOptions& options = group_.options();
+    group_.client().ask(options.own_address, net::SaveSnapshot{.group = options.name, .tidies = true},
+                        group_.loop().now() + defragment_time,
+                        [self = shared_from_this(), has_entry](const net::Reply& saved) {
+                          if (saved.error.code != Code::ok) return self->reply_.refuse(status_of(saved.error));
+                          has_entry ? self->group_.status().learn([self] { self->judge(); }) : self->reply_({});
+                        });
+  }
+
+  void judge() {
+    const std::uint64_t needed = member().data_bytes + member().history_bytes;
+    const std::uint64_t size = member().snapshot_bytes;
+    if (size <= needed + needed / 8 + other_files_bytes) return reply_({});
+    if (size < std::exchange(size_before_, size)) return go_on();
+    reply_.refuse({Status::Code::resource_exhausted, "the store still takes " + std::to_string(size >> 20) +
+                                                         " MiB for " + std::to_string(needed >> 20) +
+                                                         " MiB of data. Free some space on its disk, and try again"});
+  }
+
+  GroupClient& group_;
+  const Reply<pb::DefragmentResponse> reply_;
+  std::uint64_t size_before_ = UINT64_MAX;
+};
+
 void defragment(GroupClient& group, const pb::DefragmentRequest& /*request*/,
                 const Reply<pb::DefragmentResponse>& reply) {
   const net::PeerStatus& member = group.status().member();
   if (!member.has_revisions || member.version < versions::v11) return reply({});
-  if (member.leader.empty()) return tidy(group, reply);
-  group.write(nullptr, kv::KeepHistory{}, [&group, reply](auto&& written) {
-    if (!written) return tidy(group, reply);
-    group.read(nullptr, kv::ReadOverview{}, [&group, reply](auto&& /*read*/) { tidy(group, reply); });
-  });
+  std::make_shared<Defragmentation>(group, reply)->go_on();
 }
 
 template <class Answer>

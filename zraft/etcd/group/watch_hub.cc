@@ -223,8 +223,9 @@ std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> cha
   if (cursor.unfinished.empty()) {
     const bool is_small = bytes <= options_.page_bytes / small_pages_per_page;
     if (bytes != 0 && (is_small ? is_out_of_memory() : is_short_of_memory())) return std::nullopt;
-    cursor.counted = 0;
+    cursor.counted = cursor.bytes = 0;
   }
+  cursor.bytes += bytes;
   bytes = std::min(bytes, options_.kept_bytes / 2 - cursor.counted);
   cursor.counted += bytes;
   *kept_ += bytes;
@@ -249,6 +250,14 @@ bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
   watch.wanted.next = std::max(watch.wanted.next, part.next);
   const bool completes = !part.is_unfinished && cursor.unfinished.erase(number) != 0;
   if (own.runs.empty() && !completes) return true;
+  if (part.is_unfinished && cursor.bytes > options_.revision_bytes) {
+    warn("the events of revision " + std::to_string(part.next.value) + " take more than " +
+         std::to_string(options_.revision_bytes >> 20) + " MiB, so their watches end as compacted. Delete fewer keys " +
+         "at once, or give the node more memory");
+    cursor.unfinished.erase(number);
+    end_compacted({number}, part.next + 1);
+    return false;
+  }
   if (part.is_unfinished) cursor.unfinished.insert(number);
   const bool goes_on = watch.watcher->on_changes(own) || part.is_unfinished;
   return goes_on && watches_.contains(number);

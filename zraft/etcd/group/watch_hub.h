@@ -35,6 +35,9 @@ struct WatchHubOptions {
   std::size_t kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
+  // A revision is held until it is complete. Beyond this size its watches end as compacted, so their clients list
+  // again.
+  std::size_t revision_bytes = SIZE_MAX;
 };
 
 class WatchHub {
@@ -130,6 +133,7 @@ class WatchHub {
     std::uint64_t passed = 0;  // how many changes of the revision `next` were read
     Numbers unfinished = {};   // the watches that have received a part of that revision
     std::size_t counted = 0;   // the bytes of that revision that `kept_` counts
+    std::size_t bytes = 0;     // and all its bytes
     std::optional<Instant> failing_since = {};
   };
   // The watches of one range of keys, and their changes.

@@ -101,7 +101,7 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
     waste += run.waste;
     if (run.waste != 0) wasteful.push_back(&run);
   }
-  const std::uint64_t fitting = (free_bytes - std::min(free_bytes, written)) / 2;
+  const std::uint64_t room = free_bytes - std::min(free_bytes, written);
   const std::uint64_t enough = rules.disk == nullptr || rules.is_tidy ? UINT64_MAX : 2 * written + rules.part_bytes;
   std::ranges::sort(wasteful, {}, [](const Run* run) {
     return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
@@ -109,7 +109,8 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
   std::uint64_t rewritten = 0;
   for (Run* run : wasteful) {
     if (waste <= bytes / (rules.is_tidy ? tidy_waste_divisor : waste_divisor)) return false;
-    if (rewritten >= enough || rewritten + run->bytes > fitting) return rewritten != 0;
+    const bool fits = rewritten + run->bytes <= (rewritten == 0 ? room / 8 * 7 : room / 2);
+    if (rewritten >= enough || !fits) return rewritten != 0;
     rewritten += run->bytes;
     waste -= run->waste;
     run->shared.reset();

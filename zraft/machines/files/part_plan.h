@@ -9,7 +9,8 @@
 //   5. The part has many large values that the store does not read from it: it has format 1, or could not be opened.
 //
 // The log grows while a snapshot is written. So for rule 2, a snapshot with values on the disk rewrites only a few
-// parts more than it writes anyway, and leaves the rest to the next one. It also takes at most half of the free disk.
+// parts more than it writes anyway, and leaves the rest to the next one. More than one part may take only half of the
+// free disk.
 //
 // Otherwise the plan depends only on the store and on the earlier parts. So members that write their snapshots at the
 // same entries write the same files.
