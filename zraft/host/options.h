@@ -190,7 +190,7 @@ struct Options {
   std::size_t query_queue_bytes_max = 0;
   // Memory for the requests in flight and the watches of all client connections; beyond: busy.
   struct RequestMemory {
-    std::size_t bytes_max = 0;
+    std::size_t bytes_max = 0;           // of all together
     std::atomic<std::size_t> bytes = 0;  // in use
   };
   std::shared_ptr<RequestMemory> request_memory = {};  // null: no limit

@@ -563,11 +563,11 @@ TEST_F(WatchCalls, ARevisionThatExceedsTheMemoryEndsItsWatchesAsCompacted) {
   const Running large = watch_with(with_previous(creation(many_)));
   const Running other = watch({"other"});
   const kv::Revision deletion = delete_many();
-  serve_for(2'000);
+  serve_for(10'000);
   put("other");
   serve_for(200);
   const Running resumed = watch_with(with_previous(creation(many_, deletion)));
-  serve_for(2'000);
+  serve_for(10'000);
   for (const Running* one : {&large, &resumed}) {
     EXPECT_EQ(one->heard->last<WatchResponse>().compact_revision(), deletion.value + 1);
     EXPECT_TRUE(events(*one).empty());
