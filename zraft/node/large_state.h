@@ -78,7 +78,7 @@ class LargeState {
 
   // Between these calls, StateMachine::query() does not read the disk. If end_trial() returns a Fetch, the answer is
   // void: run the fetch, and pass it to the next trial of this query.
-  virtual void begin_trial(std::shared_ptr<Fetch> /*fetched*/) {}
+  virtual void begin_trial(std::shared_ptr<Fetch> /*fetched*/) {}  // NOLINT(performance-unnecessary-value-param)
   [[nodiscard]] virtual std::shared_ptr<Fetch> end_trial() { return nullptr; }
 
   // Frees all that is no longer needed, and lets the next snapshot free the disk as far as possible. May take long.
