@@ -192,10 +192,18 @@ def catch_up(members: Members, clients: Clients) -> None:
     change("add", peerURLs=[wiped.peer_url])
     wiped.flags.append("--initial-cluster-state=existing")
 
+    def has_caught_up() -> bool:
+        """True if it lags by less than the writes of a second."""
+        with contextlib.suppress(OSError):
+            applied = [int(call(one, "maintenance/status").get("raftAppliedIndex", 0)) for one in members.endpoints]
+            return applied[number] + WRITE_RATE > max(applied)
+        return False
+
     def join() -> Figures:
         clients.step("begin_writes", WRITE_RATE)
         wiped.launch()
         members.ready()
+        wait.until("the wiped member has caught up", has_caught_up, PATIENCE)
         return dict(clients.step("end_writes"))
 
     def compare_hashes() -> None:

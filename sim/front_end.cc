@@ -221,6 +221,8 @@ void FrontEnd::configure() {
     // The default quota then limits the memory, whatever is chosen.
     wanted.chosen_quota = quota == 0 || (by == By::off && options_.has_default_quota) ? 0 : ample_quota;
     wanted.is_of_etcd = true;
+  } else if (by == By::off && options_.has_default_quota) {
+    wanted.retention = kv::Retention{};  // no chosen quota lifts the limit of the memory
   }
   life_->group.write(nullptr, wanted, [](const auto&) {});
 }
