@@ -185,6 +185,7 @@ TEST(ValuesOnDisk, LeaveTheMemoryOnlyWhenTheirSnapshotIsDurableAndTheGroupHasVer
     EXPECT_EQ(command.use_count(), version == versions::v10 ? 2 : 1);
     member.version = versions::v11;
     member.begin_entry();
+    EXPECT_EQ(member.state().usage().has_waste, version == versions::v10) << "an upgrade asks for a snapshot";
     member.save();
     EXPECT_EQ(command.use_count(), 1) << "the part of version 10 is written again";
     EXPECT_EQ(member.read({.keys = all}).items.at(0).value, value_of(1, 5'000));
