@@ -174,6 +174,7 @@ TEST_F(SnapshotFiles, P69_WithoutAnySnapshotTheMemberDoesNotRun) {
   host().must_start();
   EXPECT_EQ(told_status().role, "damaged");
   EXPECT_TRUE(has(told_status().problem, "no intact snapshot reaches this index")) << told_status().problem;
+  EXPECT_TRUE(has(told_status().problem, "repairs itself")) << told_status().problem;
 }
 
 TEST_F(SnapshotFiles, ARefusedStartRemovesNoUnknownFiles) {

@@ -334,6 +334,27 @@ TEST(Wal, W56_DetectsFreedSpaceBeforeItNeedsAnotherSegment) {
   EXPECT_TRUE(has_room());
 }
 
+// The snapshot that gives space back after a deletion cannot be written into spare segments.
+TEST(Wal, W56_SpareSegmentsAreRoomForDeletionsButNotForGrowth) {
+  MemoryDisk disk;
+  disk.bytes_max = std::uint64_t{64} << 20;
+  LogLife life(disk, small_log());
+  life.start(group_a);
+  for (std::uint64_t last = 1; last <= 100; ++last) {
+    life.append(group_a, 1, 1, 6000);
+    life.run();
+    if (last == 80) life.release(group_a, 1, last);
+  }
+  life.idle();
+  const node::GroupLog& log = *life.logs.at(group_a);
+  EXPECT_TRUE(log.has_room_to_grow(6000));
+  disk.bytes_max = 0;
+  static_cast<void>(log.has_room(std::size_t{1} << 30));  // triggers another check
+  life.idle();
+  EXPECT_TRUE(log.has_room(2 * small_log().max_segment_size));
+  EXPECT_FALSE(log.has_room_to_grow(6000));
+}
+
 TEST(Wal, W56_UsesOnlyAPartOfASmallDisk) {
   MemoryDisk disk;
   disk.bytes_max = std::uint64_t{200} << 20;

@@ -219,7 +219,8 @@ class MachineStart {
              ": the files in " + own + " were lost, or sync() has not made them durable" + waits;
     }
     return begins + ", but no intact snapshot reaches this index" + why +
-           ". Nothing was changed. Restore the files of " + directory_ + ", or replace this member with a new one";
+           ". Nothing was changed. This member repairs itself if another one has a snapshot. Otherwise " +
+           "restore the files of " + directory_ + ", or replace this member with a new one";
   }
 
   using Names = std::vector<std::string>;
