@@ -9,6 +9,7 @@
 
 #include "test/machines/member.h"
 #include "zraft/base/random.h"
+#include "zraft/machines/store/memory_store.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines::test {
@@ -170,6 +171,19 @@ TEST(ValuesOnDisk, ChangeNoResultAndAreNeverReadOnTheLoop) {
     EXPECT_GT(member.disk.reads, 50);
     EXPECT_TRUE(files_of(member.machine) == files_of(model.machine));
   }
+}
+
+// The command of the upkeep would begin a history.
+TEST(ValuesOnDisk, AStoreWithoutAHistoryAsksForNoUpkeepForItsWaste) {
+  MemoryStore store;
+  node::LogEntry entry;
+  entry.version = versions::v10;
+  store.begin_entry(entry);
+  ASSERT_TRUE(store.put(KvItem{.key = "k", .value = value_of(1, 5'000)}, nullptr));
+  entry.version = versions::v11;
+  store.begin_entry(entry);
+  EXPECT_TRUE(store.usage().has_waste);
+  EXPECT_FALSE(store.usage().upkeep_at);
 }
 
 TEST(ValuesOnDisk, LeaveTheMemoryOnlyWhenTheirSnapshotIsDurableAndTheGroupHasVersionEleven) {

@@ -138,7 +138,8 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
     const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
     return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
   }
-  if (disk_->has_waste()) return soon;
+  // The command of the upkeep would begin a history. A store without one writes its snapshot after the next entry.
+  if (disk_->has_waste() && values().has_history()) return soon;
   if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
   return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
 }
