@@ -53,7 +53,9 @@ Result<> Disk::begin_call(Process process, std::uint64_t fail_ppm, const std::st
 Result<> Disk::begin_value_read(Process process, const std::string& what) {
   CHECK(!settings().checks_value_reads || world_.is_on_worker(), "I67: a loop reads values from the disk");
   ++counts_.value_reads;
-  return begin_call(process, std::exchange(fails_value_read_, false) ? 1'000'000 : settings().fail_read_ppm, what);
+  if (failing_value_reads_ == 0) return begin_call(process, settings().fail_read_ppm, what);
+  --failing_value_reads_;
+  return begin_call(process, 1'000'000, what);
 }
 
 Result<> Disk::begin_open(Process process, std::uint64_t fail_ppm, const std::string& what) {

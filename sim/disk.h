@@ -112,7 +112,7 @@ class Disk {
   [[nodiscard]] Result<> begin_call(Process process, std::uint64_t fail_ppm, const std::string& what);
   // The same for a read of values from a part.
   [[nodiscard]] Result<> begin_value_read(Process process, const std::string& what);
-  void fail_next_value_read(bool fails = true) { fails_value_read_ = fails; }
+  void fail_next_value_reads(std::uint64_t count) { failing_value_reads_ = count; }
   // The same for a call that needs a file descriptor. Errors: also busy, if none is free.
   [[nodiscard]] Result<> begin_open(Process process, std::uint64_t fail_ppm, const std::string& what);
   [[nodiscard]] InodePtr find(const std::string& path) const;
@@ -166,7 +166,7 @@ class Disk {
   DiskSettings settings_;
   DiskCounts counts_;
   bool is_full_ = false;
-  bool fails_value_read_ = false;
+  std::uint64_t failing_value_reads_ = 0;
   bool is_out_of_descriptors_ = false;
   Gate gate_;
   Mirror* mirror_ = nullptr;

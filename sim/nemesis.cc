@@ -333,9 +333,9 @@ void Nemesis::fail_value_read() {
   SimHost& host = leader_or_any();
   ++counts_["failing reads of values"];
   world_.narrate(host.id(), "fails at its next read of values");
-  host.disk().fail_next_value_read();
+  host.disk().fail_next_value_reads(1 + random_.below(8));  // the member survives a few
   world_.after(Duration::milliseconds(300), the_world, EventKind::world, 12,
-               [&host] { host.disk().fail_next_value_read(false); });
+               [&host] { host.disk().fail_next_value_reads(0); });
 }
 
 void Nemesis::full_disk() {

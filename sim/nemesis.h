@@ -38,7 +38,7 @@ struct FaultPlan {
 
   // A bit flips on a disk. This affects the same host for the whole run, so that a majority stays intact.
   Duration flipped_bit_every{};
-  Duration failed_value_read_every{};  // the next read of a store's values fails on one host
+  Duration failed_value_read_every{};  // the next reads of a store's values fail on one host
 
   Duration pause_every{};
   Duration pause_max{};

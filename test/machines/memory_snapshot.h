@@ -70,9 +70,11 @@ class MemorySnapshotWriter final : public node::SnapshotWriter {
     wanted_.emplace_back(part, std::move(opened));
   }
   [[nodiscard]] std::uint64_t free_disk_space() override { return free_bytes; }
-  // The snapshot is durable.
-  void open_parts(PartReads& reads) {
+  // The snapshot is durable. Returns the number of parts that the task has asked for.
+  std::size_t open_parts(PartReads& reads) {
+    const std::size_t count = wanted_.size();
     for (auto& [part, opened] : std::exchange(wanted_, {})) opened(std::make_shared<MemoryPart>(files.at(part), reads));
+    return count;
   }
 
   std::uint64_t free_bytes = UINT64_MAX;

@@ -3,12 +3,14 @@
 // Large values leave the memory with a snapshot. No result shows that, and no damage becomes a result.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <string>
 #include <thread>
 
 #include "test/machines/member.h"
 #include "zraft/base/random.h"
+#include "zraft/machines/files/part_files.h"
 #include "zraft/machines/store/memory_store.h"
 #include "zraft/node/large_state.h"
 
@@ -40,16 +42,17 @@ class DiskMember : public WithReads, public Member {
 
   node::LargeState& state() { return *machine.large_state(); }
 
-  // Returns the bytes that the snapshot has written.
+  // Returns the bytes that the snapshot has written. Like size(), it leaves out the parity, which is much for such
+  // parts.
   std::size_t save(std::uint64_t free_bytes = UINT64_MAX) { return save_with(machine.snapshot().value(), free_bytes); }
   std::size_t save_with(node::SnapshotTask task, std::uint64_t free_bytes = UINT64_MAX) {
     MemorySnapshotWriter writer;
     writer.earlier = files;
     writer.free_bytes = free_bytes;
     EXPECT_TRUE(task(writer).has_value());
-    writer.open_parts(disk);
+    const std::size_t written_parts = writer.open_parts(disk);
     files = writer.files;
-    return size() - writer.shared_bytes;
+    return size() + (parts() - written_parts) * parity_bytes - writer.shared_bytes;
   }
   // Returns the bytes that the restore has read.
   std::size_t restart() {
@@ -61,7 +64,13 @@ class DiskMember : public WithReads, public Member {
   [[nodiscard]] std::size_t size() const {
     std::size_t bytes = 0;
     for (const auto& [name, content] : files) bytes += content.size();
-    return bytes;
+    return bytes - parts() * parity_bytes;
+  }
+  [[nodiscard]] std::size_t parts() const {  // with values
+    return static_cast<std::size_t>(std::ranges::count_if(files, [](const auto& file) {
+      return file.first.starts_with(node::snapshot_part_prefix) &&
+             file.second[part_file_magic.size()] == part_file_version_with_values;
+    }));
   }
   int open_files() {
     if (auto chore = state().take_chore()) chore();
@@ -173,19 +182,6 @@ TEST(ValuesOnDisk, ChangeNoResultAndAreNeverReadOnTheLoop) {
   }
 }
 
-// The command of the upkeep would begin a history.
-TEST(ValuesOnDisk, AStoreWithoutAHistoryAsksForNoUpkeepForItsWaste) {
-  MemoryStore store;
-  node::LogEntry entry;
-  entry.version = versions::v10;
-  store.begin_entry(entry);
-  ASSERT_TRUE(store.put(KvItem{.key = "k", .value = value_of(1, 5'000)}, nullptr));
-  entry.version = versions::v11;
-  store.begin_entry(entry);
-  EXPECT_TRUE(store.usage().has_waste);
-  EXPECT_FALSE(store.usage().upkeep_at);
-}
-
 TEST(ValuesOnDisk, LeaveTheMemoryOnlyWhenTheirSnapshotIsDurableAndTheGroupHasVersionEleven) {
   for (const std::uint16_t version : {versions::v10, versions::v11}) {
     DiskMember member;
@@ -261,7 +257,7 @@ TEST(ValuesOnDisk, NeighboursShareAReadAndOnlyHotKeysFillTheCache) {
 
 TEST(ValuesOnDisk, ADamagedOneEndsTheMemberAndIsNeverAResult) {
   const std::vector<std::function<Result<Bytes>(Bytes)>> damages{
-      [](Bytes bytes) { return bytes.back() ^= 1, bytes; }, [](const Bytes& bytes) { return bytes.substr(1); },
+      [](const Bytes& bytes) { return Bytes(bytes.size(), '\0'); }, [](const Bytes& bytes) { return bytes.substr(1); },
       [](const Bytes&) { return Result<Bytes>(fail(Code::io, "input/output error")); }};
   const Bytes get = encode(kv::Query(Get{"0"}));
   const std::vector<std::function<bool(DiskMember&)>> fails{

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "zraft/node/state_machine.h"
@@ -37,6 +38,7 @@ struct StateUsage {
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
   bool has_revisions = false;  // the state understands kv/revisions.h, and signed messages (kv/accounts.h)
+  bool has_history = false;
   bool has_alarm = false;
   std::uint64_t account_changes = 0;  // 0: authentication is off
 };
@@ -86,9 +88,11 @@ class LargeState {
   // Frees the state before a restore, so that the memory need not hold two. May take long.
   virtual void discard() {}
 
-  // The next three functions may be called at any time. A failure is a read of the disk that went wrong. Answers that
+  // The next four functions may be called at any time. A failure is a read of the disk that went wrong. Answers that
   // ended after it are void, and the member cannot continue.
   [[nodiscard]] virtual std::optional<Error> failure() const { return std::nullopt; }
+  // Returns the parts of a snapshot that were damaged where the state has read them, if it could correct that.
+  [[nodiscard]] virtual std::vector<std::string> take_corrected_parts() { return {}; }
   // Returns a task for a worker, such as closing files. Null: there is none.
   [[nodiscard]] virtual std::move_only_function<void()> take_chore() { return nullptr; }
   // False for commands that a full disk must still take, such as deletions.

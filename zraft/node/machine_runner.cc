@@ -90,8 +90,7 @@ MachineRunner::MachineRunner(Seams seams, Owner& owner, SnapshotRules rules, raf
       snapshot_(snapshot),
       retry_after_(rules.retry_min) {
   read_usage();
-  snapshot_work_ = usage_.snapshot_work;
-  stored_bytes_ = usage_.stored_bytes.value_or(0);
+  saved_usage_ = usage_;
 }
 
 MachineRunner::~MachineRunner() { seams_.loop.cancel(retry_timer_); }
@@ -229,6 +228,7 @@ void MachineRunner::pump() {
     pump_once();
   }
   if (life.is_over() || large_state_ == nullptr) return;
+  for (const std::string& part : large_state_->take_corrected_parts()) seams_.snapshots.doubt_part(part);
   if (Task chore = large_state_->take_chore()) seams_.worker.run(std::move(chore), [] {});
 }
 
@@ -490,7 +490,7 @@ void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t cou
 
 std::uint64_t MachineRunner::snapshot_work() const {
   if (can_sync_) return 0;
-  return snapshot_work_ ? *snapshot_work_ : seams_.snapshots.newest_bytes();
+  return saved_usage_.snapshot_work ? *saved_usage_.snapshot_work : seams_.snapshots.newest_bytes();
 }
 
 bool MachineRunner::is_due(raft::Index index) const {
@@ -511,7 +511,8 @@ bool MachineRunner::wastes_disk() const {
   if (usage_.has_waste) return applied_ > snapshot_;
   if (!usage_.stored_bytes || (rules_.entries == 0 && rules_.bytes == 0)) return false;
   const std::uint64_t needed = *usage_.stored_bytes + small_waste;
-  return needed <= stored_bytes_ && needed + *usage_.stored_bytes / 2 <= seams_.snapshots.newest_bytes();
+  return needed <= saved_usage_.stored_bytes.value_or(0) &&
+         needed + *usage_.stored_bytes / 2 <= seams_.snapshots.newest_bytes();
 }
 
 // While nobody waits for the disk, a shorter log is worth a snapshot than in is_due().
@@ -544,8 +545,7 @@ void MachineRunner::take() {
     return;
   }
   is_saving_ = true;
-  snapshot_work_ = usage_.snapshot_work;
-  stored_bytes_ = usage_.stored_bytes.value_or(0);
+  saved_usage_ = usage_;
   served_ = std::move(waiting);
   on_machine<Result<SnapshotTask>>(
       "snapshot()", usage_.is_slow_to_copy || tidies,
@@ -657,8 +657,7 @@ void MachineRunner::restore() {
     unreplaced_.reset();
     state_ = State::idle;
     read_usage();
-    snapshot_work_ = usage_.snapshot_work;
-    stored_bytes_ = usage_.stored_bytes.value_or(0);
+    saved_usage_ = usage_;
     owner_.on_restored(meta);
     if (!life.is_over()) pump();
   });

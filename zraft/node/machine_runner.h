@@ -205,8 +205,7 @@ class MachineRunner {
   std::optional<Call> call_;
   raft::Index snapshot_;  // the end of the newest one, or the last entry before the newest sync
   raft::Index written_;   // the end of the newest snapshot that this runner has written
-  std::optional<std::uint64_t> snapshot_work_;  // StateUsage::snapshot_work when the newest one was taken or restored
-  std::uint64_t stored_bytes_ = 0;              // StateUsage::stored_bytes at the same time
+  StateUsage saved_usage_;  // when the newest one was taken or restored
   Queue<raft::Record> queue_;
   Queue<Question> questions_;  // with those that the worker is answering; the same for the next one
   Queue<Question> long_questions_;

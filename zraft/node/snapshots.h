@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 
 #include "zraft/base/result.h"
 #include "zraft/node/state_machine.h"
@@ -35,6 +36,9 @@ class Snapshots {
 
   // The state machine itself is durable up to `index`. Earlier snapshots are no longer served, and are removed.
   virtual void supersede(raft::Index /*index*/) {}
+
+  // The state machine has corrected data of this part. If the newest snapshot has the damage, another one replaces it.
+  virtual void doubt_part(const std::string& /*name*/) {}
 
   // The size of the newest complete snapshot; 0: there is none.
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;

@@ -61,7 +61,13 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
   const bool may_share = std::ranges::any_of(earlier.files, storage::is_shareable);
   const auto damage = std::make_shared<std::optional<Error>>();
   storage::PartChecks checks{.on_damaged = [damage](const Error& why) { *damage = why; }};
-  if (std::exchange(doubts_all_parts_, false) || damages_healed_ != damages_) checks.verified_bytes = UINT64_MAX;
+  if (std::exchange(doubts_all_parts_, false) || damages_healed_ != damages_) {
+    checks.verified_bytes = UINT64_MAX;
+  } else if (seams_.loop.now() < next_check_) {
+    checks.verified_bytes = 0;
+  } else if (earlier.bytes() >= checks.verified_bytes) {
+    next_check_ = seams_.loop.now() + check_interval;
+  }
   on_disk<Written>(
       [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
        earlier = std::move(earlier), checks = std::move(checks)]() mutable -> Written {
@@ -83,6 +89,26 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
         const auto life = lifetime_.watch();
         done({});
         if (!life.is_over() && damages_healed_ != damages_) want_one();  // it may share a part that proved damaged
+      });
+}
+
+void PeerSnapshots::doubt_part(const std::string& name) {
+  tell_(LogLevel::warning, "parity has corrected a damaged block in " + name + " of the snapshot: check the disk");
+  if (complete_.empty()) return;
+  const storage::SnapshotManifest& newest = complete_.back();
+  const auto file = std::ranges::find(newest.files, name, &storage::SnapshotFile::name);
+  if (file == newest.files.end()) return;
+  on_disk<Result<>>(
+      [&files = seams_.files, directory = peer_.directory, manifest = newest,
+       number = static_cast<std::size_t>(file - newest.files.begin())] {
+        Result<> how;
+        for (std::uint64_t chunk = 0; how && chunk < manifest.files[number].chunks.size(); ++chunk) {
+          how = storage::verify_chunk(files, directory, manifest, number, chunk);
+        }
+        return how;
+      },
+      [this, position = newest.meta.last, held = pin(newest.meta.last, {})](const Result<>& how) {
+        if (!how) on_damaged(position, how.error());
       });
 }
 

@@ -78,6 +78,7 @@ class PeerSnapshots final : public node::Snapshots {
   void save(const raft::SnapshotMeta& meta, node::SnapshotTask task, Done done) override;
   // The next save() verifies all parts that it shares, and not only some.
   void doubt_all_parts() { doubts_all_parts_ = true; }
+  void doubt_part(const std::string& name) override;
   void fetch(const raft::Fetch& wanted, Fetched done) override;
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
@@ -146,6 +147,9 @@ class PeerSnapshots final : public node::Snapshots {
   std::uint64_t damages_;          // found so far
   std::uint64_t damages_healed_ = 0;  // found before the newest snapshot that has verified all began
   bool doubts_all_parts_ = false;
+  // A store with large values may save several snapshots a second, and would then read more than it writes.
+  static constexpr Duration check_interval = Duration::seconds(10);
+  Instant next_check_;  // of some shared parts
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet
   std::unique_ptr<SnapshotScrubber> scrubber_;  // null: no scrubbing, see Seams

@@ -25,8 +25,8 @@
 //
 //   table   a listed key is the number of its first bytes that equal the key listed before it in this part, and the
 //           rest as text. The items that the compacted revision has replaced do not count
-//   part    the size of all large values, the records, and after the last block these values, in the same order. In
-//           place of a large value, its record has u32 LargeValue::head() and u32 CRC32C of the value
+//   part    the size of all large values, the records, after the last block these values in the same order, and their
+//           parity (parity.h). In place of a large value, its record has u32 LargeValue::head() and u32 CRC32C of it
 //
 // So a restore reads no large values. They stay in their parts, and a store reads them there (value_disk.h).
 //

@@ -84,10 +84,13 @@ class PartValues {
     if (in.version() == part_file_version) return {};
     if (Result<> begun = in.begin_record(); !begun) return begun;
     left_ = in.number();
+    const std::uint64_t end = in.end_before(parity_bytes) + parity_bytes;
     next_ = in.end_before(left_);
     if (in.failed() || !restoring.has_values_on_disk) return in.invalid_record();
     auto opened = reader.open_part(name);
-    if (opened) place_.file = std::make_shared<const ValueFile>(restoring.disk, name, std::move(*opened));
+    if (opened) {
+      place_.file = std::make_shared<const ValueFile>(restoring.disk, name, std::move(*opened), Covered{next_, end});
+    }
     return opened || opened.error().code == Code::unsupported ? Result<>() : fail(opened);
   }
 

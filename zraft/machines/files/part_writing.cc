@@ -78,7 +78,7 @@ void write_record(const CowMap::Item& item, std::vector<std::uint32_t>* checksum
 }
 
 // Appends some of the large values of `rest`, and removes their items from it.
-Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWriter& out) {
+Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, Parity& parity, BlockWriter& out) {
   std::vector<std::variant<Piece, ValuePlace>> values;
   std::vector<ValuePlace> places;
   for (std::uint64_t bytes = 0; bytes < copied_at_once && !rest.empty(); rest = rest.subspan(1)) {
@@ -92,12 +92,13 @@ Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWrite
   const Result<Pieces> read = read_values(places);
   if (!read) return fail(read);
   for (const std::variant<Piece, ValuePlace>& value : values) {
-    if (const auto* place = std::get_if<ValuePlace>(&value)) {
-      const auto at = std::ranges::lower_bound(places, key_of(*place), {}, key_of) - places.begin();
-      out.append((*read)[static_cast<std::size_t>(at)].bytes);
-    } else {
-      out.append(std::get<Piece>(value).bytes);
-    }
+    const auto* place = std::get_if<ValuePlace>(&value);
+    const auto at =
+        place == nullptr ? 0 : std::ranges::lower_bound(places, key_of(*place), {}, key_of) - places.begin();
+    const BytesView bytes =
+        place == nullptr ? std::get<Piece>(value).bytes : (*read)[static_cast<std::size_t>(at)].bytes;
+    parity.add(out.size(), bytes);
+    out.append(bytes);
   }
   return out.end();
 }
@@ -141,13 +142,16 @@ Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& 
   if (Result<> written = out.end(); !written || value_bytes == 0) return written;
 
   const std::uint64_t begin = out.size();
+  Parity parity;
   for (auto rest = part.items.all(); !rest.empty();) {
-    if (Result<> copied = copy_some_values(rest, out); !copied) return copied;
+    if (Result<> copied = copy_some_values(rest, parity, out); !copied) return copied;
   }
-  writer.open_part_later(name, [disk = rules.disk, name, begin, items = std::move(part.items),
+  out.append(parity.last_block(out.size()));
+  const Covered covered{begin, out.size()};
+  writer.open_part_later(name, [disk = rules.disk, name, covered, items = std::move(part.items),
                                 checksums = std::move(checksums)](std::shared_ptr<const node::OpenPart> opened) {
-    const auto file = std::make_shared<const ValueFile>(disk, name, std::move(opened));
-    std::uint64_t offset = begin;
+    const auto file = std::make_shared<const ValueFile>(disk, name, std::move(opened), covered);
+    std::uint64_t offset = covered.begin;
     auto checksum = checksums.begin();
     for (const CowMap::Item* item : items.all()) {
       if (item->large() == nullptr) continue;
@@ -155,7 +159,7 @@ Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& 
       offset += item->value_size();
     }
   });
-  return {};
+  return out.end();
 }
 
 }  // namespace

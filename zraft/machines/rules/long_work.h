@@ -39,6 +39,7 @@ class LongWork final : public node::LargeState {
   void tidy() override { store_.tidy(); }
   void discard() override { store_ = MemoryStore(false, disk_); }
   [[nodiscard]] std::optional<Error> failure() const override { return disk_->failure(); }
+  [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] std::move_only_function<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
 

@@ -42,6 +42,15 @@ std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& wh
   return std::unexpected(error);
 }
 
+// After a failed read, which may have failed because of a neighbour.
+Result<Piece> read_alone(const ValuePlace& place) {
+  Result<Bytes> bytes = place.file->part().read(place.offset, place.size);
+  if (bytes && bytes->size() == place.size && crc32c(*bytes) == place.checksum) return piece_of(std::move(*bytes));
+  if (std::optional<Bytes> corrected = place.file->corrected(place)) return piece_of(std::move(*corrected));
+  if (!bytes) return lost_value(place, bytes.error().text);
+  return lost_value(place, bytes->size() == place.size ? "its checksum is wrong" : "the file is too short");
+}
+
 }  // namespace
 
 void ValueDisk::fail(const Error& why) {
@@ -54,6 +63,19 @@ std::optional<Error> ValueDisk::failure() const {
   if (!has_failed_) return std::nullopt;
   const std::scoped_lock lock(mutex_);
   return failure_;
+}
+
+void ValueDisk::note_corrected(std::string name) {
+  const std::scoped_lock lock(mutex_);
+  corrected_.push_back(std::move(name));
+  has_corrected_ = true;
+}
+
+std::vector<std::string> ValueDisk::take_corrected() {
+  if (!has_corrected_) return {};
+  const std::scoped_lock lock(mutex_);
+  has_corrected_ = false;
+  return std::exchange(corrected_, {});
 }
 
 void ValueDisk::retire(std::shared_ptr<const node::OpenPart> part) {
@@ -69,8 +91,25 @@ std::vector<std::shared_ptr<const node::OpenPart>> ValueDisk::take_retired() {
   return std::exchange(retired_, {});
 }
 
-ValueFile::ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part)
-    : disk_(std::move(disk)), name_(std::move(name)), part_(std::move(part)), number_(disk_->cache().new_number()) {}
+ValueFile::ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part,
+                     Covered covered)
+    : disk_(std::move(disk)),
+      name_(std::move(name)),
+      part_(std::move(part)),
+      number_(disk_->cache().new_number()),
+      covered_(covered) {}
+
+std::optional<Bytes> ValueFile::corrected(const ValuePlace& place) const {
+  if (covered_.begin == covered_.end) return std::nullopt;
+  bool is_first = false;
+  std::call_once(summed_, [&] {
+    parity_ = Parity::of(*part_, covered_);
+    is_first = true;
+  });
+  auto value = parity_ ? parity_->corrected(*part_, place.offset, place.size, place.checksum) : std::nullopt;
+  if (value && is_first) disk_->note_corrected(name_);
+  return value;
+}
 
 void announce_values(std::span<const ValuePlace> places) {
   while (!places.empty()) {
@@ -84,18 +123,21 @@ Result<Pieces> read_values(std::span<const ValuePlace> places) {
   values.reserve(places.size());
   while (!places.empty()) {
     const Stretch stretch = take_stretch(places);
-    const ValuePlace& first = stretch.places.front();
-    Result<Bytes> bytes = first.file->part().read(stretch.offset, stretch.length);
-    if (!bytes) return lost_value(first, bytes.error().text);
-    if (bytes->size() != stretch.length) return lost_value(first, "the file is too short");
+    Result<Bytes> bytes = stretch.places.front().file->part().read(stretch.offset, stretch.length);
+    const bool is_read = bytes && bytes->size() == stretch.length;
     std::size_t used = 0;
     for (const ValuePlace& place : stretch.places) used += place.size;
     const bool is_mostly_gaps = used < stretch.length / 2;
-    const Piece all = piece_of(std::move(*bytes));
+    const Piece all = is_read ? piece_of(std::move(*bytes)) : Piece{};
     for (const ValuePlace& place : stretch.places) {
-      const BytesView value = all.bytes.substr(place.offset - stretch.offset, place.size);
-      if (crc32c(value) != place.checksum) return lost_value(place, "its checksum is wrong");
-      values.push_back(is_mostly_gaps ? piece_of(Bytes(value)) : Piece{all.owner, value});
+      const BytesView value = is_read ? all.bytes.substr(place.offset - stretch.offset, place.size) : BytesView();
+      if (is_read && crc32c(value) == place.checksum) {
+        values.push_back(is_mostly_gaps ? piece_of(Bytes(value)) : Piece{all.owner, value});
+        continue;
+      }
+      Result<Piece> alone = read_alone(place);
+      if (!alone) return fail(alone);
+      values.push_back(std::move(*alone));
     }
   }
   return values;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The files that hold the large values of one store (large_value.h), and the only code that reads them. Each value is
-// verified. The first read that fails is remembered, and the member then stops: its answers and writes may lack that
-// value, so check failure() before any of them leaves the store. Thread-safe.
+// verified, and if necessary corrected (parity.h). The first read that still fails is remembered, and the member then
+// stops: its answers and writes may lack that value, so check failure() before any of them leaves the store.
+// Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -15,6 +16,7 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/machines/store/large_value.h"
+#include "zraft/machines/store/parity.h"
 #include "zraft/machines/store/value_cache.h"
 #include "zraft/node/state_machine.h"
 
@@ -30,6 +32,9 @@ class ValueDisk {
 
   void fail(const Error& why);
   [[nodiscard]] std::optional<Error> failure() const;
+  // The names of the files in which a value needed a correction. Each is reported once.
+  void note_corrected(std::string name);
+  [[nodiscard]] std::vector<std::string> take_corrected();
 
   // Closing the last descriptor of a removed file blocks while the system frees it, and a value may be dropped on the
   // loop. So files wait here until a worker takes them.
@@ -46,7 +51,9 @@ class ValueDisk {
   mutable std::mutex mutex_;
   std::optional<Error> failure_;
   std::vector<std::shared_ptr<const node::OpenPart>> retired_;
-  std::atomic<bool> has_failed_ = false;  // this and the next one save the lock
+  std::vector<std::string> corrected_;
+  std::atomic<bool> has_failed_ = false;  // this and the next two save the lock
+  std::atomic<bool> has_corrected_ = false;
   std::atomic<bool> has_retired_ = false;
   std::atomic<bool> has_waste_ = false;
 };
@@ -54,7 +61,8 @@ class ValueDisk {
 // Stays open as long as a value refers to it, also when its snapshot is removed.
 class ValueFile {
  public:
-  ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part);
+  ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part,
+            Covered covered = {});
   ~ValueFile() { disk_->retire(std::move(part_)); }
   ValueFile(const ValueFile&) = delete;
   ValueFile& operator=(const ValueFile&) = delete;
@@ -63,12 +71,17 @@ class ValueFile {
   [[nodiscard]] const std::string& name() const { return name_; }
   [[nodiscard]] const node::OpenPart& part() const { return *part_; }
   [[nodiscard]] std::uint64_t number() const { return number_; }
+  // For a value that could not be read as it was written. Blocks; the first call reads the whole file.
+  [[nodiscard]] std::optional<Bytes> corrected(const ValuePlace& place) const;
 
  private:
   const std::shared_ptr<ValueDisk> disk_;
   const std::string name_;
   std::shared_ptr<const node::OpenPart> part_;
   const std::uint64_t number_;
+  const Covered covered_;
+  mutable std::once_flag summed_;
+  mutable std::optional<Parity> parity_;
 };
 
 [[nodiscard]] inline ValueCache::Key key_of(const ValuePlace& place) { return {place.file->number(), place.offset}; }
