@@ -8,6 +8,7 @@
 #include "sim/world.h"
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
+#include "zraft/kv/revisions.h"
 
 namespace zraft::sim {
 
@@ -183,6 +184,8 @@ SessionChecker::Done SessionChecker::carry_out(const raft::Record& record) {
     case raft::EntryType::membership:
     case raft::EntryType::version: return {};
     case raft::EntryType::command:
+      // The upkeep of the store changes no key, and must not begin a history.
+      if ((keys_.is_counted() ? kv::is_revision_command : kv::is_configure)(record.payload())) return {};
       return {.ended = {}, .changes = keys_.apply(record.index().value, record.payload(), 0).changes};
     case raft::EntryType::session: break;
   }

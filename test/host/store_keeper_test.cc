@@ -11,6 +11,7 @@
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/machines/store/parity.h"
 
 namespace zraft::host::test {
 namespace {
@@ -102,26 +103,41 @@ class ValuesOfHosts : public StoresOfHosts {
     const kv::Answer answer = kv::decode_answer(std::get<net::Data>(reply.body).data).value();
     return std::holds_alternative<kv::Found>(answer) ? std::get<kv::Found>(answer).value : "absent";
   }
-  void damage_last_value(std::size_t n) {
+  // Block 0 is the parity, and block 1 ends with the last value.
+  void damage(std::size_t n, std::uint64_t blocks_from_end) {
     const std::string part = host(n).paths("zraft.part-").back();
-    host(n).disk.flip(part, host(n).content(part).size() - 1, 0);
+    host(n).disk.flip(part, host(n).content(part).size() - 1 - blocks_from_end * machines::parity_bytes, 0);
   }
 
   const Bytes value_ = Bytes(2'000, 'v');  // 300 are three times the memory of the third host
 };
 
+TEST_F(ValuesOfHosts, AMemberCorrectsOneDamagedBlockAloneAndRewritesThePart) {
+  host(2).end();
+  host(1).end();
+  const Bytes intact = host(3).content(host(3).paths("zraft.part-").back());
+  damage(3, 1);
+  EXPECT_EQ(get(3, "299"), value_);
+  first_.run(Duration::seconds(3));
+  EXPECT_EQ(std::ranges::count_if(host(3).said, [](const auto& line) { return has(line, "check the disk"); }), 1);
+  EXPECT_TRUE(host(3).content(host(3).paths("zraft.part-").back()) == intact);
+}
+
 TEST_F(ValuesOfHosts, AMemberThatFindsADamagedValueRepairsItselfFromTheOthers) {
-  damage_last_value(3);
+  damage(3, 0);
+  damage(3, 1);
   EXPECT_EQ(get(3, "0"), value_);
   EXPECT_EQ(get(3, "299"), "stopped");
   first_.run(Duration::seconds(10));
   EXPECT_EQ(get(3, "299"), value_);
 }
 
-TEST_F(ValuesOfHosts, AMemberGoesOnAfterAReadThatFailedOnce) {
+TEST_F(ValuesOfHosts, AMemberGoesOnAfterReadsHaveFailedForAMoment) {
   host(2).end();
   host(1).end();
-  host(3).disk.fail_next_value_read();
+  host(3).disk.fail_next_value_reads(1);
+  EXPECT_EQ(get(3, "6"), value_);
+  host(3).disk.fail_next_value_reads(5);
   EXPECT_EQ(get(3, "7"), "stopped");
   first_.run(Duration::seconds(3));
   EXPECT_EQ(get(3, "7"), value_);
@@ -158,6 +174,31 @@ TEST(StoreOfALoneHost, AFullDiskRefusesPutsWithNoSpaceAndTakesDeletions) {
   world.disk.set_full(false);
   world.run(Duration::seconds(3));
   EXPECT_EQ(write(kv::Put{"k", "v"}), Code::ok);
+}
+
+TEST(StoreOfALoneHost, FreesItsDiskWhileIdleAndBeginsNoHistoryForThat) {
+  HostWorld world;
+  world.backends["memory"] = [] {
+    return std::make_unique<machines::MemoryKv>(machines::KvLimits{.snapshot_part_bytes = 20'000});
+  };
+  world.must_start();
+  net::StartPeer start = lone_peer("kv");
+  start.backend = "memory";
+  start.version = versions::newest;
+  ASSERT_EQ(world.told(start).error.code, Code::ok);
+  const auto write_and_save = [&world](int step, const Bytes& value) {
+    for (int key = 0; key < 200; ++key) {
+      if (key % step != 0) world.propose("kv", kv::encode(kv::Command(kv::Put{std::to_string(key), value})));
+    }
+    EXPECT_EQ(world.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  };
+  write_and_save(200, Bytes(2'000, 'v'));
+  write_and_save(3, "");
+  world.run(Duration::seconds(30));
+  std::size_t bytes = 0;
+  for (const std::string& part : world.paths("zraft.part-")) bytes += world.content(part).size();
+  EXPECT_LT(bytes, 2 * 67 * 2'000);
+  EXPECT_EQ(std::get<net::Status>(world.told(net::GetStatus{"kv"}).body).peers.at(0).history_bytes, 0U);
 }
 
 TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {
@@ -214,6 +255,13 @@ TEST_F(StoresOfHosts, GroupsShareTheMemory) {
   create("other", 2);
   EXPECT_EQ(fill("other", 60), 60);
   EXPECT_NEAR(fill(), 46, 10);
+}
+
+TEST_F(StoresOfHosts, TheHistoryOfAGroupWithALargeQuotaLeavesMemoryToTheOthers) {
+  create("other", 2);
+  first_.propose("other", kv::encode(kv::RevisionCommand(kv::Configure{.chosen_quota = std::uint64_t{8} << 30})));
+  for (int i = 0; i < 300; ++i) write(kv::Put{key_of(0), ""}, "other");
+  EXPECT_GT(fill(), 50);
 }
 
 TEST_F(StoresOfHosts, ASmallStoreGetsNoEntry) {

@@ -111,7 +111,8 @@ void StoreKeeper::tend() {
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
   if (!usage.upkeep_at) return;
-  if (*usage.upkeep_at <= *now) return propose(kv::KeepHistory{});
+  // KeepHistory would begin a history, which changes the revisions that can be read.
+  if (*usage.upkeep_at <= *now) return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
   const Instant due = loop_.now() + Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
   if (timer_ != node::TimerId{} && timer_due_ <= due + pause_after_failure) return;
   loop_.cancel(timer_);

@@ -138,8 +138,7 @@ std::optional<ClusterTime> MemoryStore::next_freeing() const {
     const bool is_long = values().unfreed_bytes() > quota_.history_bytes(values()) + long_backlog_bytes;
     return is_long ? ClusterTime{last_freed_.ns + backlog_interval.ns} : soon;
   }
-  // The command of the upkeep would begin a history. A store without one writes its snapshot after the next entry.
-  if (disk_->has_waste() && values().has_history()) return soon;
+  if (disk_->has_waste()) return soon;  // the next snapshot needs a new entry
   if (!spares_too_much() || (!values().can_free_compacted(0) && !values().can_free_replaced())) return std::nullopt;
   return std::max(soon, ClusterTime{spared_since_.ns + sparing_time.ns});
 }
@@ -184,6 +183,7 @@ node::StateUsage MemoryStore::usage() const {
   usage.is_slow_to_copy |= tokens_.size() > leases_copied_quickly || accounts_.bytes() > account_bytes_copied_quickly;
   usage.lease_due = leases().first_due();
   usage.has_revisions = true;
+  usage.has_history = values().has_history();
   usage.has_alarm = !quota_.alarms().empty();
   usage.account_changes = account_changes();
   return usage;

@@ -106,13 +106,14 @@ bool Quota::has_room_in_database(const Contents& contents, std::uint64_t bytes) 
 
 // The free memory counts for as much data as it would hold with values like the present ones.
 Quota::Level Quota::level(const Contents& contents) const {
+  if (!has_values_on_disk_) return {.used = counted_bytes(contents), .limit = memory_quota()};
   const std::uint64_t used = etcd_rules_.quota ? contents.database_bytes() : counted_bytes(contents);
-  const std::uint64_t chosen = has_values_on_disk_ || etcd_rules_.quota ? settings_.chosen_quota : memory_quota();
-  const std::uint64_t memory = has_values_on_disk_ ? memory_limit() : etcd_rules_.quota ? memory_quota() : 0;
-  if (memory == 0) return {.used = used, .limit = chosen};
-  const std::uint64_t counted = has_values_on_disk_ ? counted_memory(contents) : counted_bytes(contents);
-  const std::uint64_t factor = has_values_on_disk_ ? std::max<std::uint64_t>(used / (counted + 1), 1) : 1;
-  const std::uint64_t by_memory = used + std::min(memory - std::min(counted, memory), amount_max / factor) * factor;
+  const std::uint64_t chosen = settings_.chosen_quota;
+  if (memory_limit() == 0) return {.used = used, .limit = chosen};
+  const std::uint64_t counted = counted_memory(contents);
+  const std::uint64_t room = memory_limit() - std::min(counted, memory_limit());
+  const std::uint64_t factor = std::max<std::uint64_t>(used / (counted + 1), 1);
+  const std::uint64_t by_memory = used + std::min(room, amount_max / factor) * factor;
   return {.used = used, .limit = chosen == 0 ? by_memory : std::min(chosen, by_memory)};
 }
 
@@ -161,11 +162,17 @@ std::uint64_t Quota::history_limit(std::uint64_t data, std::uint64_t peak) const
   return is_only_in_memory && (retention.by == By::age || retention.by == By::revisions) ? UINT64_MAX : room;
 }
 
+// A chosen quota raises the memory only for the data. A history that nobody has asked for must not take the memory of
+// the node's other groups.
 bool Quota::is_history_too_large(const Contents& contents, std::uint64_t peak) const {
-  if (history_bytes(contents.values) > history_limit(contents.data_bytes(), peak)) return true;
-  const std::uint64_t data = contents.data_memory();
-  const std::uint64_t room = memory_limit() / kv::history_share + memory_limit() - std::min(data, memory_limit());
-  return memory_limit() != 0 && contents.values.history_memory() > room;
+  const std::uint64_t data = contents.data_bytes();
+  if (history_bytes(contents.values) > history_limit(data, peak)) return true;
+  if (memory_limit() == 0) return false;
+  const std::uint64_t free = memory_limit() - std::min(contents.data_memory(), memory_limit());
+  const std::uint64_t room = settings_.retention.by == By::quota
+                                 ? settings_.default_quota / kv::history_share + std::min(free, peak - data)
+                                 : memory_limit() / kv::history_share + free;
+  return contents.values.history_memory() > room;
 }
 
 // The moments at which etcd compacts depend on its start. So its rules here keep a revision until the latest of them.
