@@ -4,6 +4,7 @@
 #include "sim/lease_holder.h"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "sim/distributions.h"
@@ -25,6 +26,10 @@ LeaseHolder::LeaseHolder(World& world, HostId host, std::string name, LeaseHolde
       group_(group),
       renewals_(renewals),
       random_(world.fork()) {}
+
+void LeaseHolder::calm() {
+  if (!std::exchange(is_calm_, true)) calm_since_ = world_.now();
+}
 
 void LeaseHolder::say(const std::string& what) {
   if (world_.is_narrated()) world_.narrate(host_, name_ + " " + what + " lease " + std::to_string(lease_));
@@ -84,11 +89,13 @@ void LeaseHolder::on_renewed(std::int64_t lease, Instant called, std::int64_t se
   ++counts_["leases lost"];
   say("has lost");
   const Duration age = world_.now() - renewed_;
-  if (is_kept_ || age < time_to_live_ - time_to_live_ / 1'000) {
+  // An answer that faults have delayed may arrive after them, when its lease has already ended.
+  const bool had_no_fault = is_kept_ && calm_since_ <= renewed_;
+  if (had_no_fault || age < time_to_live_ - time_to_live_ / 1'000) {
     broken_.push_back("I54: " + name_ + " lost lease " + std::to_string(lease) + " of " +
                       std::to_string(time_to_live_.to_milliseconds()) + " ms, " +
                       std::to_string(age.to_milliseconds()) + " ms after its last renewal" +
-                      (is_kept_ ? ", without any fault" : ""));
+                      (had_no_fault ? ", without any fault" : ""));
   }
   lease_ = 0;
   is_kept_ = false;

@@ -30,7 +30,7 @@ class LeaseHolder {
 
   void start() { grant(); }
   // To be called after the faults are healed.
-  void calm() { is_calm_ = true; }
+  void calm();
   [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0: none
   // Returns the holder's lease if it was renewed since calm(), otherwise 0.
   [[nodiscard]] std::int64_t kept() const { return is_kept_ ? lease_ : 0; }
@@ -56,6 +56,7 @@ class LeaseHolder {
   Duration time_to_live_;
   Instant renewed_;  // when the newest answered renewal was called
   std::uint64_t last_key_ = 0;
+  Instant calm_since_;
   bool is_calm_ = false;
   bool is_kept_ = false;  // the lease was renewed since calm()
   std::map<std::string, std::uint64_t> counts_;

@@ -133,7 +133,9 @@ void SimHost::look() {
       const bool runs_again = !group->node().stopped() && stopped_.erase(key) != 0;
       if (is_first || runs_again) found->second.on_start(key.second, group->node().core());
       if (group->node().stopped()) stopped_.insert(key);
-      found->second.on_step(key.second, group->node().core(), moment());
+      RaftChecker::Moment now = moment();
+      now.is_timely &= !group->node().stopped();  // its core gets no more ticks
+      found->second.on_step(key.second, group->node().core(), now);
       if (const std::string what = group->difference(); !what.empty()) found->second.on_difference(key.second, what);
       const auto& complete = group->snapshots().complete();
       if (complete.empty() || snapshots_[key] == complete.back().meta.last.index) continue;
