@@ -211,6 +211,27 @@ TEST_F(MovedLinks, CountTheRequestsOnBothLoopsTogether) {
   EXPECT_EQ(caller.reply_to(3).error.code, Code::busy);
 }
 
+TEST_F(MovedLinks, StayInTheMemoryForRequestsAndAnswers) {
+  const auto memory = std::make_shared<Options::RequestMemory>(20'000);
+  world_.options.request_memory = memory;
+  world_.options.query_queue_bytes_max = 100'000;
+  start();
+  EXPECT_EQ(world_.propose("kv", put("large", Bytes(100'000, 'x')).data).error.code, Code::ok);
+  Caller caller(world_);
+  move(caller);
+  const auto count_of = [&caller](const char* text) {
+    return std::ranges::count_if(caller.replies, [text](const net::Reply& one) { return has(one.error.text, text); });
+  };
+  for (std::uint64_t id = 1; id <= 20; ++id) caller.request(id, get("large"));
+  world_.run(Duration::seconds(1));
+  EXPECT_GT(count_of("too many large answers"), 5);
+  world_.disk.set_settings({.latency_mean = Duration::milliseconds(100)});
+  for (std::uint64_t id = 21; id <= 30; ++id) caller.request(id, put("k", Bytes(8'000, 'x')));
+  world_.run(Duration::seconds(5));
+  EXPECT_EQ(count_of("no memory for more requests"), 8);
+  EXPECT_EQ(memory->bytes, 0U);
+}
+
 TEST_F(MovedLinks, AreClosedIfTheOtherSideDoesNotRead) {
   world_.options.link_queue_bytes_max = std::size_t{256} << 10;
   start();

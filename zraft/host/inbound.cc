@@ -128,6 +128,7 @@ void Host::Inbound::move_to(std::size_t shard) {
                          .remote = remote_,
                          .is_host = theirs_->role == net::Hello::Role::host,
                          .is_front_end = is_front_end(),
+                         .is_in_budget = is_in_budget(),
                          .version = version_,
                          .rights = rights_,
                          .outsider = outsider_,
@@ -182,7 +183,7 @@ void Host::Inbound::serve(net::Request&& request) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return;
   }
-  auto memory = memory_for(request.body);
+  auto memory = is_in_budget() ? take_memory(host_.options_, request.body, load_->requests) : nullptr;
   if (!memory) return answer({.id = id, .error = memory.error(), .leader = {}, .body = {}});
   roles::sign(rights_, link_->principal(), request.body);
   request.outsider = outsider_;
@@ -216,10 +217,9 @@ void Host::Inbound::serve(net::Request&& request) {
 }
 
 // The front ends of nodes limit the requests of their clients themselves.
-Result<std::shared_ptr<const void>> Host::Inbound::memory_for(const net::RequestBody& request) const {
-  if (host_.options_.request_memory == nullptr) return nullptr;
-  if (std::ranges::find(net::front_ends, theirs_->name) != net::front_ends.end()) return nullptr;
-  return take_memory(host_.options_, request, load_->requests);
+bool Host::Inbound::is_in_budget() const {
+  return host_.options_.request_memory != nullptr &&
+         std::ranges::find(net::front_ends, theirs_->name) == net::front_ends.end();
 }
 
 bool Host::Inbound::is_front_end() const {

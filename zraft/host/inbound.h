@@ -53,7 +53,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);
   // Whether the other side runs in a node, and logs the requests of its clients itself.
   [[nodiscard]] bool is_front_end() const;
-  [[nodiscard]] Result<std::shared_ptr<const void>> memory_for(const net::RequestBody& request) const;
+  [[nodiscard]] bool is_in_budget() const;  // its requests take Options::request_memory
   [[nodiscard]] std::shared_ptr<const node::Principal> as_outsider() const;
   [[nodiscard]] Result<> check_peers_only() const;
   [[nodiscard]] roles::Rights present_rights() const;

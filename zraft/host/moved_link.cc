@@ -137,13 +137,17 @@ bool Host::MovedLink::receive(const SharedBytes& body) {
 
 bool Host::MovedLink::serve(net::Request& request) {
   if (!may_serve(request.body)) return false;
+  auto memory = known_.is_in_budget ? take_memory(host_.options_, request.body, known_.load->requests) : nullptr;
+  if (!memory) return false;
   roles::sign(known_.rights, link_->principal(), request.body);
   request.outsider = known_.outsider;
   tie_to_link(request.body, known_.load);
   ++known_.load->requests;
-  Answer done = [this, id = request.id, life = lifetime_.watch()](net::Reply&& reply) {
+  Answer done = [this, id = request.id, is_query = std::holds_alternative<net::Query>(request.body),
+                 memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
+    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, reply);
     end_request(std::move(reply));
   };
   shard_.serve(std::move(request), std::move(done));

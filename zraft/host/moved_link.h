@@ -30,6 +30,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
     std::string remote;
     bool is_host = false;
     bool is_front_end = false;
+    bool is_in_budget = false;
     std::uint16_t version = 0;
     roles::Rights rights;
     std::shared_ptr<const node::Principal> outsider;  // see net::Request
