@@ -225,6 +225,21 @@ class EtcdClusterTest(SystemTest):
         node.ask("put", "k" * 100000, "v")
         self.assertEqual(node.ask("endpoint", "status")[0]["Status"]["dbSize"], 100037)
 
+    def test_defrag_returns_when_the_disk_is_freed(self):
+        (node,) = self.cluster(1)
+        self.start_all([node])
+        for number in range(80):
+            node.ask("put", f"{number % 4}/{number}", "v" * 100_000)
+
+        def bytes_after_defrag():
+            self.assertEqual(node.run("defrag").returncode, 0)
+            return sum(part.stat().st_size for part in node.data.rglob("zraft.part-*"))
+
+        self.assertAlmostEqual(bytes_after_defrag(), 8_000_000, delta=100_000)
+        # The store would leave so little waste alone.
+        node.run("compact", str(node.ask("del", "--prefix", "0/")["header"]["revision"]))
+        self.assertAlmostEqual(bytes_after_defrag(), 6_000_000, delta=100_000)
+
     def test_plain_zraftd_does_not_start_empty_on_a_directory_of_etcd(self):
         (self.place / "member/snap").mkdir(parents=True)
         (self.place / "member/snap/db").touch()

@@ -116,6 +116,16 @@ DatabaseSample with_large_values() {
   return sample;
 }
 
+TEST(EtcdDatabase, IsLittleLargerThanItsValuesOfAnySize) {
+  for (const std::size_t size : {1'400U, 2'100U, 4'096U, 8'200U, 100'000U}) {
+    DatabaseSample sample;
+    for (int key = 2; key < 202; ++key) sample.put(key, std::to_string(key), Bytes(size, 'v'), key, 1);
+    const Bytes file = sample.bytes();
+    EXPECT_LT(file.size(), 200 * size * 5 / 4) << size;
+    EXPECT_EQ(imported(file).value().values().now().size(), 200U);
+  }
+}
+
 TEST(EtcdDatabase, LeavesLargeValuesInItsFile) {
   const Bytes file = with_large_values().bytes();
   const machines::StoreImport import = Database::open(input_of("db", file))->load().value();
@@ -174,8 +184,8 @@ TEST(EtcdDatabase, NeedsOneIntactHeadPageAndAllOtherPages) {
 
 TEST(EtcdDatabase, RefusesABranchThatContainsItself) {
   DatabaseSample sample;
-  sample.put(2, "a", Bytes(3000, 'v'), 2, 1);
-  sample.put(3, "b", Bytes(3000, 'v'), 3, 1);
+  sample.put(2, "a", Bytes(3900, 'v'), 2, 1);
+  sample.put(3, "b", Bytes(3900, 'v'), 3, 1);
   Bytes bytes = sample.bytes();
   bytes[6 * bolt::page_size + 24] = 6;  // the first child of the branch after two leaves
   EXPECT_EQ(imported(bytes).error().text, "db is damaged: its page 6 is invalid");

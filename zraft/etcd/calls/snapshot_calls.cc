@@ -6,6 +6,7 @@
 #include "zraft/etcd/calls/snapshot_calls.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <memory>
 #include <span>
@@ -100,7 +101,7 @@ class SnapshotCall final : public Call {
   kv::Accounts accounts_;
   std::map<std::uint64_t, std::int64_t> leases_;    // the time to live of each lease, in seconds
   std::map<std::uint64_t, std::int64_t> sessions_;  // the lease that represents each session
-  std::vector<Place> places_;                       // sorted by key until plan(), then in file order
+  std::deque<Place> places_;                        // sorted by key until plan(), then in file order
   std::unique_ptr<const bolt::Tree> keys_;          // the layout of `places_` in the file
   std::size_t next_leaf_ = 0;
   std::size_t left_ = 0;  // bytes of the file that are still to be sent

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// See bolt_file.h. A page has a head, then a head for each item, then the keys and values of the items. An item that is
-// larger than a page occupies several pages alone.
+// See bolt_file.h. A page has a head, then a head for each item, then the keys and values of the items. A leaf may
+// continue on further pages.
 #include "zraft/etcd/files/bolt_file.h"
 
 #include <algorithm>
@@ -13,6 +13,14 @@ namespace zraft::etcd::bolt {
 namespace {
 
 constexpr std::size_t pages_for(std::size_t bytes) { return (bytes + page_size - 1) / page_size; }
+
+// A leaf takes more items as long as its last page would waste much. Otherwise values of 4 KiB would need twice their
+// size.
+bool ends_leaf(std::size_t bytes, std::size_t next_item) {
+  constexpr std::size_t waste_divisor = 16;
+  const std::size_t room = pages_for(bytes) * page_size - bytes;
+  return next_item > room && room <= bytes / waste_divisor;
+}
 
 void append_head(Encoder& out, std::uint64_t page, Kind kind, std::size_t items, std::size_t pages) {
   out.u64(page);
@@ -86,7 +94,7 @@ Tree::Tree(std::uint64_t first, std::size_t items, const KeyOf& key_of, const Si
     std::size_t end = begin;
     for (; end < items; ++end) {
       const std::size_t size = head_size + size_of(end);
-      if (end > begin && bytes + size > page_size) break;
+      if (end > begin && ends_leaf(bytes, size)) break;
       bytes += size;
     }
     leaves_.push_back({.page = end_, .begin = begin, .end = end});
