@@ -42,6 +42,7 @@ struct Told final : Answers {
   void finish(Status status) override { end = std::move(status); }
   [[nodiscard]] std::size_t queued_bytes() const override { return unread; }
   [[nodiscard]] const node::Principal* client() const override { return principal; }
+  [[nodiscard]] bool is_json() const override { return speaks_json; }
   [[nodiscard]] std::string remote() const override { return "192.0.2.1:5000"; }
   [[nodiscard]] Instant deadline() const override { return Instant::never(); }
 
@@ -58,6 +59,7 @@ struct Told final : Answers {
   std::size_t unread = 0;
   std::size_t announced = 0;  // of the answer in parts
   bool is_room_left = true;
+  bool speaks_json = false;
   bool keeps_pieces = false;  // as the transport does for a client that does not read
   Pieces pieces;
 };

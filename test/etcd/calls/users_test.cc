@@ -182,16 +182,19 @@ TEST_F(UsersTest, AHashOutlastsACompaction) {
   EXPECT_EQ(call("", "Maintenance/HashKV", request)->last<pb::HashKVResponse>().hash(), hash);
 }
 
-TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRights) {
+TEST_F(UsersTest, ACertificateWithoutANameIsAUserWithoutRightsAndInJsonNobody) {
   change(kv::SetAuthentication{true});
   const node::Principal nameless;
   pb::RangeRequest request;
   request.set_key("health");
-  const auto told = std::make_shared<test::Told>(&nameless);
-  const auto running = methods_.at("/etcdserverpb.KV/Range").begin(told);
-  running->on_message(request);
-  serve_for(300);
-  EXPECT_EQ(told->end.value().denial, kv::Denial::no_permission);
+  for (const bool is_json : {false, true}) {
+    const auto told = std::make_shared<test::Told>(&nameless);
+    told->speaks_json = is_json;
+    const auto running = methods_.at("/etcdserverpb.KV/Range").begin(told);
+    running->on_message(request);
+    serve_for(300);
+    EXPECT_EQ(told->end.value().text, is_json ? "etcdserver: user name is empty" : "etcdserver: permission denied");
+  }
 }
 
 TEST_F(UsersTest, AWatchOfNobodyEndsWhenAuthenticationBegins) {

@@ -61,8 +61,8 @@ kv::Caller Credentials::caller_of(const Answers& call) {
   if (call.proved_user()) return {.kind = kv::Caller::Kind::user, .name = *call.proved_user()};
   if (call.token().empty()) {
     const node::Principal* client = settings_.has_certificate_users ? call.client() : nullptr;
-    if (client == nullptr) return {};
-    // As in etcd, a certificate without a common name is a user. No user has that name, so it has no rights.
+    // As in etcd, a certificate without a common name is nobody in JSON. In gRPC it is a user who has no rights.
+    if (client == nullptr || (client->common_name.empty() && call.is_json())) return {};
     return {.kind = kv::Caller::Kind::user, .name = client->common_name};
   }
   if (jwt_) return caller_of_jwt(call.token());

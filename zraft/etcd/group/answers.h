@@ -69,6 +69,7 @@ class Answers {
   [[nodiscard]] virtual bool has_room() const { return true; }
   // The client's certificate; null without TLS, or if the client sent no certificate.
   [[nodiscard]] virtual const node::Principal* client() const = 0;
+  [[nodiscard]] virtual bool is_json() const { return false; }
   [[nodiscard]] virtual std::string remote() const = 0;  // the address of the client
   // The client's deadline (grpc-timeout); Instant::never() if the client set none.
   [[nodiscard]] virtual Instant deadline() const = 0;

@@ -46,6 +46,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   [[nodiscard]] const node::Principal* client() const override {
     return answer_ == nullptr ? nullptr : answer_->principal();
   }
+  [[nodiscard]] bool is_json() const override { return true; }
   [[nodiscard]] std::string remote() const override { return answer_ == nullptr ? "" : answer_->client_address(); }
   [[nodiscard]] Instant deadline() const override { return deadline_; }
 
