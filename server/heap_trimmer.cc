@@ -22,6 +22,7 @@ namespace {
 
 constexpr std::chrono::milliseconds usual_interval{1'000};
 constexpr std::chrono::milliseconds short_interval{100};  // with little memory, which a burst can fragment in a second
+constexpr std::chrono::seconds period{2};  // each snapshot frees a piece of the log, which a quiet node refills slowly
 constexpr std::uint64_t little_memory = std::uint64_t{1} << 30;
 constexpr std::uint64_t free_share = 16;  // this part of the memory may be free for a short time
 
@@ -74,14 +75,14 @@ struct HeapTrimmer::Running {
 std::size_t IdleHeap::take_sample(std::size_t free_bytes) {
   const std::size_t excess = free_bytes - std::min(free_bytes, free_bytes_max_);
   least_ = std::min(least_, free_bytes - excess);
-  if (++samples_ < samples_per_period) return excess;
+  if (++samples_ < samples_per_period_) return excess;
   samples_ = 0;
   return excess + std::exchange(least_, SIZE_MAX);
 }
 
 void HeapTrimmer::Running::run(std::uint64_t memory) {
-  IdleHeap idle(memory / free_share);
   const auto interval = memory < little_memory ? short_interval : usual_interval;
+  IdleHeap idle(memory / free_share, period / interval);
   std::unique_lock lock(mutex);
   while (!ends.wait_for(lock, interval, [this] { return is_ending; })) {
     if (const std::size_t bytes = idle.take_sample(free_heap_bytes()); bytes > 0) return_free_memory(bytes);

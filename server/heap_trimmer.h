@@ -17,14 +17,14 @@ namespace zraft::server {
 // Decides how much of the free heap to return, from regular samples.
 class IdleHeap {
  public:
-  static constexpr int samples_per_period = 15;
-
-  explicit IdleHeap(std::size_t free_bytes_max) : free_bytes_max_(free_bytes_max) {}
+  IdleHeap(std::size_t free_bytes_max, std::int64_t samples_per_period)
+      : free_bytes_max_(free_bytes_max), samples_per_period_(samples_per_period) {}
   // Returns the bytes to give back now.
   [[nodiscard]] std::size_t take_sample(std::size_t free_bytes);
 
  private:
   const std::size_t free_bytes_max_;
+  const std::int64_t samples_per_period_;
   std::size_t least_ = SIZE_MAX;  // of the samples of this period
   int samples_ = 0;
 };

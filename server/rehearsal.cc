@@ -31,9 +31,9 @@ constexpr std::uint64_t snapshots_on_disk = 3;  // see docs/operations.md
 // After every member has read its files, all import them and write a snapshot. The first member verifies and loads its
 // own, and then the others do. The factors are measured with bench/swap_pause.py, with three members on one disk.
 Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, Duration election_timeout) {
-  constexpr std::uint64_t copied_per_millisecond = 100'000;
-  const auto copying = Duration::milliseconds(static_cast<std::int64_t>(bytes / copied_per_millisecond));
-  return election_timeout * 3 + survey * 2 + import * 3 + copying;
+  constexpr std::uint64_t verified_per_millisecond = 250'000;
+  const auto verifying = Duration::milliseconds(static_cast<std::int64_t>(bytes / verified_per_millisecond));
+  return election_timeout * 3 + survey * 2 + import * 3 + verifying;
 }
 
 class Rehearsal {

@@ -87,9 +87,9 @@ TEST(MemoryLimit, TheSharesLeaveRoomForTheProgram) {
 }
 
 TEST(IdleHeap, ReturnsWhatHasStayedFreeAndWhatIsTooMuch) {
-  IdleHeap idle(1'000);
+  IdleHeap idle(1'000, 15);
   EXPECT_EQ(idle.take_sample(1'200), 200U);
-  for (int count = 2; count < IdleHeap::samples_per_period; ++count) {
+  for (int count = 2; count < 15; ++count) {
     EXPECT_EQ(idle.take_sample(count % 2 == 0 ? 300 : 900), 0U);
   }
   EXPECT_EQ(idle.take_sample(800), 300U) << "the busy process has used the rest again and again";
