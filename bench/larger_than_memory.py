@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs zraft and etcd with the same flags on more data than they have memory, in values of 4 KiB. For each step it
+# Runs zraft and etcd with the same flags on more data than they have memory. For each step it
 # reports the time, the peak of the anonymous memory, the size on the disk and the elections. Caps need root.
 #
 #   memory    one node: fill, overwrite a quarter, and start after SIGKILL with a warm and a cold page cache
 #   steps     one node: fill, overwrite, list, get, watch, compact, restart, save a snapshot and restore it.
 #             Needs 2.5 times the data on the disk
+#   reads     one node with ten times its memory: fill, list and get
 #   catch_up  three members: one is wiped, and catches up under writes
 #
-#   bench/larger_than_memory.py WORK [--gigabytes N] [--cap MIB] [--tenth] [--members N] [--systems LIST]
-#                                    [--binaries DIR] [--data DIR] [--write]
+#   bench/larger_than_memory.py WORK [--gigabytes N] [--cap MIB] [--tenth] [--members N] [--value-bytes N]
+#                                    [--systems LIST] [--binaries DIR] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -33,7 +34,6 @@ from harness.memory import Cap, PeakMemory, drop_from_page_cache
 from harness.nodes import EtcdNode, Server
 
 MIB = 1 << 20
-VALUE_BYTES = 4096
 PATIENCE = 3600  # seconds
 WRITE_RATE = 200  # puts a second while a member catches up
 # etcd reads all events that a watch lacks into memory for each batch that it sends.
@@ -55,7 +55,7 @@ class Members(clusters.Cluster):
     def __init__(self, system: str, arguments: argparse.Namespace) -> None:
         super().__init__(system, arguments.data)
         self.arguments, self.size = arguments, arguments.members
-        self.keys = round(arguments.gigabytes * 1e9 / VALUE_BYTES)
+        self.keys = round(arguments.gigabytes * 1e9 / arguments.value_bytes)
         self.program = [clusters.etcd_program()] if system == "etcd" else [arguments.binaries / "zraftd", "etcd"]
         self.caps = contextlib.ExitStack()
         self.measured: dict[str, str] = {}  # by step
@@ -63,7 +63,7 @@ class Members(clusters.Cluster):
     def new_node(self, name: str) -> EtcdNode:
         cap = self.arguments.cap * MIB
         wrapper = self.caps.enter_context(Cap(name, cap)).wrapper() if cap else []
-        quota = max(2 << 30, 4 * self.keys * VALUE_BYTES)
+        quota = max(2 << 30, 4 * self.keys * self.arguments.value_bytes)
         return EtcdNode(name, self.place, [*wrapper, *self.program], [f"--quota-backend-bytes={quota}"])
 
     def keep_logs(self) -> None:
@@ -144,12 +144,22 @@ def memory(members: Members, clients: Clients) -> None:
     members.restart(is_cold=True)
 
 
+def list_and_get(members: Members, clients: Clients) -> None:
+    members.step("list", lambda: clients.step("list"))
+    members.step("random gets", lambda: clients.step("get", round(members.arguments.seconds * 1000)))
+
+
+def reads(members: Members, clients: Clients) -> None:
+    members.step("fill", lambda: clients.step("fill"))
+    list_and_get(members, clients)
+
+
 def steps(members: Members, clients: Clients) -> None:
     arguments = members.arguments
     fill_and_overwrite(members, clients)
-    members.step("list", lambda: clients.step("list"))
-    members.step("random gets", lambda: clients.step("get", round(arguments.seconds * 1000)))
-    events = arguments.events or round(arguments.cap * MIB * WATCHED_SHARE_OF_CAP / VALUE_BYTES) or members.keys
+    list_and_get(members, clients)
+    watched_bytes = arguments.cap * MIB * WATCHED_SHARE_OF_CAP
+    events = arguments.events or round(watched_bytes / arguments.value_bytes) or members.keys
     members.step("watch the last overwrites", lambda: clients.step("watch", max(events, 100)))
     members.step("compact", lambda: clients.step("compact"))
     members.step("idle after the compaction", lambda: time.sleep(arguments.idle))
@@ -221,11 +231,13 @@ class Work(NamedTuple):
     gigabytes: float
     cap: int  # MiB
     members: int
+    value_bytes: int = 4096
 
 
 WORKS = {
     "memory": Work(memory, 4.096, 0, 1),
     "steps": Work(steps, 16, 2048, 1),
+    "reads": Work(reads, 2.7, 256, 1, 8192),  # values of 4 KiB would have too many keys for the quota
     "catch_up": Work(catch_up, 2, 512, 3),
 }
 
@@ -234,7 +246,7 @@ def measure(system: str, arguments: argparse.Namespace) -> dict[str, str]:
     """The steps of a system end with the first one that fails, for example because the kernel has killed a member."""
     with Members(system, arguments) as members, Clients("large", *members.nodes, GOGC="400") as clients:
         clients.step("keys", members.keys)
-        clients.step("size", VALUE_BYTES)
+        clients.step("size", arguments.value_bytes)
         try:
             WORKS[arguments.work].run(members, clients)
         except (AssertionError, OSError) as error:
@@ -247,10 +259,11 @@ def measure(system: str, arguments: argparse.Namespace) -> dict[str, str]:
 def parsed_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description="Compare zraft with etcd on more data than they have memory.")
     parser.add_argument("work", choices=WORKS)
-    parser.add_argument("--gigabytes", type=float, help="of values; default: 4.096, 16 or 2, by the work")
-    parser.add_argument("--cap", type=int, help="MiB for each member, 0 for no cap; default: 0, 2048 or 512")
+    parser.add_argument("--gigabytes", type=float, help="of values; default: 4.096, 16, 2.7 or 2, by the work")
+    parser.add_argument("--cap", type=int, help="MiB for each member, 0 for no cap; default: 0, 2048, 256 or 512")
     parser.add_argument("--tenth", action="store_true", help="use a tenth of the data and of the cap")
     parser.add_argument("--members", type=int, help="default: 1, or 3 for catch_up")
+    parser.add_argument("--value-bytes", type=int, help="default: 4096, or 8192 for reads")
     parser.add_argument("--seconds", type=float, default=20, help="of random gets")
     parser.add_argument("--idle", type=float, default=60, help="seconds after the compaction")
     parser.add_argument("--events", type=int, help="that the watch reads; default: a sixteenth of the cap")
@@ -262,11 +275,11 @@ def parsed_arguments() -> argparse.Namespace:
     if unknown := set(arguments.systems) - {"zraft", "etcd"}:
         parser.error(f"there is no system {', '.join(unknown)}: use zraft, etcd")
     arguments.command = f"bench/larger_than_memory.py {arguments.work}"
-    for name in ("gigabytes", "cap", "members"):
+    for name in ("gigabytes", "cap", "members", "value_bytes"):
         if getattr(arguments, name) is None:
             setattr(arguments, name, getattr(WORKS[arguments.work], name))
         else:
-            arguments.command += f" --{name} {getattr(arguments, name):g}"
+            arguments.command += f" --{name.replace('_', '-')} {getattr(arguments, name):g}"
     if arguments.tenth:
         arguments.gigabytes, arguments.cap = arguments.gigabytes / 10, arguments.cap // 10
         arguments.command += " --tenth"
@@ -284,8 +297,8 @@ def main() -> None:
     rows = [[step, *(found.get(step, "") for found in measured.values())] for step in max(measured.values(), key=len)]
     cap = f"each under a cap of {arguments.cap:,} MiB" if arguments.cap else "without a cap"
     version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
-    page = f"""{results.machine()}; etcd {version}. {arguments.gigabytes:g} GB in values of 4 KiB. \
-Members: {arguments.members}, {cap}.
+    page = f"""{results.machine()}; etcd {version}. {arguments.gigabytes:g} GB in values of \
+{arguments.value_bytes:,} bytes. Members: {arguments.members}, {cap}.
 Each cell has the time, the peak of the anonymous memory and the size on the disk, for the largest member.
 
 {results.table(["step", *measured], rows)}"""
