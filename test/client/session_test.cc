@@ -46,6 +46,13 @@ TEST_F(SessionTest, W18_ReportsThatItCouldNotBeOpened) {
   EXPECT_EQ(told(1), "y: stopped");
 }
 
+TEST_F(SessionTest, AnOpeningWithoutAnAnswerLeavesNoWriteInDoubt) {
+  start({.timeout = Duration::seconds(3), .open_timeout = Duration::seconds(1)});
+  write("x", 5000);
+  wait_ms(1100);
+  EXPECT_EQ(told(0), "x: timeout");
+}
+
 TEST_F(SessionTest, AWriteThatTimesOutBeforeTheOpeningWasNotApplied) {
   start();
   write("x", 100);

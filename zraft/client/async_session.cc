@@ -94,6 +94,8 @@ void Session::on_opened(Repeated answer) {
   if (error.code != Code::ok) {
     if (is_over()) return;
     if (error.code == Code::session_expired) return on_expired(error);
+    // No write of the session was sent, and a session that nobody knows just expires.
+    if (error.code == Code::timeout_unknown_outcome) error.code = Code::timeout;
     return end(SessionState::closed, {error.code, "the session could not be opened: " + error.text});
   }
   id_ = options_.resume ? options_.resume->id : opened->session;
