@@ -53,7 +53,7 @@ TEST(MemoryLimit, LowersOnlyTheDefaultsThatDoNotFit) {
   EXPECT_EQ(large.inbound_bytes_max, usual.inbound_bytes_max);
   EXPECT_EQ(large.host.request_memory, nullptr);
 
-  for (const std::uint64_t mebibytes : {32, 512}) {
+  for (const std::uint64_t mebibytes : {32U, 512U}) {
     host::EmbedOptions small = usual;
     fit_into_budget(small, budget_of(mebibytes << 20));
     EXPECT_LE(small.host.log_bytes_max, std::size_t{64} << 20);

@@ -146,16 +146,16 @@ class Snapshots(SnapshotTest):
         rate = STORE_MIB * 1048576 // TRANSFER_SECONDS
         flags = ("--max_log_count", str(KEYS // 2), "--log_bytes_retained", "64K", "--snapshot_backup", "1",
                  "--snapshot_rate", str(rate))
-        self.start_group(3, *flags)
+        # A member skips a snapshot that is due while it writes the one before, and then has other parts. So none is due
+        # during the filling.
+        self.start_group(3, "--snapshot_bytes", "0", "--log_bytes_retained", "64K")
         self.fill()
-
-        # A member skips a snapshot that is due while it writes the one before.
-        def all_have_the_same():
-            self.zraft("snapshot", "take", GROUP, timeout=PATIENCE)
-            rows = self.all_have_snapshots()
-            return rows and len({row["snapshot"] for row in rows.values()}) == 1
-
-        wait.until("everybody has the same snapshot", all_have_the_same, PATIENCE)
+        self.expect_the_same_data(self.nodes)
+        for node in self.nodes:
+            node.kill()
+            node.flags = list(flags)
+            node.start()
+        self.wait_for_leader()
         self.start_writers()
         leader = self.wait_for_leader()
         victim = next(node for node in self.nodes if node is not leader)
