@@ -77,6 +77,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
     usage.snapshot_work = snapshot_work;
     usage.snapshot_after = snapshot_after;
     usage.stored_bytes = stored_bytes;
+    usage.has_much_unsaved = has_much_unsaved;
     return usage;
   }
 
@@ -86,6 +87,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   std::optional<std::uint64_t> stored_bytes;
   std::optional<Error> read_error;
   bool has_chore = false;
+  bool has_much_unsaved = false;
 
  private:
   void note(BytesView task) const {
@@ -205,6 +207,24 @@ TEST_F(LongTasks, ASnapshotIsDueWhenItFreesMemoryOrDisk) {
   large_->stored_bytes = large / 2;
   for (int i = 0; i < 4; ++i) feed_and_run("x");
   EXPECT_EQ(saved, (Indices{3, 6})) << "once, although this snapshot is no smaller";
+}
+
+TEST_F(LongTasks, WritesOutrunOnlyASnapshotThatNobodyHasAskedFor) {
+  rules.bytes = 3 * entry_bytes;
+  snapshots.is_prompt = false;
+  make_runner();
+  for (int i = 0; i < 3; ++i) feed_and_run("x");
+  ASSERT_TRUE(runner->is_saving());
+  EXPECT_FALSE(runner->is_outrun());
+  large_->has_much_unsaved = true;
+  feed_and_run("x");
+  EXPECT_TRUE(runner->is_outrun());
+  save_now("operator");
+  snapshots.finish_save();
+  loop.run();
+  feed_and_run("x");
+  ASSERT_TRUE(runner->is_saving());
+  EXPECT_FALSE(runner->is_outrun());
 }
 
 TEST_F(LongTasks, CommandsWaitForALongQueryWithoutACopy) {

@@ -34,6 +34,7 @@ struct StateUsage {
   std::optional<std::uint64_t> snapshot_after;  // with this much log, a snapshot would move enough values to the disk
   std::optional<std::uint64_t> stored_bytes;    // set if a snapshot frees the disk: about the size that it needs
   bool has_waste = false;                       // the last snapshot has left some of that work to the next one
+  bool has_much_unsaved = false;                // values for two snapshots have arrived since the last one began
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;

@@ -545,6 +545,7 @@ void MachineRunner::take() {
     return;
   }
   is_saving_ = true;
+  usage_.has_much_unsaved = false;
   saved_usage_ = usage_;
   served_ = std::move(waiting);
   on_machine<Result<SnapshotTask>>(

@@ -132,6 +132,8 @@ class MachineRunner {
   [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_installing() const { return to_install_.has_value(); }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
+  // Writes arrive faster than snapshots take them. Snapshots on request or for a repair take long, and do not count.
+  [[nodiscard]] bool is_outrun() const { return is_saving_ && usage_.has_much_unsaved && served_.empty() && !is_lost_; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
   // The number of queries without an answer.

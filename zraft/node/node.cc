@@ -65,6 +65,10 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   if (admitted && !may_grow(data.size() + command.bytes.size()) && runner_.adds_data(type, data, command.bytes)) {
     admitted = refuse_growth();
   }
+  // Otherwise the log would fill the memory, and the next start would have to apply all of it.
+  if (admitted && runner_.is_outrun() && core_.is_leader() && runner_.adds_data(type, data, command.bytes)) {
+    admitted = fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
+  }
   if (!admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
     reply.is_of_machine = is_of_machine;

@@ -33,6 +33,7 @@ constexpr std::uint64_t unsaved_share_of_memory = 4;
 constexpr std::uint64_t unsaved_share_of_data = 128;
 // Without a history, a later snapshot need not write the values that were replaced meanwhile.
 constexpr std::uint64_t unsaved_bytes_min_without_history = std::uint64_t{64} << 20;
+constexpr std::uint64_t much_unsaved_bytes_min = std::uint64_t{128} << 20;
 
 }  // namespace
 
@@ -170,6 +171,8 @@ node::StateUsage MemoryStore::usage() const {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
     usage.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
     usage.snapshot_after = snapshot_after(usage.memory_bytes);
+    usage.has_much_unsaved =
+        usage.snapshot_after && unsaved_bytes_ >= std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
   }
