@@ -15,13 +15,14 @@ build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
 test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio
   libsqlite3-dev)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
-lint=(clang-format-19 python3-venv)
+lint=(clang-format-19 python3-venv libfuse3-dev)
 chaos=(iproute2 python3)
 packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
-bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind libsqlite3-dev)
+bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind libsqlite3-dev
+  libfuse3-dev fuse3)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)

@@ -33,7 +33,7 @@ tidy() {
   find "$units" -maxdepth 1 -name '*.cc' -print0 |
     xargs -0 -P "$(nproc)" -I UNIT build/lint/bin/clang-tidy --quiet --header-filter='.*' \
       --line-filter="[${lines%,}]" --checks=-bugprone-suspicious-include UNIT \
-      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' \
+      -- -std=c++2b -I. "-I$units" "-DZRAFT_SOURCE_DIR=\"$PWD\"" '-DZRAFT_VERSION=""' -DFUSE_USE_VERSION=312 \
       2> >(grep -v ' warnings\? generated' >&2)
 }
 
