@@ -87,6 +87,24 @@ class AnyQueue : public ::testing::Test {};
 using AnyQueues = ::testing::Types<Queue<std::shared_ptr<int>>, LongQueue<std::shared_ptr<int>>>;
 TYPED_TEST_SUITE(AnyQueue, AnyQueues);
 
+TYPED_TEST(AnyQueue, RemovesManyAtOnce) {
+  Random random(7);
+  TypeParam queue;
+  std::vector<std::shared_ptr<int>> all;
+  std::size_t removed = 0;
+  for (int round = 0; round < 200; ++round) {
+    for (std::uint64_t count = random.below(1'500); count > 0; --count) {
+      queue.push_back(all.emplace_back(std::make_shared<int>()));
+    }
+    const std::size_t count = std::min<std::size_t>(queue.size(), round % 3 == 0 ? 512 : random.below(2'000));
+    queue.pop_front(count);
+    removed += count;
+    ASSERT_EQ(queue.size(), all.size() - removed);
+    ASSERT_TRUE(count == 0 || (all[removed - count].use_count() == 1 && all[removed - 1].use_count() == 1));
+    ASSERT_TRUE(queue.empty() || (queue.front() == all[removed] && queue[queue.size() - 1] == all.back()));
+  }
+}
+
 TYPED_TEST(AnyQueue, ReleasesRemovedElements) {
   TypeParam queue;
   const auto first = std::make_shared<int>(1);

@@ -100,12 +100,9 @@ __attribute__((target("sse4.2,pclmul"))) void take_blocks(const char*& at, std::
   }
 }
 
-__attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView data, std::uint32_t previous) {
-  std::uint64_t crc = ~previous;
-  const char* at = data.data();
-  std::size_t left = data.size();
-  take_blocks<256>(at, left, crc);
-  take_blocks<40>(at, left, crc);
+constexpr std::size_t short_stream_size = 40;
+
+__attribute__((target("sse4.2"))) std::uint32_t by_one_stream(const char* at, std::size_t left, std::uint64_t crc) {
   for (; left >= 8; at += 8, left -= 8) crc = _mm_crc32_u64(crc, word_at(at));
   auto crc32 = static_cast<std::uint32_t>(crc);
   if (left >= 4) {
@@ -117,6 +114,19 @@ __attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView 
   for (; left > 0; ++at, --left) crc32 = _mm_crc32_u8(crc32, static_cast<unsigned char>(*at));
   return ~crc32;
 }
+
+__attribute__((target("sse4.2,pclmul"))) std::uint32_t by_instruction(BytesView data, std::uint32_t previous) {
+  std::uint64_t crc = ~previous;
+  const char* at = data.data();
+  std::size_t left = data.size();
+  take_blocks<256>(at, left, crc);
+  take_blocks<short_stream_size>(at, left, crc);
+  return by_one_stream(at, left, crc);
+}
+
+// For short data, the guard of a local static would take a third of the time. Code that runs before this variable is
+// initialised takes the long way.
+const bool has_short_way = (__builtin_cpu_init(), has_crc32c_instruction());
 
 constexpr std::size_t vector_size = 64;
 constexpr std::size_t vectors_size = 4 * vector_size;
@@ -173,7 +183,8 @@ std::uint32_t crc32c_by_table(BytesView data, std::uint32_t previous) {
 
 std::uint32_t crc32c(BytesView data, std::uint32_t previous) {
 #if defined(__x86_64__)
-  static const bool has_vectors = __builtin_cpu_supports("avx512f") != 0 && __builtin_cpu_supports("vpclmulqdq") != 0;
+  if (data.size() < 3 * short_stream_size && has_short_way) return by_one_stream(data.data(), data.size(), ~previous);
+  const bool has_vectors = __builtin_cpu_supports("avx512f") != 0 && __builtin_cpu_supports("vpclmulqdq") != 0;
   if (data.size() >= vectors_size && has_vectors) return by_vectors(data, previous);
 #endif
   return crc32c_without_vectors(data, previous);

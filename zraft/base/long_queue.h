@@ -24,20 +24,21 @@ class LongQueue {
   [[nodiscard]] const T& front() const { return (*this)[0]; }
   [[nodiscard]] const T& back() const { return pieces_.back().back(); }
 
-  void push_back(T item) {
+  template <class Item>
+  void push_back(Item&& item) {
     if (pieces_.empty() || pieces_.back().size() == piece) {
       pieces_.push_back({});
       if (pieces_.size() > 1) pieces_.back().reserve(piece);
     }
-    pieces_.back().push_back(std::move(item));
+    pieces_.back().push_back(std::forward<Item>(item));
     ++size_;
   }
-  void pop_front() {
-    if (--size_ == 0) return clear();
-    pieces_.front()[head_] = T{};  // release its resources now
-    if (++head_ < piece) return;
-    head_ = 0;
-    pieces_.pop_front();
+  void pop_front(std::size_t count = 1) {
+    if ((size_ -= count) == 0) return clear();
+    const std::size_t end = head_ + count;
+    pieces_.pop_front(end / piece);
+    if (end >= piece) head_ = 0;
+    for (; head_ < end % piece; ++head_) pieces_.front()[head_] = T{};  // release its resources now
   }
   void pop_back() {
     if (--size_ == 0) return clear();

@@ -25,6 +25,13 @@ using Pieces = std::vector<Piece>;
   return {std::move(owner), view};
 }
 
+// Adds bytes of `owner`. If they continue the last piece, that one grows, so records of one buffer need one piece.
+inline void append_to(Pieces& pieces, const std::shared_ptr<const void>& owner, BytesView bytes) {
+  BytesView* const last = pieces.empty() || pieces.back().owner != owner ? nullptr : &pieces.back().bytes;
+  if (last == nullptr || last->data() + last->size() != bytes.data()) return pieces.push_back({owner, bytes});
+  *last = {last->data(), last->size() + bytes.size()};
+}
+
 [[nodiscard]] inline std::size_t size_of(const Pieces& pieces) {
   std::size_t size = 0;
   for (const Piece& piece : pieces) size += piece.bytes.size();

@@ -21,6 +21,7 @@ class Queue {
   [[nodiscard]] const T& front() const { return items_[head_]; }
   [[nodiscard]] T& back() { return items_.back(); }
   [[nodiscard]] const T& back() const { return items_.back(); }
+  [[nodiscard]] T& operator[](std::size_t at) { return items_[head_ + at]; }
   [[nodiscard]] const T& operator[](std::size_t at) const { return items_[head_ + at]; }
 
   void push_back(T item) { items_.push_back(std::move(item)); }
@@ -35,10 +36,9 @@ class Queue {
       items_ = std::move(items);
     }
   }
-  void pop_front() {
-    items_[head_] = T{};  // release its resources now
-    ++head_;
-    if (empty()) return clear();
+  void pop_front(std::size_t count = 1) {
+    if (count == size()) return clear();
+    for (; count > 0; --count) items_[head_++] = T{};  // release its resources now
     if (head_ * 2 < items_.size()) return;
     items_.erase(items_.begin(), items_.begin() + static_cast<std::ptrdiff_t>(head_));
     head_ = 0;
