@@ -31,6 +31,19 @@ Bytes with(std::size_t offset, BytesView field) {
   return bytes.replace(44, 4, checksum);
 }
 
+TEST(Record, SeveralInOneBufferAreLikeSingleOnes) {
+  std::vector<Record> all{sample()};
+  const std::vector<std::uint32_t> sizes{2, 0, 1};
+  Record::make_all({9}, at(3, 8), EntryType::session, {5}, "abcd", sizes, all);
+  ASSERT_EQ(all.size(), 4U);
+  for (const auto& [index, text] : {std::pair(8U, "ab"), {9U, ""}, {10U, "c"}}) {
+    const Record& made = all[index - 7];
+    EXPECT_EQ(made.bytes(), Record::make({9}, at(3, index), EntryType::session, {5}, text).bytes());
+    EXPECT_TRUE(made.index() == Index{index} && made.is_intact());
+    EXPECT_TRUE(made.owner() == all[1].owner() && !made.is_alone());
+  }
+}
+
 TEST(Record, IsDecodedAsItWasEncoded) {
   const auto record = parse(sample().bytes());
   ASSERT_TRUE(record);

@@ -18,7 +18,7 @@ constexpr std::uint64_t apply_batch_max = 1024;
 
 LogWindow log_of(Recovered& recovered) {
   LogWindow log(std::move(recovered.base));
-  for (Record& record : recovered.entries) log.append(std::move(record));
+  for (const Record& record : std::exchange(recovered.entries, {})) log.append(record);
   return log;
 }
 
@@ -59,7 +59,7 @@ void Core::resume(std::vector<Record> later) {
   const bool is_covered = later.back().index() <= log_.last().index;
   std::vector<Record> kept = entries_after(snapshot_, std::move(later));
   if (kept.empty() && !is_covered) write().truncate_from = first;
-  for (Record& record : kept) log_.append(std::move(record));
+  for (const Record& record : kept) log_.append(record);
   promises_.wrote_to(log_.last().index);
 }
 
@@ -154,23 +154,38 @@ void Core::on(const Receive& input) {
       message.body);
 }
 
+// `taken`: the size of the entries that are about to be appended before this one.
+Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken) {
+  if (payload_size > config_.command_bytes_max) return Code::too_large;
+  const std::size_t size = taken + record_header_size + payload_size;
+  // During a handover the leader accepts no proposals, or the target would never have the whole log. P35: the
+  // uncommitted entries and the log in memory are limited.
+  if (role.handover) return Code::busy;
+  if (log_.bytes_after(commit_) + size > config_.uncommitted_bytes_max) return Code::busy;
+  if (log_.bytes() + size > config_.log_bytes_max) {
+    if (!role.full_since) role.full_since = now_;
+    return Code::busy;
+  }
+  role.full_since.reset();
+  return Code::ok;
+}
+
 void Core::on(const Propose& input) {
   auto* role = std::get_if<Leader>(&role_);
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
   if (role == nullptr) return refuse(Code::not_leader);
-  if (input.size() > config_.command_bytes_max) return refuse(Code::too_large);
-  const std::size_t size = record_header_size + input.size();
-  // During a handover the leader accepts no proposals, or the target would never have the whole log. P35: the
-  // uncommitted entries and the log in memory are limited.
-  if (role->handover) return refuse(Code::busy);
-  if (log_.bytes_after(commit_) + size > config_.uncommitted_bytes_max) return refuse(Code::busy);
-  if (log_.bytes() + size > config_.log_bytes_max) {
-    if (!role->full_since) role->full_since = now_;
-    return refuse(Code::busy);
+  std::size_t count = 0;
+  for (std::size_t taken = 0; count < input.count(); ++count) {
+    const std::size_t size = input.sizes.empty() ? input.size() : input.sizes[count];
+    if (const Code code = may_append(*role, size, taken); code != Code::ok) {
+      if (count == 0) return refuse(code);
+      break;
+    }
+    taken += record_header_size + size;
   }
-  role->full_since.reset();
-  append_own(input.type, input.data, input.rest.bytes);
-  out_.answers.emplace_back(Accepted{input.id, log_.last()});
+  out_.answers.emplace_back(Accepted{input.id, {hard_.term, next(log_.last().index)}, count});
+  if (input.sizes.empty()) return append_own(input.type, input.data, input.rest.bytes);
+  append_all(input.type, input.data, std::span(input.sizes).first(count));
 }
 
 void Core::on(const ReadBarrier& input) {

@@ -210,6 +210,7 @@ class Core {
   void on(const Tick&);
   void on(const Receive&);
   void on(const Propose&);
+  [[nodiscard]] Code may_append(Leader& role, std::size_t payload_size, std::size_t taken);
   void on(const ReadBarrier&);
   void on(const Reconfigure&);
   void on(const Transfer&);
@@ -266,6 +267,7 @@ class Core {
   // replication.cc: thesis 3.5, 3.6.2, 6.4, 10.2.1
   void on(Leader&, const Tick&);
   void append_own(EntryType type, BytesView payload, BytesView rest = {});
+  void append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes);
   void replicate(Leader& role);
   void heartbeat(Leader& role);
   void send_entries(Progress& progress);

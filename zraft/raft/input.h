@@ -27,8 +27,12 @@ struct Propose {
   Bytes data;
   EntryType type = EntryType::command;  // command or session
   Piece rest = {};                      // of the payload, after `data`
+  // If not empty, `data` has the payloads of several entries, with these sizes. The core accepts the first ones, as far
+  // as it would accept them one by one.
+  std::vector<std::uint32_t> sizes = {};
 
   [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size(); }
+  [[nodiscard]] std::size_t count() const { return sizes.empty() ? 1 : sizes.size(); }
 };
 // Ask for the index that must be applied before a linearizable read is answered. Answered by ReadReady or Refused.
 enum class ReadFrom : std::uint8_t {

@@ -37,7 +37,7 @@ const Record& LogWindow::at(Index index) const {
   return records_[index - first()];
 }
 
-void LogWindow::append(Record record) {
+void LogWindow::append(const Record& record) {
   CHECK(record.index() == next(last().index), "the record leaves a gap");
   CHECK(last().term <= record.term(), "the term of the record is older than that of the last one");
   if (record.type() == EntryType::membership) {
@@ -48,7 +48,7 @@ void LogWindow::append(Record record) {
   last_ = record.position();
   end_ += record.size();
   ends_.push_back(end_);
-  records_.push_back(std::move(record));
+  records_.push_back(record);
 }
 
 void LogWindow::truncate_from(Index index) {
@@ -63,12 +63,11 @@ void LogWindow::truncate_from(Index index) {
 }
 
 void LogWindow::drop_to(Index index) {
+  const std::size_t count = index - base_.last.index;
   base_ = meta_at(index);
-  while (!records_.empty() && records_.front().index() <= index) {
-    start_ = ends_.front();
-    records_.pop_front();
-    ends_.pop_front();
-  }
+  if (count > 0) start_ = ends_[count - 1];
+  records_.pop_front(count);
+  ends_.pop_front(count);
   while (memberships_.size() > 1 && memberships_[1].index <= index) memberships_.erase(memberships_.begin());
 }
 

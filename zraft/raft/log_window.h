@@ -35,7 +35,7 @@ class LogWindow {
   [[nodiscard]] const Record& at(Index index) const;
 
   // Requires: the record follows last(), its term is not smaller, and a membership in it is valid.
-  void append(Record record);
+  void append(const Record& record);
   // Removes all entries from `index` on. Requires: first <= index.
   void truncate_from(Index index);
   // Drops all entries up to `index`, which becomes the base. Requires: base <= index <= last.

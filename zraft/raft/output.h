@@ -30,6 +30,7 @@ struct Write {
 struct Accepted {
   RequestId id;
   Position position;
+  std::size_t count = 1;  // of the accepted entries, which follow each other from `position` on
 };
 struct ReadReady {
   RequestId id;

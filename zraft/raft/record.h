@@ -16,7 +16,9 @@
 
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <utility>
+#include <vector>
 
 #include "zraft/raft/types.h"
 
@@ -56,9 +58,16 @@ class Record {
   static Record make(GroupId group, Position position, EntryType type, ClusterTime time, BytesView payload,
                      BytesView rest = {});
 
+  // Adds records with consecutive indexes to `to`, all in one buffer. Their payloads follow each other in `payloads`.
+  static void make_all(GroupId group, Position first, EntryType type, ClusterTime time, BytesView payloads,
+                       std::span<const std::uint32_t> sizes, std::vector<Record>& to);
+
   // Parses the record at the start of `bytes`, which stay valid as long as `owner` exists. Ignores the bytes after it.
   // Errors: corrupt (the text names the failed check), unsupported (a newer version, or an unknown type).
   static Result<Record> parse(std::shared_ptr<const void> owner, BytesView bytes);
+
+  // The same in place, which saves two moves.
+  [[nodiscard]] Result<> read(std::shared_ptr<const void> owner, BytesView bytes);
 
   // Parses the header alone. It remains readable if the payload is corrupt.
   static Result<Record> parse_header(BytesView bytes);
@@ -75,7 +84,7 @@ class Record {
   [[nodiscard]] std::size_t size() const { return bytes_.size(); }
   [[nodiscard]] const std::shared_ptr<const void>& owner() const { return owner_; }
 
-  // Whether owner() holds nothing but this record. True after make(), false after parse().
+  // Whether owner() holds nothing but this record. True after make(), false after make_all() and parse().
   [[nodiscard]] bool is_alone() const { return is_alone_; }
   // Returns the same record in a buffer of its own.
   [[nodiscard]] Record alone() const;
@@ -85,6 +94,8 @@ class Record {
 
  private:
   [[nodiscard]] char* allocate(std::size_t size);
+  [[nodiscard]] Result<std::size_t> read_header(BytesView bytes);
+  void encode(char* memory, BytesView payload, BytesView rest);
 
   GroupId group_;
   Position position_;

@@ -10,6 +10,9 @@
 #include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
+
+constexpr std::uint64_t entries_reserved_max = 1024;  // in a message, whose size is not known yet
+
 // --- the leader ---
 
 void Core::become(BecomeLeader) {
@@ -55,6 +58,14 @@ void Core::append_own(EntryType type, BytesView payload, BytesView rest) {
   log_.append(record);
   write().entries.push_back(std::move(record));
   promises_.wrote_to(position.index);
+}
+
+void Core::append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes) {
+  std::vector<Record>& entries = write().entries;
+  Record::make_all(config_.group, {hard_.term, next(log_.last().index)}, type,
+                   cluster_time(std::get<Leader>(role_), now_), payloads, sizes, entries);
+  for (const Record& record : std::span(entries).last(sizes.size())) log_.append(record);
+  promises_.wrote_to(log_.last().index);
 }
 
 bool Core::has_quorum_contact(const Leader& role) const {
@@ -132,6 +143,7 @@ void Core::send_entries(Progress& progress) {
   Append append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}};
   std::size_t bytes = 0;
   Index index = progress.next();
+  append.entries.reserve(std::min(log_.last().index - previous, entries_reserved_max));
   for (; index <= log_.last().index; index = next(index)) {
     const Record& record = log_.at(index);
     if (bytes > 0 && bytes + record.size() > config_.replication.append_bytes_max) break;
@@ -238,7 +250,7 @@ bool Core::is_well_formed(const Message& message, const Append& body) const {
 // ones.
 void Core::take_entries(const Append& body) {
   for (const Record& record : body.entries) {
-    const auto term = log_.term_at(record.index());
+    const auto term = log_.last().index < record.index() ? std::nullopt : log_.term_at(record.index());
     if (term && *term == record.term()) continue;
     if (term) {
       CHECK(commit_ < record.index(), "a committed entry conflicts with the leader's");
@@ -257,6 +269,7 @@ void Core::take_entries(const Append& body) {
       }
     }
     log_.append(record);
+    if (write().entries.empty()) write().entries.reserve(body.entries.size());
     write().entries.push_back(record);
     promises_.wrote_to(record.index());
     if (record.type() == EntryType::membership) {

@@ -3,6 +3,7 @@
 // See batch_builder.h.
 #include "zraft/storage/batch_builder.h"
 
+#include <cstring>
 #include <utility>
 
 #include "zraft/base/checksum.h"
@@ -42,9 +43,8 @@ std::size_t BatchBuilder::begin(ItemKind kind, raft::GroupId group) {
 }
 
 void BatchBuilder::end(std::size_t length_at, std::size_t length) {
-  Bytes field;
-  Encoder(field).u32(static_cast<std::uint32_t>(length));
-  small_.replace(length_at, field.size(), field);
+  const auto field = little_endian(static_cast<std::uint32_t>(length));
+  std::memcpy(&small_[length_at], &field, sizeof field);
 }
 
 void BatchBuilder::item(ItemKind kind, raft::GroupId group, BytesView payload) {
@@ -72,7 +72,11 @@ void BatchBuilder::entry(raft::GroupId group, const raft::Record& record) {
     run_ = OpenRun{group, length_at};
     run_length_ = 0;
   }
-  parts_.push_back({.offset = 0, .length = 0, .owner = record.owner(), .record = record.bytes()});
+  if (Part& last = parts_.back(); last.owner == record.owner() && last.record.end() == record.bytes().begin()) {
+    last.record = {last.record.data(), last.record.size() + record.size()};
+  } else {
+    parts_.push_back({.offset = 0, .length = 0, .owner = record.owner(), .record = record.bytes()});
+  }
   size_ += record.size();
   run_length_ += record.size();
   end(run_->length_at, run_length_);

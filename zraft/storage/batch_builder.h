@@ -31,7 +31,7 @@ class BatchBuilder {
   [[nodiscard]] Pieces finish(BatchHeader& header) &&;
 
  private:
-  // A part of the body: a range of small_, or a record.
+  // A part of the body: a range of small_, or records of one buffer.
   struct Part {
     std::size_t offset = 0;
     std::size_t length = 0;

@@ -57,12 +57,13 @@ Result<> LogIndex::truncate(raft::GroupId id, raft::Index from) {
   return {};
 }
 
-Result<> LogIndex::append(raft::GroupId id, std::uint64_t segment, raft::Index index) {
+Result<> LogIndex::append(raft::GroupId id, std::uint64_t segment, raft::Index index, std::size_t count) {
   auto group = find(id);
   if (!group) return fail(group);
   if (index != next((*group)->last)) {
     return fail(Code::corrupt, name_of(id) + ": index " + text(index) + " follows " + text((*group)->last));
   }
+  index = index + (count - 1);
   (*group)->last = index;
   auto& held = (*group)->held;
   if (held.empty() || held.back().first != segment) held.emplace_back(segment, index);

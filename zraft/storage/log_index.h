@@ -36,7 +36,7 @@ class LogIndex {
   Result<> end(raft::GroupId group);
   Result<> set(raft::GroupId group, const raft::HardState& state);
   Result<> truncate(raft::GroupId group, raft::Index from);
-  Result<> append(raft::GroupId group, std::uint64_t segment, raft::Index index);
+  Result<> append(raft::GroupId group, std::uint64_t segment, raft::Index index, std::size_t count = 1);
   Result<> mark(raft::GroupId group, const raft::SnapshotMeta& base);
   // A segment begins with the state of every group. `agree` compares it with the known state. `adopt` takes over the
   // state of an unknown group, if the first segments of the log were removed.

@@ -148,13 +148,16 @@ bool LogWriter::place(Batch& batch, Unit& unit) {
     place_head(batch, unit);
     unit.is_begun = true;
   }
-  auto& entries = unit.write.entries;
-  for (; unit.placed < entries.size(); ++unit.placed) {
-    if (!fits(entry_cost(entries[unit.placed]))) return false;
-    place_entry(batch, unit.group, entries[unit.placed]);
-    batch.durable = batch.durable || unit.durable;
+  const auto rest = std::span(unit.write.entries).subspan(unit.placed);
+  std::size_t count = 0;
+  for (std::size_t size = 0; count < rest.size() && fits(size + entry_cost(rest[count])); ++count) {
+    size += count == 0 ? entry_cost(rest[count]) : rest[count].size();
+    batch.is_begun = true;
   }
-  return true;
+  place_entries(batch, unit.group, rest.first(count));
+  unit.placed += count;
+  batch.durable = batch.durable || (unit.durable && count > 0);
+  return count == rest.size();
 }
 
 void LogWriter::place_head(Batch& batch, Unit& unit) {
@@ -188,15 +191,19 @@ void LogWriter::place_head(Batch& batch, Unit& unit) {
   }
   if (!is_whole(unit)) return;
   batch.frees = true;
-  for (const raft::Record& record : unit.write.entries) place_entry(batch, unit.group, record);
+  place_entries(batch, unit.group, unit.write.entries);
   unit.placed = unit.write.entries.size();
 }
 
-void LogWriter::place_entry(Batch& batch, raft::GroupId group, const raft::Record& record) {
-  CHECK(record.is_intact(), "an entry has changed in memory: check the memory of this machine");
-  must(log_index_.append(group, current_.number, record.index()));
-  batch.items.entry(group, record);
-  batch.is_begun = true;
+void LogWriter::place_entries(Batch& batch, raft::GroupId group, std::span<const raft::Record> records) {
+  if (records.empty()) return;
+  raft::Index index = records.front().index();
+  for (const raft::Record& record : records) {
+    CHECK(record.is_intact(), "an entry has changed in memory: check the memory of this machine");
+    CHECK(record.index() == std::exchange(index, next(index)), "the entries of a write have a gap");
+    batch.items.entry(group, record);
+  }
+  must(log_index_.append(group, current_.number, records.front().index(), records.size()));
 }
 
 void LogWriter::issue(Batch batch) {

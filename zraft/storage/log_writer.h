@@ -13,6 +13,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -94,7 +95,7 @@ class LogWriter {
   void fill(Batch& batch);
   bool place(Batch& batch, Unit& unit);
   void place_head(Batch& batch, Unit& unit);
-  void place_entry(Batch& batch, raft::GroupId group, const raft::Record& record);
+  void place_entries(Batch& batch, raft::GroupId group, std::span<const raft::Record> records);
   void issue(Batch batch);
   void measure(const std::vector<Unit>& units, bool durable, Instant now) const;
   void on_written(Result<> written, std::vector<Unit> units, bool durable, bool frees);
