@@ -96,7 +96,7 @@ class FakeObserver final : public Observer {
   explicit FakeObserver(Journal& journal) : journal_(journal) {}
 
   void on_event(const raft::Event& event) override { events.push_back(event); }
-  void on_applied(const raft::Record& record, Outcome effects) override {
+  void on_applied(const raft::Record& record, Outcome& effects) override {
     applied.push_back(record.position());
     for (const Change& change : effects.changes) changed.push_back(change.key);
     if (effects.refusal.code != Code::ok) refused.push_back(record.index());

@@ -75,8 +75,8 @@ class FakeMachine final : public Machine {
   FakeMachine(const FakeMachine&) = delete;
   FakeMachine& operator=(const FakeMachine&) = delete;
 
-  Result<Outcome> apply(const raft::Record& record) override {
-    if (record.type() != raft::EntryType::command && record.type() != raft::EntryType::session) return Outcome{};
+  Result<> apply_into(const raft::Record& record, Outcome& outcome) override {
+    if (record.type() != raft::EntryType::command && record.type() != raft::EntryType::session) return {};
     look_where();
     const BytesView data = record.payload();
     if (data == "throw") throw std::runtime_error("told to");
@@ -86,9 +86,9 @@ class FakeMachine final : public Machine {
     if (on_apply) on_apply();
     all += data;
     times.push_back(record.time());
-    Outcome outcome{.result = std::to_string(++count), .refusal = {}, .changes = {{Bytes(data), "is new"}}};
+    outcome = {.result = std::to_string(++count), .refusal = {}, .changes = {{Bytes(data), "is new"}}};
     if (data == "expired") outcome.refusal = {Code::session_expired, "it is over"};
-    return outcome;
+    return {};
   }
   [[nodiscard]] Result<> admit(raft::EntryType, BytesView command, BytesView) const override {
     if (command == "throw at the door") throw std::runtime_error("told to");

@@ -27,10 +27,10 @@ class MachineWithLongTasks final : public Machine, public LargeState {
  public:
   explicit MachineWithLongTasks(const Place& place) : place_(place) {}
 
-  Result<Outcome> apply(const raft::Record& record) override {
+  Result<> apply_into(const raft::Record& record, Outcome& /*outcome*/) override {
     note(record.payload());
     state_ += record.payload();
-    return Outcome{};
+    return {};
   }
   [[nodiscard]] Result<Queried> query(BytesView query) const override {
     note(query);

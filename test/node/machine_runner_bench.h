@@ -61,7 +61,7 @@ class MachineRunnerBench : public ::testing::Test, protected MachineRunner::Owne
     return snapshots.stored[at(1, index)]["all"];
   }
 
-  void on_applied(const raft::Record& record, Outcome outcome) override {
+  void on_applied(const raft::Record& record, Outcome& outcome) override {
     EXPECT_EQ(record.index(), runner->applied());
     results.push_back(std::string(record.payload()) + "=" + outcome.result);
   }

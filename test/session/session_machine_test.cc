@@ -26,6 +26,17 @@ TEST(SessionMachine, W29_AfterAnExceptionTheStateMachineRunsOffTheLoop) {
   EXPECT_TRUE(SessionMachine::open(std::make_unique<Throwing>()).value()->may_block());
 }
 
+TEST(SessionEntries, OfSeveralWritesAreLikeThoseOfSingleOnes) {
+  const std::vector<BytesView> commands{"first", ""};
+  for (const BytesView client : {"", "alice"}) {
+    const Bytes first = encode(Write{{9}, 255, 3, true, "first"}, client);
+    const Bytes second = encode(Write{{9}, 256, 3, true, ""}, client);
+    const EncodedWrites all = encode_all({{9}, 255, 3, true, {}}, commands, client);
+    EXPECT_EQ(all.entries, first + second);
+    EXPECT_EQ(std::vector<std::size_t>(all.sizes.begin(), all.sizes.end()), (std::vector{first.size(), second.size()}));
+  }
+}
+
 // --- exactly once (thesis 6.3) ---
 
 class Sessions : public Bench {};
@@ -93,7 +104,7 @@ TEST_F(Sessions, P79_W28_TheSizeOfTheAnswersIsLimited) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 1, {.result = Bytes(reply_bytes_max, 'x'), .refusal = {}});
+  table.told(*id, 1, Bytes(reply_bytes_max, 'x'));
   const Write more{*id, 2, 0, false, "b"};
   EXPECT_FALSE(table.begin_write(more, {}).apply);
   EXPECT_EQ(table.begin_write(more, {}).reply->refusal.code, Code::busy);
@@ -105,10 +116,10 @@ TEST_F(Sessions, TheOldestWriteIsAcceptedEvenIfLaterOnesWereAnswered) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 3, {.result = Bytes(reply_bytes_max, 'x'), .refusal = {}});
+  table.told(*id, 3, Bytes(reply_bytes_max, 'x'));
   EXPECT_FALSE(table.begin_write({*id, 2, 0, false, "b"}, {}).apply);
   EXPECT_TRUE(table.begin_write({*id, 1, 0, false, "a"}, {}).apply);
-  table.told(*id, 1, {.result = "done", .refusal = {}});
+  table.told(*id, 1, "done");
   EXPECT_TRUE(table.begin_write({*id, 2, 1, false, "b"}, {}).apply) << "write 2 is now the oldest";
 }
 

@@ -25,8 +25,8 @@ constexpr std::uint16_t v5 = 5;
 constexpr std::uint16_t v10 = 10;
 
 // The quota and the retention can follow etcd's rules, and an alarm refuses a put in any branch of a transaction.
-// Sessions can order their writes. The group has the version of its program. Clients can wait for a change of
-// a member's status.
+// Sessions can order their writes, and keep more answers. The group has the version of its program. Clients can wait
+// for a change of a member's status, and send several writes in one request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
 constexpr std::uint16_t newest = v11;

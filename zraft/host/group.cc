@@ -344,7 +344,7 @@ void Group::on_event(const raft::Event& event) {
   log_sink_(level_of(event.kind), "group " + entry_.group + ": " + entry_.peer + " " + what);
 }
 
-void Group::on_applied(const raft::Record& record, node::Outcome effects) {
+void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
   if (watcher_ != nullptr) watcher_->on_applied(entry_, record, effects);
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();
@@ -385,9 +385,9 @@ void Group::on_batch_applied(Duration took) {
 
 void Group::on_ended(const node::RequestTimes& times) {
   using Span = monitoring::Measurements::Span;
-  measurements_.of(times.is_read ? Span::read : Span::write).observe(times.ended - times.arrived);
+  measurements_.of(times.is_read ? Span::read : Span::write).observe(times.ended - times.arrived, times.count);
   const bool is_committed = !times.is_read && times.accepted != Instant{} && times.committed != Instant{};
-  if (is_committed) measurements_.of(Span::commit).observe(times.committed - times.accepted);
+  if (is_committed) measurements_.of(Span::commit).observe(times.committed - times.accepted, times.count);
   const std::string slow = slow_requests_.report(times);
   if (!slow.empty() && log_sink_) log_sink_(LogLevel::warning, "group " + entry_.group + ": " + slow);
 }

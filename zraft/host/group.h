@@ -39,7 +39,6 @@ class Watcher {
  public:
   virtual ~Watcher() = default;
   virtual void on_event(const directories::CatalogueEntry& peer, const raft::Event& event) = 0;
-  // `outcome` contains the changes, but not the result.
   virtual void on_applied(const directories::CatalogueEntry& peer, const raft::Record& record,
                           const node::Outcome& outcome) = 0;
   // The member has installed this snapshot of another member.
@@ -138,7 +137,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
 
  private:
   void on_event(const raft::Event& event) override;
-  void on_applied(const raft::Record& record, node::Outcome effects) override;
+  void on_applied(const raft::Record& record, node::Outcome& effects) override;
   void on_batch_applied(Duration took) override;
   void on_ended(const node::RequestTimes& times) override;
   void on_installed(const raft::SnapshotMeta& snapshot) override;

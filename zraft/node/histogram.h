@@ -51,11 +51,11 @@ class Histogram {
     }
   };
 
-  void observe(Duration duration) {
+  void observe(Duration duration, std::uint64_t times = 1) {
     std::size_t at = 0;
     while (at < limits.size() && limits[at] < duration) ++at;
-    buckets_[at].add(1);
-    if (duration.ns > 0) sum_ns_.add(static_cast<std::uint64_t>(duration.ns));
+    buckets_[at].add(times);
+    if (duration.ns > 0) sum_ns_.add(static_cast<std::uint64_t>(duration.ns) * times);
   }
   [[nodiscard]] Reading read() const {
     Reading reading;

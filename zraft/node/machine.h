@@ -53,8 +53,13 @@ struct Sessions {
 class Machine {
  public:
   virtual ~Machine() = default;
-  // Applies a committed entry of any type. Errors: this member cannot continue.
-  virtual Result<Outcome> apply(const raft::Record& record) = 0;
+  // Applies a committed entry of any type, and fills the empty `outcome`. Errors: this member cannot continue.
+  virtual Result<> apply_into(const raft::Record& record, Outcome& outcome) = 0;
+  Result<Outcome> apply(const raft::Record& record) {
+    Outcome outcome;
+    if (const Result<> applied = apply_into(record, outcome); !applied) return fail(applied);
+    return outcome;
+  }
   // The entry is `data`, followed by `command` (Node::propose).
   [[nodiscard]] virtual Result<> admit(raft::EntryType type, BytesView data, BytesView command) const = 0;
   [[nodiscard]] virtual Result<Queried> query(BytesView query) const = 0;

@@ -30,6 +30,11 @@ constexpr std::uint8_t trials_max = 3;
 constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // on the disk
 constexpr Duration restore_pause = Duration::milliseconds(100);  // before a snapshot is opened again
 
+std::unexpected<Error> fail_at(raft::Index index, const Error& error, bool has_returned) {
+  const std::string why = "at index " + std::to_string(index.value) + " " + error.text;
+  return has_returned ? fail(error.code, why) : fail(Code::stopped, why + "; fix it, then restart the node");
+}
+
 // Calls a function after whose error or exception the machine cannot continue.
 template <class Call>
 auto vital(raft::Index index, Call call) -> decltype(call()) {
@@ -39,19 +44,41 @@ auto vital(raft::Index index, Call call) -> decltype(call()) {
     has_returned = true;
     return returned;
   });
-  if (result) return result;
-  const std::string why = "at index " + std::to_string(index.value) + " " + result.error().text;
-  return has_returned ? fail(result.error().code, why) : fail(Code::stopped, why + "; fix it, then restart the node");
+  if (!result) result = fail_at(index, result.error(), has_returned);
+  return result;
 }
 
-Result<Outcome> apply_one(Machine& machine, const raft::Record& record) {
+Result<> apply_one(Machine& machine, const raft::Record& record, Outcome& outcome) {
   // I41: the checksum was made when the entry was created. An entry that is corrupt by now is not applied.
   if (!record.is_intact()) {
     return fail(Code::corrupt, "entry " + std::to_string(record.index().value) +
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
-  return vital(record.index(), [&] { return machine.apply(record); });
+  return vital(record.index(), [&] { return machine.apply_into(record, outcome); });
 }
+
+// Tells when the time of a batch is up. Reading the clock takes as long as a small entry, so while entries are quick,
+// only some are timed.
+class BatchClock {
+ public:
+  BatchClock(const Loop& loop, Instant begun, Duration length) : loop_(loop), read_(begun), end_(begun + length) {}
+
+  [[nodiscard]] bool is_up_after(const raft::Record& record) {
+    if (--untimed_ >= 0 && record.size() < raft::record_large) return false;
+    const Instant now = loop_.now();
+    untimed_ = now - std::exchange(read_, now) <= quick ? untimed_max : 0;
+    return end_ < now;
+  }
+
+ private:
+  static constexpr Duration quick = Duration::microseconds(20);
+  static constexpr int untimed_max = 7;
+
+  const Loop& loop_;
+  Instant read_;
+  const Instant end_;
+  int untimed_ = 0;
+};
 
 bool is_unwanted(Instant deadline, const Abandoned& is_abandoned, Instant now) {
   return deadline <= now || (is_abandoned != nullptr && *is_abandoned);
@@ -63,7 +90,7 @@ std::unexpected<Error> waited_too_long() {
 
 }  // namespace
 
-// Entries that are applied on the worker and reported on the loop. They remain in `queue_` until then.
+// Entries that are applied on the worker and reported on the loop. They keep their places in `queue_` until then.
 struct MachineRunner::Batch {
   std::vector<raft::Record> records;
   std::vector<Outcome> outcomes;  // of the applied entries; fewer than `records` if the time was up
@@ -287,30 +314,32 @@ void MachineRunner::on_machine(const char* function, bool is_long, std::move_onl
 // Applies the next entries, up to the first index where a snapshot is due.
 void MachineRunner::apply_batch() {
   while (!queue_.empty() && queue_.front().index() <= applied_) queue_.pop_front();
-  Batch batch;
-  batch.records.reserve(std::min(queue_.size(), batch_max));
-  for (std::size_t at = 0; at < std::min(queue_.size(), batch_max); ++at) {
-    batch.records.push_back(queue_[at]);
-    if (may_take() && is_due(queue_[at].index())) break;
+  if (queue_.empty()) return;
+  std::size_t count = std::min(queue_.size(), batch_max);
+  if (may_take() && may_be_due(queue_.front().index(), queue_[count - 1].index())) {
+    for (std::size_t at = 0; at < count; ++at) {
+      if (is_due(queue_[at].index())) count = at + 1;
+    }
   }
-  if (batch.records.empty()) return;
-  batch.outcomes.reserve(batch.records.size());
+  Batch batch;
+  const auto first = std::make_move_iterator(queue_.begin());
+  batch.records.assign(first, first + static_cast<std::ptrdiff_t>(count));
+  batch.outcomes.reserve(count);
   last_batch_.begun = seams_.loop.now();
-  const Instant end = last_batch_.begun + (may_block_ ? batch_time_on_worker : batch_time_on_loop);
+  const BatchClock clock(seams_.loop, last_batch_.begun, may_block_ ? batch_time_on_worker : batch_time_on_loop);
   const bool is_on_worker = may_block_ || std::exchange(is_next_long_, false);
   on_machine<Batch>(
       can_sync_ ? "apply() or commit()" : "apply()", is_on_worker,
-      [batch = std::move(batch), &loop = seams_.loop, end, is_on_worker](Machine& machine) mutable {
+      [batch = std::move(batch), clock = clock, is_on_worker](Machine& machine) mutable {
         for (const raft::Record& record : batch.records) {
           batch.is_next_long = !is_on_worker && machine.is_long(record);
           if (batch.is_next_long) break;
-          Result<Outcome> outcome = apply_one(machine, record);
-          if (!outcome) {
-            batch.failure = outcome.error();
+          if (Result<> applied = apply_one(machine, record, batch.outcomes.emplace_back()); !applied) {
+            batch.failure = applied.error();
+            batch.outcomes.pop_back();
             break;
           }
-          batch.outcomes.push_back(std::move(*outcome));
-          if (end < loop.now()) break;
+          if (clock.is_up_after(record)) break;
         }
         if (batch.outcomes.empty()) return std::move(batch);
         // Nobody learns a result before its effect is in the state.
@@ -333,11 +362,14 @@ void MachineRunner::end_batch(Batch batch) {
   if (usage_.lease_due && !batch.failure) {
     if (const auto now = owner_.time_of_leader()) large_state_->on_answered(next(applied_), *now);
   }
-  for (std::size_t at = 0; at < batch.outcomes.size(); ++at) queue_.pop_front();
+  for (std::size_t at = batch.outcomes.size(); at < batch.records.size(); ++at) {
+    queue_[at] = std::move(batch.records[at]);
+  }
+  queue_.pop_front(batch.outcomes.size());
   const auto life = lifetime_.watch();
   for (std::size_t at = 0; at < batch.outcomes.size(); ++at) {
     applied_ = batch.records[at].index();
-    owner_.on_applied(batch.records[at], std::move(batch.outcomes[at]));
+    owner_.on_applied(batch.records[at], batch.outcomes[at]);
     if (life.is_over() || state_ == State::stopped) return;
   }
   if (!batch.outcomes.empty()) owner_.on_applied_to(applied_);
@@ -493,13 +525,27 @@ std::uint64_t MachineRunner::snapshot_work() const {
   return saved_usage_.snapshot_work ? *saved_usage_.snapshot_work : seams_.snapshots.newest_bytes();
 }
 
+bool MachineRunner::has_long_log(std::uint64_t log_bytes) const {
+  return rules_.bytes > 0 && log_bytes >= std::min(rules_.bytes, usage_.snapshot_after.value_or(UINT64_MAX));
+}
+
+// The number of entries from `index` to the next one at which all members may write a snapshot.
+std::uint64_t MachineRunner::entries_to_mark(raft::Index index) const {
+  const std::uint64_t entries = rules_.entries;
+  return entries == 0 ? UINT64_MAX : (entries - (index.value + group_.value % entries) % entries) % entries;
+}
+
+// False if is_due() is false from `first` to `last`.
+bool MachineRunner::may_be_due(raft::Index first, raft::Index last) const {
+  if (no_snapshots_ || last <= snapshot_) return false;
+  return entries_to_mark(first) <= last - first || has_long_log(owner_.log_bytes_between(snapshot_, last));
+}
+
 bool MachineRunner::is_due(raft::Index index) const {
   if (no_snapshots_ || index <= snapshot_) return false;
   const std::uint64_t log_bytes = owner_.log_bytes_between(snapshot_, index);
-  if (rules_.bytes > 0 && log_bytes >= rules_.bytes) return true;
-  if (rules_.bytes > 0 && log_bytes >= usage_.snapshot_after.value_or(UINT64_MAX)) return true;
-  const std::uint64_t entries = rules_.entries;
-  if (entries == 0 || (index.value + group_.value % entries) % entries != 0) return false;
+  if (has_long_log(log_bytes)) return true;
+  if (entries_to_mark(index) != 0) return false;
   // A snapshot passes the whole state. So the log must grow with the state, or most of the work would be snapshots.
   const std::uint64_t state_bytes = snapshot_work();
   return state_bytes <= small_snapshot || state_bytes <= log_bytes * 2;

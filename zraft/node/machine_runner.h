@@ -54,9 +54,9 @@ class MachineRunner {
   class Owner {
    public:
     virtual ~Owner() = default;
-    virtual void on_applied(const raft::Record& record, Outcome outcome) = 0;  // for each entry, in order
-    virtual void on_applied_to(raft::Index index) = 0;                         // at the end of each batch
-    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;                 // in a snapshot, or by a sync
+    virtual void on_applied(const raft::Record& record, Outcome& outcome) = 0;  // for each entry, in order
+    virtual void on_applied_to(raft::Index index) = 0;                          // at the end of each batch
+    virtual void on_saved(const raft::SnapshotMeta& meta) = 0;                  // in a snapshot, or by a sync
     virtual void on_restored(const raft::SnapshotMeta& meta) = 0;
     // The machine cannot continue: an entry was corrupt in memory, or the machine has failed or thrown an exception.
     virtual void on_broken(const Error& why) = 0;
@@ -178,6 +178,9 @@ class MachineRunner {
   void read_usage();
   void restore();
   [[nodiscard]] std::uint64_t snapshot_work() const;
+  [[nodiscard]] bool has_long_log(std::uint64_t log_bytes) const;
+  [[nodiscard]] std::uint64_t entries_to_mark(raft::Index index) const;
+  [[nodiscard]] bool may_be_due(raft::Index first, raft::Index last) const;
   [[nodiscard]] bool is_due(raft::Index index) const;
   [[nodiscard]] bool wastes_disk() const;
   [[nodiscard]] bool may_take() const;

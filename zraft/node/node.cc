@@ -62,13 +62,7 @@ void Node::wake() {
 void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
   Result<> admitted = runner_.admit(type, data, command.bytes);
   const bool is_of_machine = !admitted && is_the_same_elsewhere(admitted.error().code);
-  if (admitted && !may_grow(data.size() + command.bytes.size()) && runner_.adds_data(type, data, command.bytes)) {
-    admitted = refuse_growth();
-  }
-  // Otherwise the log would fill the memory, and the next start would have to apply all of it.
-  if (admitted && runner_.is_outrun() && core_.is_leader() && runner_.adds_data(type, data, command.bytes)) {
-    admitted = fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
-  }
+  if (admitted) admitted = check_growth(type, data, command.bytes, data.size() + command.bytes.size());
   if (!admitted) {
     Reply reply = refusal(admitted.error().code, std::move(admitted.error().text));
     reply.is_of_machine = is_of_machine;
@@ -79,6 +73,34 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}, .arrived = now});
   if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command)});
+}
+
+void Node::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
+                       Done done) {
+  std::size_t count = 0;
+  std::size_t bytes = 0;
+  for (; count < sizes.size(); bytes += sizes[count++]) {
+    const BytesView payload = BytesView(data).substr(bytes, sizes[count]);
+    if (!runner_.admit(type, payload, {}) || !check_growth(type, payload, {}, bytes + payload.size())) break;
+  }
+  if (count == 0) {
+    return seams_.loop.post([done = std::move(done)]() mutable { done({.each = std::vector<Settled>()}); });
+  }
+  data.resize(bytes);
+  sizes.resize(count);
+  const raft::RequestId id =
+      ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.now(), .count = count});
+  if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type, {}, std::move(sizes)});
+}
+
+// `bytes`: of this entry, and of those that are proposed with it.
+Result<> Node::check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
+  const bool has_room = may_grow(bytes);
+  const bool is_outrun = runner_.is_outrun() && core_.is_leader();
+  if ((has_room && !is_outrun) || !runner_.adds_data(type, data, command)) return {};
+  if (!has_room) return refuse_growth();
+  // Otherwise the log would fill the memory, and the next start would have to apply all of it.
+  return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
 }
 
 void Node::query(Bytes data, ReadMode mode, Instant deadline, Done done, Duration staleness_max,
@@ -204,7 +226,7 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
   const auto* propose = std::get_if<raft::Propose>(&input);
   const auto* receive = std::get_if<raft::Receive>(&input);
   const auto* append = receive == nullptr ? nullptr : std::get_if<raft::Append>(&receive->message.body);
-  std::size_t size = propose == nullptr ? 0 : propose->size() + raft::record_header_size;
+  std::size_t size = propose == nullptr ? 0 : propose->size() + propose->count() * raft::record_header_size;
   if (append != nullptr) {
     const auto has_command = [](const raft::Record& record) {
       return record.type() == raft::EntryType::command || record.type() == raft::EntryType::session;
@@ -329,14 +351,9 @@ void Node::start(raft::Write write) {
 
 // --- callbacks of the runner ---
 
-void Node::on_applied(const raft::Record& record, Outcome outcome) {
-  seams_.observer.on_applied(record, {.result = {},
-                                      .refusal = outcome.refusal,
-                                      .changes = std::move(outcome.changes),
-                                      .ended = outcome.ended,
-                                      .digest = outcome.digest,
-                                      .opened = outcome.opened});
-  settle(record.index(), record.term(), std::move(outcome));
+void Node::on_applied(const raft::Record& record, Outcome& outcome) {
+  seams_.observer.on_applied(record, outcome);
+  if (!requests_.empty()) settle(record.index(), record.term(), std::move(outcome));
 }
 
 void Node::on_applied_to(raft::Index index) {
@@ -427,21 +444,38 @@ void Node::replace_snapshot() {
 // P43: a proposal is decided only when an entry at its index is applied. An entry that was overwritten here may still
 // be committed by a member that has it, so two proposals of this node may wait for one index.
 void Node::settle(raft::Index index, raft::Term term, Outcome&& outcome) {
-  while (auto request = take_up_to(Stage::accepted, index)) {
-    const bool is_his = request.key().index == index && request.mapped().term == term;
-    if (is_his) {
-      const auto& batch = runner_.last_batch();
-      tell_times(request.mapped(), {.committed = commits_.of(index), .applying = batch.begun, .ended = batch.ended});
-      request.mapped().done({.error = std::move(outcome.refusal),
-                             .data = std::move(outcome.result),
-                             .leader = {},
-                             .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
-                             .term = core_.term()});
-    } else {
-      request.mapped().done(
-          refusal(Code::not_leader, "another leader replaced this entry: it was not applied", core_.leader()));
+  for (auto at = requests_.lower_bound({Stage::accepted, {}, {}});
+       at != requests_.end() && at->first.stage == Stage::accepted && at->first.index <= index;) {
+    Request& request = at->second;
+    const raft::Index awaited = at->first.index + request.settled.size();
+    const bool is_its = awaited == index && request.term == term;
+    if (is_its && request.count > 0) {
+      Settled& settled = request.settled.emplace_back(std::move(outcome.result));
+      if (outcome.refusal.code == Code::ok) settled.index = outcome.repeats == raft::Index{} ? index : outcome.repeats;
     }
+    if (index < awaited || (is_its && request.settled.size() < request.count)) {
+      ++at;
+      continue;
+    }
+    end_proposal(requests_.extract(at).mapped(), index, is_its, std::move(outcome));
+    at = requests_.lower_bound({Stage::accepted, {}, {}});  // the callback may have changed them
   }
+}
+
+// If another leader has replaced one of several entries, it has replaced the later ones too.
+void Node::end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome) {
+  if (!is_its && request.settled.empty()) {
+    return request.done(
+        refusal(Code::not_leader, "another leader replaced this entry: it was not applied", core_.leader()));
+  }
+  const auto& batch = runner_.last_batch();
+  tell_times(request, {.committed = commits_.of(index), .applying = batch.begun, .ended = batch.ended});
+  if (request.count > 0) return request.done({.term = core_.term(), .each = std::move(request.settled)});
+  request.done({.error = std::move(outcome.refusal),
+                .data = std::move(outcome.result),
+                .leader = {},
+                .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
+                .term = core_.term()});
 }
 
 // --- answers ---
@@ -470,6 +504,8 @@ void Node::take(const raft::Answer& answer) {
   request.accepted = turn_began_;
   if (const auto* accepted = std::get_if<raft::Accepted>(&answer)) {
     request.term = accepted->position.term;
+    request.count = std::min(request.count, accepted->count);
+    request.settled.reserve(request.count);
     move_to({Stage::accepted, accepted->position.index, id}, std::move(found));
   } else if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) {
     request.by_lease = ready->by_lease;

@@ -19,6 +19,7 @@
 #include "zraft/node/machine_runner.h"
 #include "zraft/node/request_times.h"
 #include "zraft/node/settings.h"
+#include "zraft/node/settled.h"
 #include "zraft/node/storage.h"
 #include "zraft/node/transport.h"
 #include "zraft/raft/core.h"
@@ -35,6 +36,7 @@ struct Reply {
   bool is_of_machine = false;  // the error is from the state machine, and would be the same at any other member
   raft::Term term = {};        // of this member, after a proposal or a query
   ClusterTime time = {};       // when a leader answered a query
+  std::optional<std::vector<Settled>> each = {};  // if propose_all() has succeeded
 };
 using Done = std::move_only_function<void(Reply)>;
 
@@ -51,8 +53,8 @@ class Observer {
  public:
   virtual ~Observer() = default;
   virtual void on_event(const raft::Event& event) = 0;
-  // `effects` is the outcome without the result.
-  virtual void on_applied(const raft::Record& record, Outcome effects) { (void)record, (void)effects; }
+  // The observer may take the changes of `effects`, and nothing else.
+  virtual void on_applied(const raft::Record& record, Outcome& effects) { (void)record, (void)effects; }
   // The state machine has applied a batch of entries.
   virtual void on_batch_applied(Duration took) { (void)took; }
   // A proposal or a query has ended. Refused ones are not reported.
@@ -104,6 +106,9 @@ class Node final : private MachineRunner::Owner {
   // The same for an entry of the session layer, which may return error codes of its own (session/entry.h). The
   // `command` of a write may come apart from the rest of its entry, which saves a copy.
   void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
+  // The same for several entries, whose payloads have these sizes and follow each other in `data`. An error holds for
+  // all. Otherwise Reply::each has the results of the first ones, and the others were not applied and never will be.
+  void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
 
   // Queries the state machine. timeout: there was no answer in time. `staleness_max` is the maximum age of the answer
   // with ReadMode::bounded. If the last linearizable read at this member is recent enough, the query uses its index.
@@ -177,6 +182,8 @@ class Node final : private MachineRunner::Owner {
     Instant accepted = {};
     bool is_barrier = false;
     Abandoned is_abandoned = nullptr;
+    std::size_t count = 0;              // of propose_all(): its entries. Its place is that of the first one
+    std::vector<Settled> settled = {};  // those that were applied so far
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
@@ -188,6 +195,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] const Seen* seen_within(Duration staleness_max, Instant now) const;
   void give(Instant now, raft::Input&& input);
   [[nodiscard]] bool finds_no_room(const raft::Input& input, std::size_t& taken);
+  [[nodiscard]] Result<> check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes);
   [[nodiscard]] bool may_grow(std::size_t bytes) const;
   [[nodiscard]] std::unexpected<Error> refuse_growth();
   void let_another_lead();
@@ -198,7 +206,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Instant next_batch_due() const;
   void start(raft::Write write);
   void fetch(const raft::Fetch& wanted);
-  void on_applied(const raft::Record& record, Outcome outcome) override;
+  void on_applied(const raft::Record& record, Outcome& outcome) override;
   void on_applied_to(raft::Index index) override;
   void on_saved(const raft::SnapshotMeta& meta) override;
   void on_restored(const raft::SnapshotMeta& meta) override;
@@ -215,6 +223,7 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Requests::node_type take_up_to(Stage stage, raft::Index index);
   void move_to(Place place, Requests::node_type request);
   void settle(raft::Index index, raft::Term term, Outcome&& outcome);
+  void end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome);
   void take(const raft::Answer& answer);
   void answer_reads();
   void answer_query(Requests::node_type request);

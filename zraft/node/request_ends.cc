@@ -21,6 +21,7 @@ void Node::tell_times(const Request& request, RequestTimes times) const {
   times.is_read = request.is_read;
   times.arrived = request.arrived;
   times.accepted = request.accepted;
+  times.count = std::max<std::size_t>(request.count, 1);
   seams_.observer.on_ended(times);
 }
 

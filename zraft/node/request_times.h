@@ -22,6 +22,7 @@ struct RequestTimes {
   Instant committed;  // a write: a majority has it on disk
   Instant applying;   // a write: the state machine began with the batch that contains it
   Instant ended;
+  std::size_t count = 1;  // of the writes that came together
 };
 
 // When the newest entries were committed. Remembers only a limited number of times, and then counts the newest entries

@@ -40,8 +40,35 @@ Result<Entry> decode_entry(BytesView bytes) {
   return fail(Code::bad_request, "invalid session entry: check whether the client has a newer version");
 }
 
+bool decode_write(BytesView bytes, Write& write) {
+  return bytes.starts_with('\x05') && decode_fields<EntryFields>(bytes.substr(1), write);
+}
+
 Bytes encode(const Entry& entry, BytesView client) {
   return client.empty() ? encode(entry) : encode_fields<EntryFields>(of_a_client, client, entry);
+}
+
+EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client) {
+  first.command = {};
+  const Bytes head = encode(first, client);
+  const std::size_t sequence_at = head.size() - sizeof first.sequence - sizeof first.acknowledged - 1;
+  EncodedWrites all;
+  all.sizes.reserve(commands.size());
+  std::size_t size = 0;
+  for (const BytesView command : commands) {
+    size += all.sizes.emplace_back(static_cast<std::uint32_t>(head.size() + command.size()));
+  }
+  all.entries.resize_and_overwrite(size, [&](char* memory, std::size_t /*room*/) {
+    ByteCursor to{memory};
+    for (const BytesView command : commands) {
+      ByteCursor sequence{to.next + sequence_at};
+      to.raw(head);
+      to.raw(command);
+      FieldWriter<OwnFields, ByteCursor>{sequence}(first.sequence++);
+    }
+    return size;
+  });
+  return all;
 }
 
 Sent split(BytesView bytes) {

@@ -23,6 +23,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <variant>
 #include <vector>
 
@@ -72,7 +73,7 @@ struct Write {
   std::uint64_t acknowledged = 0;  // the client has received all answers up to this sequence, and will not retry them
   bool is_ephemeral = false;
   BytesView command;  // a view of the encoded entry
-  // The write is applied only if the one before it is applied or acknowledged. Its stored answer has its index.
+  // The write is applied only if the one before it is applied or acknowledged.
   bool is_ordered = false;
   friend bool operator==(const Write&, const Write&) = default;
 };
@@ -88,6 +89,8 @@ using Entry = std::variant<Open, KeepAlive, Close, Expire, Write, Compare>;
 [[nodiscard]] Bytes encode(const Entry& entry);
 // Errors: bad_request.
 [[nodiscard]] Result<Entry> decode_entry(BytesView bytes);
+// The same, faster, for the most frequent entry. Returns false for any other one, and for invalid bytes.
+[[nodiscard]] bool decode_write(BytesView bytes, Write& write);
 
 // An entry and the client that sent it. `client` is empty if the entry is not limited to the sessions of one client:
 // without TLS, and for admins. Both are views of the bytes.
@@ -97,6 +100,13 @@ struct Sent {
 };
 [[nodiscard]] Bytes encode(const Entry& entry, BytesView client);
 [[nodiscard]] Sent split(BytesView bytes);
+
+// The entries of several writes, one after the other. They are like `first`, but have the following sequence numbers.
+struct EncodedWrites {
+  Bytes entries;
+  std::vector<std::uint32_t> sizes;
+};
+[[nodiscard]] EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client);
 
 // Returns nothing for other entries.
 [[nodiscard]] std::optional<Compare> compare_of(BytesView bytes);

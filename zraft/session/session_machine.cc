@@ -32,18 +32,21 @@ Result<SessionTable> read_table(node::SnapshotReader& reader, bool keeps_session
   return SessionTable::decode(*bytes, keeps_session_records);
 }
 
-node::Outcome denied(SessionId session, BytesView client) {
-  return {.result = {},
-          .refusal = {Code::denied, "the session " + std::to_string(session.value) + " does not belong to " +
-                                        std::string(client) + "; only its owner and admins can use it"}};
+Result<> deny(SessionId session, BytesView client, node::Outcome& outcome) {
+  outcome.refusal = {Code::denied, "the session " + std::to_string(session.value) + " does not belong to " +
+                                       std::string(client) + "; only its owner and admins can use it"};
+  return {};
 }
 
 std::shared_ptr<const void> buffer_of(const raft::Record& record) {
   return record.is_alone() && record.size() >= raft::record_large ? record.owner() : nullptr;
 }
 
-node::Outcome outcome_of(node::Applied&& applied) {
-  return {.result = std::move(applied.result), .refusal = {}, .changes = std::move(applied.changes)};
+Result<> take(node::Applied&& applied, node::Outcome& outcome) {
+  if (applied.failure) return std::unexpected(*applied.failure);
+  if (!applied.result.empty()) outcome.result = std::move(applied.result);
+  outcome.changes.swap(applied.changes);
+  return {};
 }
 
 }  // namespace
@@ -122,16 +125,18 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
     return fail(Code::unsupported, "the sessions of this group cannot have owners yet: it has version " +
                                        std::to_string(version()) + "; upgrade all its nodes, then run `zraft upgrade`");
   }
-  const auto entry = decode_entry(sent.entry);
-  if (!entry) return fail(entry);
-  if (Result<> good = session::admit(*entry); !good) return good;
-  const auto* write = std::get_if<Write>(&*entry);
-  if (write != nullptr && write->is_ordered && version() < versions::v11) {
+  Write write;
+  if (!decode_write(sent.entry, write)) {
+    const auto entry = decode_entry(sent.entry);
+    return entry ? session::admit(*entry) : fail(entry);
+  }
+  if (Result<> good = session::admit(write); !good) return good;
+  if (write.is_ordered && version() < versions::v11) {
     return fail(Code::loading,
                 "the group has version " + std::to_string(version()) +
                     ", which cannot keep writes in order; upgrade all its nodes, then run `zraft upgrade`");
   }
-  return write == nullptr ? Result<>() : admit_command(command.empty() ? write->command : command);
+  return admit_command(command.empty() ? write.command : command);
 }
 
 // A new leader may not have applied the entry with the version yet, so the client tries again.
@@ -148,9 +153,10 @@ bool SessionMachine::is_long(const raft::Record& record) const {
   if (large_state_ == nullptr) return false;
   if (record.type() == raft::EntryType::command) return large_state_->is_long_command(record.payload());
   if (record.type() != raft::EntryType::session) return false;
-  const auto entry = decode_entry(split(record.payload()).entry);
+  const BytesView bytes = split(record.payload()).entry;
+  if (Write write; decode_write(bytes, write)) return large_state_->is_long_command(write.command);
+  const auto entry = decode_entry(bytes);
   if (!entry) return false;
-  if (const auto* write = std::get_if<Write>(&*entry)) return large_state_->is_long_command(write->command);
   if (const auto* close = std::get_if<Close>(&*entry)) return large_state_->is_long_expiry(close->session);
   const auto* expire = std::get_if<Expire>(&*entry);
   return expire != nullptr && large_state_->is_long_expiry(expire->session);
@@ -159,48 +165,47 @@ bool SessionMachine::is_long(const raft::Record& record) const {
 bool SessionMachine::adds_data(raft::EntryType type, BytesView data, BytesView command) const {
   if (large_state_ == nullptr) return false;
   if (type != raft::EntryType::session) return type == raft::EntryType::command && large_state_->adds_data(data);
-  const auto entry = decode_entry(split(data).entry);
-  const auto* write = entry ? std::get_if<Write>(&*entry) : nullptr;
-  return write != nullptr && large_state_->adds_data(command.empty() ? write->command : command);
+  Write write;
+  return decode_write(split(data).entry, write) && large_state_->adds_data(command.empty() ? write.command : command);
 }
 
-Result<node::Outcome> SessionMachine::apply(const raft::Record& record) {
+Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& outcome) {
   if (record.type() == raft::EntryType::version) {
-    if (Result<> supported = raise_versions(record.payload()); !supported) return fail(supported);
+    if (Result<> supported = raise_versions(record.payload()); !supported) return supported;
   }
   machine_->begin_entry({.index = record.index(),
                          .time = record.time(),
                          .version = table_.version(),
                          .begins_term = record.type() == raft::EntryType::noop});
-  Result<node::Outcome> outcome = apply_by_type(record);
-  if (!outcome) return outcome;
-  if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return fail(committed);
-  if (digest_.add(record.index(), *outcome))
-    outcome->digest = digest_.end(mix(machine_->state_digest(), table_.size()));
-  return outcome;
+  if (Result<> applied = apply_by_type(record, outcome); !applied) return applied;
+  if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return committed;
+  if (digest_.add(record.index(), outcome)) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
+  return {};
 }
 
-Result<node::Outcome> SessionMachine::apply_by_type(const raft::Record& record) {
-  if (record.type() == raft::EntryType::session) return apply_session(record);
+Result<> SessionMachine::apply_by_type(const raft::Record& record, node::Outcome& outcome) {
+  if (record.type() == raft::EntryType::session) return apply_session(record, outcome);
   if (record.type() == raft::EntryType::noop) table_.begin_term(record.time());
   if (record.type() != raft::EntryType::command) return {};
-  node::Applied applied = machine_->apply(
-      {.index = record.index(), .time = record.time(), .data = record.payload(), .buffer = buffer_of(record)});
-  if (applied.failure) return std::unexpected(*applied.failure);
-  return outcome_of(std::move(applied));
+  return take(machine_->apply({.index = record.index(),
+                               .time = record.time(),
+                               .data = record.payload(),
+                               .buffer = buffer_of(record)}),
+              outcome);
 }
 
-Result<node::Outcome> SessionMachine::apply_session(const raft::Record& record) {
+Result<> SessionMachine::apply_session(const raft::Record& record, node::Outcome& outcome) {
   const Sent sent = split(record.payload());
+  if (Write write; decode_write(sent.entry, write)) return on(write, sent.client, record, outcome);
   const auto entry = decode_entry(sent.entry);
+  if (entry) return std::visit([&](const auto& any) { return on(any, sent.client, record, outcome); }, *entry);
   // admit() keeps invalid entries out of the log. If the log contains one anyway, all members refuse it.
-  if (!entry) return node::Outcome{.result = {}, .refusal = entry.error(), .changes = {}};
-  return std::visit([&](const auto& any) { return on(any, sent.client, record); }, *entry);
+  outcome.refusal = entry.error();
+  return {};
 }
 
-Result<node::Outcome> SessionMachine::on(const Open& open, BytesView client, const raft::Record& record) {
+Result<> SessionMachine::on(const Open& open, BytesView client, const raft::Record& record, node::Outcome& outcome) {
   const auto session = table_.open(open, client, record.index(), record.time());
-  node::Outcome outcome;
   if (session) {
     Encoder(outcome.result).u64(session->value);
     const bool is_new = session->value == record.index().value;
@@ -208,42 +213,44 @@ Result<node::Outcome> SessionMachine::on(const Open& open, BytesView client, con
   } else {
     outcome.refusal = session.error();
   }
-  return outcome;
+  return {};
 }
 
-Result<node::Outcome> SessionMachine::on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record) {
-  node::Outcome outcome;
+Result<> SessionMachine::on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record,
+                            node::Outcome& outcome) {
   Encoder to(outcome.result);
   for (const Alive& alive : keep_alive.sessions) {
     to.boolean(table_.may_use(alive.session, client) && table_.keep_alive(alive, record.time()));
   }
-  return outcome;
+  return {};
 }
 
 // Closing a session that does not exist succeeds.
-Result<node::Outcome> SessionMachine::on(const Close& close, BytesView client, const raft::Record& record) {
-  if (!table_.may_use(close.session, client)) return denied(close.session, client);
-  if (!table_.close(close.session)) return node::Outcome{};
-  return end(close.session, record.index());
+Result<> SessionMachine::on(const Close& close, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+  if (!table_.may_use(close.session, client)) return deny(close.session, client, outcome);
+  if (!table_.close(close.session)) return {};
+  return end(close.session, record.index(), outcome);
 }
 
-Result<node::Outcome> SessionMachine::on(const Expire& expire, BytesView, const raft::Record& record) {
-  if (!table_.expire(expire, record.time())) return node::Outcome{};
-  return end(expire.session, record.index());
+Result<> SessionMachine::on(const Expire& expire, BytesView, const raft::Record& record, node::Outcome& outcome) {
+  if (!table_.expire(expire, record.time())) return {};
+  return end(expire.session, record.index(), outcome);
 }
 
-Result<node::Outcome> SessionMachine::end(SessionId session, raft::Index index) {
+Result<> SessionMachine::end(SessionId session, raft::Index index, node::Outcome& outcome) {
   node::Applied applied = machine_->expire(index, session);
-  if (applied.failure) return std::unexpected(*applied.failure);
-  return node::Outcome{.result = {}, .refusal = {}, .changes = std::move(applied.changes), .ended = session};
+  applied.result.clear();
+  outcome.ended = session;
+  return take(std::move(applied), outcome);
 }
 
-Result<node::Outcome> SessionMachine::on(const Write& write, BytesView client, const raft::Record& record) {
-  if (!table_.may_use(write.session, client)) return denied(write.session, client);
+Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+  if (!client.empty() && !table_.may_use(write.session, client)) return deny(write.session, client, outcome);
   const SessionTable::Decision decision = table_.begin_write(write, record.time());
   if (!decision.apply) {
     const StoredReply& reply = *decision.reply;
-    return node::Outcome{.result = reply.result, .refusal = reply.refusal, .changes = {}, .repeats = reply.index};
+    outcome = {.result = reply.result, .refusal = reply.refusal, .changes = {}, .repeats = reply.index};
+    return {};
   }
   node::Applied applied = machine_->apply({.index = record.index(),
                                            .time = record.time(),
@@ -251,10 +258,9 @@ Result<node::Outcome> SessionMachine::on(const Write& write, BytesView client, c
                                            .session = write.session,
                                            .is_ephemeral = write.is_ephemeral,
                                            .buffer = buffer_of(record)});
-  if (applied.failure) return std::unexpected(*applied.failure);
-  table_.told(write.session, write.sequence,
-              {.result = applied.result, .refusal = {}, .index = write.is_ordered ? record.index() : raft::Index{}});
-  return outcome_of(std::move(applied));
+  const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
+  if (!applied.failure) table_.told(write.session, write.sequence, applied.result, index);
+  return take(std::move(applied), outcome);
 }
 
 // --- snapshots ---

@@ -46,7 +46,7 @@ class SessionMachine final : public node::Machine {
                                                       raft::Version newest = versions::newest,
                                                       MachineHome home = {});
 
-  Result<node::Outcome> apply(const raft::Record& record) override;
+  Result<> apply_into(const raft::Record& record, node::Outcome& outcome) override;
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_->query(query); }
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
@@ -83,16 +83,16 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] Result<> admit_command(BytesView command) const;
   [[nodiscard]] Result<> check_versions(raft::Version version, std::uint32_t program_version) const;
   [[nodiscard]] Result<> raise_versions(BytesView payload);
-  Result<node::Outcome> apply_by_type(const raft::Record& record);
-  Result<node::Outcome> apply_session(const raft::Record& record);
+  Result<> apply_by_type(const raft::Record& record, node::Outcome& outcome);
+  Result<> apply_session(const raft::Record& record, node::Outcome& outcome);
   // `client`: see Sent.
-  Result<node::Outcome> on(const Open& open, BytesView client, const raft::Record& record);
-  Result<node::Outcome> on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record);
-  Result<node::Outcome> on(const Close& close, BytesView client, const raft::Record& record);
-  Result<node::Outcome> on(const Expire& expire, BytesView client, const raft::Record& record);
-  Result<node::Outcome> on(const Write& write, BytesView client, const raft::Record& record);
-  static Result<node::Outcome> on(const Compare&, BytesView, const raft::Record&) { return node::Outcome{}; }
-  Result<node::Outcome> end(SessionId session, raft::Index index);
+  Result<> on(const Open& open, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(const Close& close, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(const Expire& expire, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  static Result<> on(const Compare&, BytesView, const raft::Record&, node::Outcome&) { return {}; }
+  Result<> end(SessionId session, raft::Index index, node::Outcome& outcome);
 
   const std::unique_ptr<node::StateMachine> machine_;
   node::LargeState* const large_state_;  // of the machine; may be null

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "zraft/base/check.h"
+#include "zraft/node/settled.h"
 
 namespace zraft::session {
 namespace {
@@ -31,8 +32,8 @@ void SessionTable::set_version(raft::Version version, std::uint32_t program_vers
 }
 
 bool SessionTable::may_use(SessionId session, BytesView client) const {
-  const SessionState* state = find(session);
-  return state == nullptr || client.empty() || state->owner.empty() || state->owner == client;
+  const SessionState* state = client.empty() ? nullptr : find(session);
+  return state == nullptr || state->owner.empty() || state->owner == client;
 }
 
 Result<SessionId> SessionTable::open(const Open& open, BytesView owner, raft::Index index, ClusterTime now) {
@@ -81,10 +82,10 @@ void SessionTable::set_deadline(SessionId session, SessionState& state, ClusterT
 void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint64_t acknowledged) {
   if (acknowledged <= state.acknowledged) return;
   state.acknowledged = acknowledged;
-  while (!state.replies.empty() && state.replies.begin()->first <= acknowledged) {
-    state.reply_bytes -= size_of(state.replies.begin()->second);
-    changed(session, state.replies.begin()->first);
-    state.replies.erase(state.replies.begin());
+  while (!state.replies.empty() && state.replies.first_number() <= acknowledged) {
+    state.reply_bytes -= size_of(state.replies.front());
+    changed(session, state.replies.first_number());
+    state.replies.pop_front();
   }
   changed(session);
 }
@@ -94,6 +95,7 @@ bool SessionTable::keep_alive(const Alive& alive, ClusterTime now) {
   if (found == sessions_.end()) return false;
   see(alive.session, found->second, now);
   acknowledge(alive.session, found->second, alive.acknowledged);
+  found->second.replies.shrink();
   return true;
 }
 
@@ -134,15 +136,13 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
   }
   SessionState& state = found->second;
   see(write.session, state, now);
-  acknowledge(write.session, state, write.acknowledged);
+  if (state.acknowledged < write.acknowledged) acknowledge(write.session, state, write.acknowledged);
   if (write.sequence <= state.acknowledged) {
     return {.apply = false,
             .reply = refuse(Code::bad_request, "cannot repeat the answer to write " + std::to_string(write.sequence) +
                                                    " of the session: the client has acknowledged it already")};
   }
-  if (const auto known = state.replies.find(write.sequence); known != state.replies.end()) {
-    return {.apply = false, .reply = known->second};
-  }
+  if (const StoredReply* known = state.replies.find(write.sequence)) return {.apply = false, .reply = *known};
   // The oldest unacknowledged write is always accepted. Otherwise a client whose later writes were answered first
   // could never acknowledge anything.
   const bool is_oldest = write.sequence == state.acknowledged + 1;
@@ -151,20 +151,22 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
         .apply = false,
         .reply = refuse(Code::busy, "the write before it is not applied yet; send the writes again in their order")};
   }
-  if (!is_oldest && (state.replies.size() >= replies_max || state.reply_bytes >= reply_bytes_max)) {
+  const std::size_t count_max = version_ >= versions::v11 ? replies_max_v11 : replies_max;
+  if (!is_oldest && (state.replies.size() >= count_max || state.reply_bytes >= reply_bytes_max)) {
     return {.apply = false,
-            .reply = refuse(Code::busy,
-                            "too many unacknowledged answers in the session: " + std::to_string(state.replies.size()) +
-                                "; acknowledge them and retry the write")};
+            .reply = refuse(Code::busy, Bytes(node::session_is_full) + ": " + std::to_string(state.replies.size()) +
+                                            "; acknowledge them and retry the write")};
   }
   return {.apply = true, .reply = std::nullopt};
 }
 
-void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&& reply) {
+void SessionTable::told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index) {
   const auto found = sessions_.find(session);
   CHECK(found != sessions_.end(), "the session ended while its write was applied");
-  found->second.reply_bytes += size_of(reply);
-  found->second.replies.emplace_hint(found->second.replies.end(), sequence, std::move(reply));
+  found->second.reply_bytes += result.size();
+  StoredReply& reply = found->second.replies.insert(sequence);
+  if (!result.empty()) reply.result = result;
+  reply.index = index;
   changed(session, sequence);
 }
 

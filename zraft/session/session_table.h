@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/numbered_queue.h"
 #include "zraft/base/versions.h"
 #include "zraft/node/machine.h"
 #include "zraft/session/entry.h"
@@ -29,6 +30,7 @@ namespace zraft::session {
 // These limits must be the same at all members, or their answers would differ.
 constexpr std::size_t sessions_max = 1'000'000;
 constexpr std::size_t replies_max = 1'024;  // unacknowledged replies of one session
+constexpr std::size_t replies_max_v11 = 8'192;  // the same since version 11 of the group
 // A write is accepted while the session's replies are smaller than this. The oldest unacknowledged write is always
 // accepted.
 constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
@@ -36,8 +38,8 @@ constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
 // The answer to a write.
 struct StoredReply {
   Bytes result;
-  Error refusal;
-  raft::Index index = {};  // of the entry that has applied an ordered write; otherwise 0
+  Error refusal = {};
+  raft::Index index = {};  // of the entry that has applied the write; 0 before version 11
   friend bool operator==(const StoredReply&, const StoredReply&) = default;
 };
 
@@ -49,7 +51,7 @@ struct SessionState {
   ClusterTime deadline;      // the session may be ended from then on
   bool is_extended = false;  // a new leader has extended the deadline since `seen`
   std::uint64_t acknowledged = 0;
-  std::map<std::uint64_t, StoredReply> replies;  // by sequence, all above `acknowledged`
+  NumberedQueue<StoredReply> replies;  // by sequence, all above `acknowledged`
   std::size_t reply_bytes = 0;
 };
 
@@ -88,7 +90,7 @@ class SessionTable {
     std::optional<StoredReply> reply;
   };
   [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
-  void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
+  void told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index = {});
 
   [[nodiscard]] node::Sessions look(ClusterTime now) const;
 

@@ -63,7 +63,7 @@ Bytes key_of(SessionId session, std::uint64_t sequence) {
 
 void add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
   state.reply_bytes += reply.result.size() + reply.refusal.text.size();
-  state.replies.emplace(sequence, std::move(reply));
+  state.replies.insert(sequence, std::move(reply));
 }
 
 std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table is corrupt"); }
@@ -72,10 +72,12 @@ std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table
 
 std::uint16_t SessionTable::format() const {
   if (version_ < versions::v4) return format_version;
-  const auto has_index = [](const auto& reply) { return reply.second.index != raft::Index{}; };
-  const auto has_indexes = [&](const auto& session) { return std::ranges::any_of(session.second.replies, has_index); };
-  return program_version_ != 0 || std::ranges::any_of(sessions_, has_indexes) ? format_with_indexes
-                                                                              : format_with_owners;
+  for (const auto& [session, state] : sessions_) {
+    for (const auto& [sequence, reply] : state.replies) {
+      if (reply.index != raft::Index{}) return format_with_indexes;
+    }
+  }
+  return program_version_ != 0 ? format_with_indexes : format_with_owners;
 }
 
 Bytes SessionTable::encode() const {
@@ -166,8 +168,8 @@ std::vector<node::SessionRecord> SessionTable::take_session_records() {
   for (const auto& [session, sequence] : changes.replies) {
     const SessionState* state = find(session);
     node::SessionRecord aside{.key = key_of(session, sequence), .value = std::nullopt};
-    if (state != nullptr && state->replies.contains(sequence)) {
-      aside.value = encode_listed<TableFields>([&](auto fields) { list_record(state->replies.at(sequence), fields); });
+    if (const StoredReply* reply = state == nullptr ? nullptr : state->replies.find(sequence)) {
+      aside.value = encode_listed<TableFields>([&](auto fields) { list_record(*reply, fields); });
     }
     records.push_back(std::move(aside));
   }
