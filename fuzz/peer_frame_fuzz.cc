@@ -38,7 +38,11 @@ void run(BytesView input) {
   const auto bytes = std::make_shared<const Bytes>(input);
   const auto frame = expect_one_encoding(
       *bytes, [](BytesView body) { return net::decode_peer_frame(std::make_shared<const Bytes>(body)); }, encoded);
+  const auto shared = net::decode_message(input);
+  CHECK(shared.has_value() == frame.has_value(), "a message is the same in a frame that it shares");
+  for (BytesView rest = input; !rest.empty();) static_cast<void>(net::decode_message(net::take_message(rest)));
   if (!frame) return;
+  CHECK(encoded(*shared) == input && net::encoded_size(*shared) == input.size(), "and it has the same bytes");
   const auto* append = std::get_if<raft::Append>(&frame->message.body);
   if (append == nullptr) return;
   for (const raft::Record& record : append->entries) {

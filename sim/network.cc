@@ -11,6 +11,7 @@
 #include "sim/distributions.h"
 #include "sim/link.h"
 #include "zraft/base/check.h"
+#include "zraft/net/wire.h"
 
 namespace zraft::sim {
 
@@ -193,6 +194,9 @@ void Fabric::send(WireId id, std::size_t side, node::FrameKind kind, const Piece
   if (wire == nullptr || !world_.is_alive(wire->ends[side].process)) return;
   Frame frame{kind, join(body)};
   if (tap_ && kind == node::FrameKind::peer) tap_(wire->ends[side].process, frame.body);
+  for (BytesView rest = *frame.body; tap_ && kind == node::FrameKind::peers && !rest.empty();) {
+    tap_(wire->ends[side].process, std::make_shared<const Bytes>(net::take_message(rest)));
+  }
   if (wire->is_dead) {
     // The other side is gone. This side learns of it after a round trip, or when it gives up.
     const Duration delay = is_path_blocked(*wire, side) || without_power_.contains(wire->ends[1 - side].process.host)

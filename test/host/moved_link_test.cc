@@ -178,6 +178,24 @@ TEST_F(MovedLinks, OfHostsCarryTheMessagesOfAllShards) {
   EXPECT_EQ(host.turned_away[0].group, raft::GroupId{80});
 }
 
+TEST_F(MovedLinks, OfHostsCarryFramesThatSeveralShardsShare) {
+  start();
+  create("other", 79);
+  Caller host(world_);
+  host.greet(net::Hello::Role::host);
+  for (const std::uint64_t term : {1'000U, 2'000U}) {  // before and after the move
+    Bytes body;
+    for (const std::uint64_t group : {77U, 79U}) Encoder(body).bytes(heartbeat(group, term));
+    host.send(node::FrameKind::peers, body);
+    host.run(Duration::milliseconds(20));
+    EXPECT_EQ(moved(), 1U);
+    EXPECT_TRUE(term_of(77) == raft::Term{term} && term_of(79) == raft::Term{term}) << term;
+  }
+  host.send(node::FrameKind::peers, "no message");
+  host.run(Duration::milliseconds(20));
+  EXPECT_TRUE(host.is_closed());
+}
+
 TEST_F(MovedLinks, FreeTheirPlacesWhenEitherSideCloses) {
   start();
   Caller leaving(world_);

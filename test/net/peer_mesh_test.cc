@@ -89,6 +89,38 @@ TEST_F(PeerMeshTest, SendsAMessageToItsMemberInAFrameOfItsGroup) {
   EXPECT_EQ(std::get<raft::Heartbeat>(frame->message.body).round.value, 7u);
 }
 
+TEST_F(PeerMeshTest, SmallMessagesOfSeveralGroupsShareAFrameAndKeepTheirOrder) {
+  const auto other = mesh_->transport_for(GroupId{10}, self, nullptr);
+  connect_to_b();
+  other->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}}));
+  agree(b());
+  const auto large = raft::Record::make(group, {Term{3}, {1}}, raft::EntryType::command, {}, Bytes(5'000, 'x'));
+  transport_->send(heartbeat(NodeId{2}));
+  other->send(heartbeat(NodeId{2}));
+  transport_->send({.from = self, .to = NodeId{2}, .term = Term{3}, .body = raft::Append{.entries = {large}}});
+  other->send(heartbeat(NodeId{2}));
+  loop_.run_posted();
+  std::vector<FrameKind> kinds;
+  for (const FakeLink::Sent& sent : b().sent) kinds.push_back(sent.kind);
+  ASSERT_EQ(kinds, (std::vector{FrameKind::hello, FrameKind::peers, FrameKind::peer, FrameKind::peers}));
+  BytesView first = b().sent[1].body;
+  EXPECT_EQ(decode_message(take_message(first))->group, group);
+  EXPECT_EQ(decode_message(take_message(first))->group, GroupId{10});
+  EXPECT_TRUE(first.empty());
+}
+
+TEST_F(PeerMeshTest, AHostBeforeVersion11GetsAFrameForEachMessage) {
+  const auto other = mesh_->transport_for(GroupId{10}, self, nullptr);
+  connect_to_b();
+  transport_->send(heartbeat(NodeId{2}));
+  b().open();
+  b().bring(FrameKind::hello, encode(Hello{.version = versions::v10, .role = Hello::Role::host, .name = "b"}));
+  transport_->send(heartbeat(NodeId{2}));
+  loop_.run_posted();
+  ASSERT_EQ(b().sent.size(), 3u);
+  EXPECT_TRUE(b().sent[1].kind == FrameKind::peer && b().sent[2].kind == FrameKind::peer);
+}
+
 TEST_F(PeerMeshTest, DropsAMessageToAnUnknownMember) {
   connect_to_b();
   transport_->send(heartbeat(NodeId{5}));

@@ -132,6 +132,9 @@ std::vector<Sample> requests() {
        request(SessionWrite{
            .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .is_ephemeral = true,
            .data = piece_of("set x")})},
+      {"session_writes",
+       request(SessionWrites{
+           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {nullptr, {"set x", ""}}})},
       {"keep_alive", request(KeepAlive{.group = "kv", .session = {9}, .acknowledged = 3})},
       {"close_session", request(CloseSession{.group = "kv", .session = {9}})},
       {"watch", request(Watch{.group = "kv",
@@ -194,6 +197,7 @@ std::vector<Sample> replies() {
       {"not_leader", reply({Code::not_leader, "ask the leader"}, "b@h:1", Nothing{})},
       {"status_none", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {}})},
       {"status", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {status_of_leader(), stopped}})},
+      {"results", reply({}, "", Results{.each = {{"41", Index{7}}, {}}, .term = Term{2}, .window = 8})},
       {"session_opened", reply({}, "", SessionOpened{.session = {9}})},
       {"watching",
        reply({}, "", Watching{.data = "41", .index = {7}, .watchable = {{"x", false}, {"y/", true}}})},

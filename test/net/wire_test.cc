@@ -201,6 +201,33 @@ TEST(Wire, W48_RejectsImpossibleCountsAtOnce) {
   EXPECT_FALSE(decode_watch_event(event).has_value());
 }
 
+TEST(Wire, LimitsTheWritesOfARequest) {
+  for (const std::size_t count : {std::size_t{0}, SessionWrites::count_max, SessionWrites::count_max + 1}) {
+    const Request request{.body = SessionWrites{.commands = {nullptr, std::vector<BytesView>(count)}}};
+    EXPECT_EQ(decode_request(encode(request)).has_value(), count == SessionWrites::count_max) << count;
+  }
+  const Request named{.body = SessionWrites{.commands = {nullptr, {"x"}}, .client = std::string(257, 'n')}};
+  EXPECT_FALSE(decode_request(encode(named)).has_value());
+}
+
+TEST(Wire, MessagesInASharedFrameKeepNothingOfIt) {
+  const auto all = formats();
+  const auto& samples = std::ranges::find(all, "peer_frame", &Format::name)->samples;
+  Bytes body;
+  for (const Sample& one : samples) {
+    const PeerFrame frame = decode_peer_frame(std::make_shared<const Bytes>(one.bytes)).value();
+    append_message(body, frame, encoded_size(frame));
+  }
+  body += "x";
+  std::vector<PeerFrame> frames;
+  BytesView rest = body;
+  while (frames.size() < samples.size()) frames.push_back(decode_message(take_message(rest)).value());
+  EXPECT_EQ(decode_message(take_message(rest)).error().code, Code::corrupt);
+  EXPECT_TRUE(rest.empty());
+  std::ranges::fill(body, 'x');
+  for (std::size_t at = 0; at < samples.size(); ++at) EXPECT_EQ(join(encode(frames[at])), samples[at].bytes);
+}
+
 TEST(Wire, NamesAnUnknownNumber) {
   Bytes request = sample("request", "propose");
   request[12] = 99;

@@ -60,6 +60,10 @@ bool is_trusted(node::Node& member, const node::Principal& client, const std::st
 // A client's own signature is removed even while authentication seems to be off, because this member may lag.
 Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
+  if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
+    const bool is_plain = store.account_changes == 0 && std::ranges::none_of(writes->commands.list, kv::is_signed);
+    if (!is_plain) return std::unexpected(roles::only_single_writes());
+  }
   auto* const write = std::get_if<net::SessionWrite>(&request);
   Bytes* const plain = message_in(request);
   const auto message = [&] { return write != nullptr ? write->data.bytes : BytesView(*plain); };

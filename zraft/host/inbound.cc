@@ -99,9 +99,15 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
     host_.heard_beat(*beat);
     return {};
   }
-  if (kind != node::FrameKind::peer || !is_host)
-    return fail(Code::corrupt, "it sent an unexpected kind of frame");
-  auto frame = net::decode_peer_frame(body);
+  if (kind == node::FrameKind::peer && is_host) return route(net::decode_peer_frame(body));
+  if (kind != node::FrameKind::peers || !is_host) return fail(Code::corrupt, "it sent an unexpected kind of frame");
+  for (BytesView rest = *body; !rest.empty();) {
+    if (Result<> routed = route(net::decode_message(net::take_message(rest))); !routed) return routed;
+  }
+  return {};
+}
+
+Result<> Host::Inbound::route(Result<net::PeerFrame> frame) {
   if (!frame) return fail(frame);
   if (!is_placed_) place(host_.shard_of(frame->group));
   host_.route(std::move(*frame), id_, sender_);
@@ -179,6 +185,10 @@ void Host::Inbound::serve(net::Request&& request) {
   }
   Result<> allowed = is_open_to_all(request.body) ? Result<>() : check_peers_only();
   if (allowed) allowed = host_.check(rights_, link_->principal(), remote_, request.body);
+  const bool is_audited = host_.audit_.includes(link_->principal(), request.body) && !is_front_end();
+  if (allowed && is_audited && std::holds_alternative<net::SessionWrites>(request.body)) {
+    allowed = std::unexpected(roles::only_single_writes());
+  }
   if (!allowed) {
     answer({.id = id, .error = allowed.error(), .leader = {}, .body = {}});
     return;
@@ -202,7 +212,7 @@ void Host::Inbound::serve(net::Request&& request) {
     if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, reply);
     end_request(std::move(reply));
   };
-  if (host_.audit_.includes(link_->principal(), request.body) && !is_front_end()) {
+  if (is_audited) {
     done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request.body)](
                net::Reply reply) mutable {
       audited(reply.error);

@@ -48,6 +48,7 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
 
  private:
   [[nodiscard]] Result<> take(node::FrameKind kind, const SharedBytes& body);
+  [[nodiscard]] Result<> route(Result<net::PeerFrame> frame);
   [[nodiscard]] Result<> greet(const SharedBytes& body);
   void serve(net::Request&& request);
   [[nodiscard]] Result<> serve_bulk(const SharedBytes& body);

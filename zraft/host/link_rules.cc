@@ -13,11 +13,15 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t request_overhead_bytes = 600;
+constexpr std::size_t write_overhead_bytes = 200;  // of each that shares a request
 constexpr std::size_t small_message_bytes = std::size_t{2} << 10;
 constexpr std::size_t free_requests = 4;  // small ones of a connection, so that its sessions outlast a flood of others
 
 std::size_t data_bytes_of(const net::RequestBody& request) {
   if (const auto* write = std::get_if<net::SessionWrite>(&request)) return write->data.bytes.size();
+  if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
+    return writes->commands.bytes() + writes->commands.list.size() * write_overhead_bytes;
+  }
   if (const auto* proposal = std::get_if<net::Propose>(&request)) return proposal->data.size();
   if (const auto* query = std::get_if<net::Query>(&request)) return query->data.size();
   if (const auto* changes = std::get_if<net::QueryChanges>(&request)) return changes->data.size();
@@ -62,7 +66,7 @@ bool is_for_member(const net::RequestBody& request) {
   return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::Query>(request) ||
          std::holds_alternative<net::QueryChanges>(request) || std::holds_alternative<net::OpenSession>(request) ||
          std::holds_alternative<net::SessionWrite>(request) || std::holds_alternative<net::KeepAlive>(request) ||
-         std::holds_alternative<net::CloseSession>(request);
+         std::holds_alternative<net::CloseSession>(request) || std::holds_alternative<net::SessionWrites>(request);
 }
 
 void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects) {
@@ -71,10 +75,9 @@ void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, boo
   Bytes body = net::encode(reply, version);
   if (body.size() > net::frame_body_max) {
     // A reply with this error and an empty Data body tells the client not to retry.
-    const Error why{Code::too_large, "the answer has " + std::to_string(body.size()) +
-                                         " bytes, and a message can have at most " +
-                                         std::to_string(net::frame_body_max) +
-                                         "; ask for less at a time. If this was a write, it was applied"};
+    const Error why{Code::too_large,
+                    "the answer has " + std::to_string(body.size()) + " bytes, and a message can have at most " +
+                        std::to_string(net::frame_body_max) + "; ask for less at a time. " + net::write_was_applied};
     body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version);
   }
   link.send(node::FrameKind::reply, {piece_of(std::move(body))});

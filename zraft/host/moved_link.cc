@@ -109,7 +109,15 @@ void Host::MovedLink::at_inbound(std::move_only_function<void(Inbound&)> task) {
 }
 
 void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
-  if (known_.is_host && kind == node::FrameKind::peer && receive(body)) return;
+  if (known_.is_host && kind == node::FrameKind::peer && receive(net::decode_peer_frame(body))) return;
+  if (known_.is_host && kind == node::FrameKind::peers) {
+    for (BytesView rest = *body; !rest.empty();) {
+      const BytesView message = net::take_message(rest);
+      if (!receive(net::decode_message(message)))
+        pass_on(node::FrameKind::peer, std::make_shared<const Bytes>(message));
+    }
+    return;
+  }
   if (!known_.is_host && kind == node::FrameKind::request) {
     auto request = net::decode_request(*body, body);
     if (request && serve(*request)) return;
@@ -128,8 +136,7 @@ void Host::MovedLink::on_closed(const Error& why) {
   link_.reset();
 }
 
-bool Host::MovedLink::receive(const SharedBytes& body) {
-  auto frame = net::decode_peer_frame(body);
+bool Host::MovedLink::receive(Result<net::PeerFrame> frame) {
   if (!frame || !shard_.runs({frame->group, frame->message.to})) return false;
   shard_.receive(std::move(*frame), known_.id, known_.sender);
   return true;

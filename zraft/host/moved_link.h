@@ -61,7 +61,7 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   void on_closed(const Error& why) override;
 
   // receive() and serve() return false if the frame is for the host.
-  [[nodiscard]] bool receive(const SharedBytes& body);
+  [[nodiscard]] bool receive(Result<net::PeerFrame> frame);
   [[nodiscard]] bool serve(net::Request& request);  // takes the request only if it returns true
   [[nodiscard]] bool may_serve(const net::RequestBody& request);
   void pass_on(node::FrameKind kind, const SharedBytes& body);

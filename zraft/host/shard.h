@@ -203,6 +203,7 @@ class Shard {
   void on(net::QueryChanges&& body, Instant deadline, Answer answer);
   void on(net::OpenSession&& body, Instant deadline, Answer answer);
   void on(net::SessionWrite&& body, Instant deadline, Answer answer);
+  void on(net::SessionWrites&& body, Instant deadline, Answer answer);
   void on(net::KeepAlive&& body, Instant deadline, Answer answer);
   void on(net::CloseSession&& body, Instant deadline, Answer answer);
   void on(net::CancelWatch&& body, Instant deadline, Answer answer);

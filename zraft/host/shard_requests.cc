@@ -27,7 +27,9 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 // unknown.
 net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
-  if (reply.error.code == Code::ok) {
+  if (from.each) {
+    reply.body = net::Results{.each = std::move(*from.each), .term = from.term};
+  } else if (reply.error.code == Code::ok) {
     reply.body.emplace<net::Data>(std::move(from.data), from.index, from.term, from.time);
   } else if (from.is_of_machine) {
     reply.body = net::Data{};  // tells the client that a retry does not help
@@ -65,6 +67,19 @@ net::PeerStatus status_of(const directories::CatalogueEntry& entry) {
 Shard::Answer without_data(Shard::Answer answer) {
   return [answer = std::move(answer)](net::Reply reply) mutable {
     if (reply.error.code == Code::ok) reply.body = net::Nothing{};
+    answer(std::move(reply));
+  };
+}
+
+// Offers a session as many writes in flight as leave half of its room for answers free, if they are like these.
+Shard::Answer with_window(Shard::Answer answer) {
+  return [answer = std::move(answer)](net::Reply&& reply) mutable {
+    if (auto* results = std::get_if<net::Results>(&reply.body)) {
+      std::size_t largest = 1;
+      for (const node::Settled& one : results->each) largest = std::max(largest, one.result.size());
+      const std::size_t window = std::min(session::reply_bytes_max / 2 / largest, session::replies_max_v11);
+      results->window = static_cast<std::uint32_t>(window);
+    }
     answer(std::move(reply));
   };
 }
@@ -452,6 +467,26 @@ void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
                              .command = {},
                              .is_ordered = body.is_ordered};
   propose(*group, write, body.client, deadline, std::move(answer), std::move(body.data));
+}
+
+void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
+  Group* group = find(body.group);
+  if (group == nullptr) return answer(refusal(body.group));
+  const auto limit = group->limit_of(std::move(body.client));
+  if (!limit) return answer(reply_of(limit.error()));
+  const session::Write first{.session = body.session,
+                             .sequence = body.sequence,
+                             .acknowledged = body.acknowledged,
+                             .is_ephemeral = body.is_ephemeral,
+                             .command = {},
+                             .is_ordered = body.is_ordered};
+  auto [entries, sizes] = session::encode_all(first, body.commands.list, *limit);
+  // A machine that syncs stores all unacknowledged answers with each batch.
+  if (group->shared_machine()->version() >= versions::v11 && !group->node().runner().can_sync()) {
+    answer = with_window(std::move(answer));
+  }
+  group->node().propose_all(raft::EntryType::session, std::move(entries), std::move(sizes), deadline,
+                            reply_later(*group, std::move(answer)));
 }
 
 void Shard::on(net::KeepAlive&& body, Instant deadline, Answer answer) {

@@ -5,6 +5,7 @@
 #include "zraft/net/event_loop.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -23,6 +24,8 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/check.h"
+
 namespace zraft::net {
 namespace {
 
@@ -30,12 +33,23 @@ constexpr int events_per_turn = 256;
 // A task often posts another one. Running both in the same turn saves a system call. The limit lets sockets and timers
 // have their turn when tasks post each other without end.
 constexpr int rounds_per_turn = 4;
+constexpr std::size_t spare_tasks_max = 4'096;
 // After this time the loop looks at the sockets again, however many timers and tasks are left. With thousands of
 // groups, it would otherwise take other hosts for lost whose heartbeats have arrived.
 constexpr Duration turn_max = Duration::milliseconds(5);
 
 std::unexpected<Error> failed(const std::string& what) {
   return fail(Code::io, what + ": " + std::system_category().message(errno));
+}
+
+// The calls of fork() between the start of the program and this process. getpid(2) would cost a system call for each
+// request.
+std::atomic<std::uint64_t> forks = 0;
+
+std::uint64_t count_forks() {
+  static const int failure = ::pthread_atfork(nullptr, nullptr, [] { ++forks; });
+  CHECK(failure == 0, "out of memory");
+  return forks;
 }
 
 std::atomic<int> signal_pipe = -1;       // of the one loop that handles signals
@@ -83,7 +97,7 @@ struct EventLoop::Impl {
   void read_signals();
   void destroy_tasks();
 
-  const ::pid_t process = ::getpid();
+  const std::uint64_t forks_at_start = count_forks();
   int epoll = -1;
   int waker = -1;
   std::array<int, 2> signals{-1, -1};  // a pipe
@@ -93,6 +107,7 @@ struct EventLoop::Impl {
   std::vector<node::Task> inbox;
   bool is_asleep = false;
 
+  std::vector<node::Task> spare;  // empty; the memory of the next inbox
   std::map<TimerKey, node::Task> timers;
   std::uint64_t last_timer = 0;
 
@@ -182,7 +197,7 @@ void EventLoop::Impl::run_timers(Instant end) {
 
 // Returns false if there was nothing to run, or the time is up.
 bool EventLoop::Impl::run_posted(Instant end) {
-  std::vector<node::Task> tasks;
+  std::vector<node::Task> tasks = std::move(spare);
   {
     const std::lock_guard lock(mutex);
     tasks.swap(inbox);
@@ -194,7 +209,10 @@ bool EventLoop::Impl::run_posted(Instant end) {
     }
     std::exchange(tasks[at], nullptr)();
   }
-  return !tasks.empty();
+  const bool has_run = !tasks.empty();
+  tasks.clear();
+  if (tasks.capacity() <= spare_tasks_max) spare = std::move(tasks);
+  return has_run;
 }
 
 // Keeps the remaining tasks: until the next turn, or of a stopped loop until it is destroyed, because other objects may
@@ -253,7 +271,7 @@ void EventLoop::stop() {
   impl_->wake();
 }
 
-bool EventLoop::is_in_child() const { return impl_->process != ::getpid(); }
+bool EventLoop::is_in_child() const { return impl_->forks_at_start != forks.load(std::memory_order_relaxed); }
 
 // Unlike std::chrono::steady_clock, this clock also runs while the machine is suspended. Others may take over a lock or
 // the leadership in this time.

@@ -70,7 +70,7 @@ Result<> FrameReader::read_header() {
                                        "; this build supports version 1: run compatible builds");
   }
   if (kind < static_cast<std::uint8_t>(node::FrameKind::hello) ||
-      kind > static_cast<std::uint8_t>(node::FrameKind::watch_event)) {
+      kind > static_cast<std::uint8_t>(node::FrameKind::peers)) {
     return fail(Code::unsupported, "a frame of unknown kind " + std::to_string(kind));
   }
   if (body_size_ > body_max_) {

@@ -19,6 +19,8 @@ namespace {
 constexpr std::size_t learned_max = 16;         // for one member. Covers the members that were added while it lagged
 constexpr std::size_t small_queue = std::size_t{1} << 20;  // always allowed
 constexpr std::size_t turned_away_max = 1'000;  // for one link; further ones are not counted
+constexpr std::size_t shared_message_max = std::size_t{4} << 10;  // a larger one is not worth the copy
+constexpr std::size_t shared_frame_max = std::size_t{60} << 10;
 constexpr std::size_t campaigns_at_once = 32;
 constexpr Duration campaigns_pause = Duration::milliseconds(20);
 constexpr std::int64_t rest_after_late = 4;
@@ -48,6 +50,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
     connect();
   }
   ~HostLink() override {
+    send_shared();
     mesh_.loop_.cancel(timer_);
     if (is_paused()) --mesh_.paused_;
   }
@@ -79,6 +82,8 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   void on_closed(const Error& why) override { pause(why); }
   [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
   [[nodiscard]] bool has_room(std::size_t size) const;
+  void share(const PeerFrame& frame, std::size_t size);
+  void send_shared();
 
   [[nodiscard]] bool is_paused() const { return link_ == nullptr; }
   [[nodiscard]] Hello hello() const {
@@ -113,6 +118,8 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
+  Bytes shared_;  // the messages of this turn that share a frame
+  node::Lifetime lifetime_;
 };
 
 void PeerMesh::HostLink::connect() {
@@ -165,6 +172,7 @@ void PeerMesh::HostLink::retry_now() {
 void PeerMesh::HostLink::pause(const Error& why) {
   if (is_paused()) return;
   link_.reset();
+  shared_.clear();
   status_.is_up = false;
   run_ = 0;
   ++mesh_.paused_;
@@ -230,22 +238,40 @@ Result<> PeerMesh::HostLink::take_turned_away(const SharedBytes& body) {
 }
 
 bool PeerMesh::HostLink::has_room(std::size_t size) const {
-  const std::size_t queued = link_->queued_bytes() + size;
+  const std::size_t queued = link_->queued_bytes() + shared_.size() + size;
   if (mesh_.settings_.queue_bytes_max < queued) return false;
   return queued <= small_queue || mesh_.queued_bytes() + size <= mesh_.settings_.all_queues_bytes_max;
 }
 
 void PeerMesh::HostLink::send(const PeerFrame& frame) {
-  if (!is_paused()) {
-    Pieces pieces = encode(frame);
-    const std::size_t size = size_of(pieces);
-    if (size <= mesh_.settings_.frame_bytes_max && has_room(size)) {
-      ++status_.sent;
-      status_.sent_bytes += size;
-      return link_->send(node::FrameKind::peer, std::move(pieces));
-    }
+  const std::size_t size = encoded_size(frame);
+  if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(size)) {
+    ++status_.dropped;
+    return;
   }
-  ++status_.dropped;
+  ++status_.sent;
+  status_.sent_bytes += size;
+  const bool may_share = is_up() && std::min(version_, mesh_.settings_.version) >= versions::v11;
+  if (may_share && mesh_.transports_.size() > 1 && size <= shared_message_max) return share(frame, size);
+  send_shared();
+  link_->send(node::FrameKind::peer, encode(frame));
+}
+
+void PeerMesh::HostLink::share(const PeerFrame& frame, std::size_t size) {
+  if (shared_.empty()) {
+    mesh_.loop_.post([this, life = lifetime_.watch()] {
+      if (!life.is_over()) send_shared();
+    });
+  }
+  append_message(shared_, frame, size);
+  if (shared_.size() >= shared_frame_max) send_shared();
+}
+
+// Copies the messages, so that the buffer need not grow again in each turn.
+void PeerMesh::HostLink::send_shared() {
+  if (shared_.empty()) return;
+  link_->send(node::FrameKind::peers, {piece_of(shared_)});
+  shared_.clear();
 }
 
 void PeerMesh::HostLink::beat(Beat beat) {

@@ -5,6 +5,7 @@
 #include "zraft/net/wire.h"
 
 #include <algorithm>
+#include <span>
 #include <type_traits>
 #include <utility>
 
@@ -18,6 +19,7 @@ namespace {
 
 constexpr std::size_t hello_name_max = 256;
 constexpr std::size_t why_max = 1024;
+constexpr std::size_t pieces_reserved_max = 16;  // records that were made together share a piece
 
 // The message types must not change if the variant is reordered.
 static_assert(is_alternative<1, raft::Body, raft::RequestPreVote> && is_alternative<2, raft::Body, raft::PreVote> &&
@@ -64,17 +66,59 @@ struct PeerFields {
 
 // Small records refer to the input. A large one is copied out of it, so that a store which keeps its value does not
 // keep the whole frame. The errors of records are reported individually.
-Result<> take_entries(Decoder& from, raft::GroupId group, const SharedBytes& owner, std::vector<raft::Record>& to) {
+Result<> take_entries(Decoder& from, raft::GroupId group, const std::shared_ptr<const void>& owner,
+                      std::vector<raft::Record>& to) {
   const std::size_t count = from.count(raft::record_header_size);
   to.reserve(count);
   for (std::size_t i = 0; i < count; ++i) {
-    auto record = raft::Record::parse(owner, from.rest());
-    if (!record) return fail(record);
-    if (record->group() != group) return fail(Code::corrupt, "peer frame: a record belongs to another group");
-    static_cast<void>(from.raw(record->size()));
-    to.push_back(record->size() < raft::record_large ? *std::move(record) : record->alone());
+    raft::Record& record = to.emplace_back();
+    if (Result<> read = record.read(owner, from.rest()); !read) return read;
+    if (record.group() != group) return fail(Code::corrupt, "peer frame: a record belongs to another group");
+    static_cast<void>(from.raw(record.size()));
+    if (record.size() >= raft::record_large) record = record.alone();
   }
   return {};
+}
+
+void list_head(const PeerFrame& frame, auto& fields) {
+  const raft::Message& message = frame.message;
+  fields(frame.group, message.from, message.to, message.term, message.body);
+  const auto* append = std::get_if<raft::Append>(&message.body);
+  if (append != nullptr) fields(static_cast<std::uint32_t>(append->entries.size()));
+}
+
+std::span<const raft::Record> entries_of(const PeerFrame& frame) {
+  const auto* append = std::get_if<raft::Append>(&frame.message.body);
+  if (append == nullptr) return {};
+  for (const raft::Record& record : append->entries) {
+    CHECK(record.group() == frame.group, "a record must belong to the group of its frame");
+  }
+  return append->entries;
+}
+
+// `owner`: of the bytes. Null: the records get a copy.
+Result<PeerFrame> decode_peer_bytes(BytesView bytes, std::shared_ptr<const void> owner) {
+  Decoder from(bytes);
+  FieldReader<PeerFields> fields(from);
+  PeerFrame frame;
+  frame.received_bytes = bytes.size();
+  raft::Message& message = frame.message;
+  fields(frame.group, message.from, message.to, message.term);
+  const std::uint8_t number = from.u8();
+  if (from.failed()) return fail(Code::corrupt, "peer frame: shorter than its header");
+  if (!fields.alternative(number, message.body)) {
+    return fail(Code::corrupt, "peer frame: unknown message type " + std::to_string(number));
+  }
+  if (auto* append = std::get_if<raft::Append>(&message.body)) {
+    if (owner == nullptr && !from.failed()) {
+      auto copy = std::make_shared_for_overwrite<char[]>(from.left());
+      from = Decoder({copy.get(), from.rest().copy(copy.get(), from.left())});
+      owner = std::move(copy);
+    }
+    if (auto taken = take_entries(from, frame.group, owner, append->entries); !taken) return fail(taken);
+  }
+  if (!from.ok()) return fail(Code::corrupt, "peer frame: invalid length of the message");
+  return frame;
 }
 
 // The name of a cluster in the 8 bytes that a hello has for it. No name contains the tilde.
@@ -183,40 +227,44 @@ Result<> check_identity(const Hello& theirs, const node::Principal* principal) {
 }
 
 Pieces encode(const PeerFrame& frame) {
-  const raft::Message& message = frame.message;
-  const auto* append = std::get_if<raft::Append>(&message.body);
-  Bytes header = encode_listed<PeerFields>([&](auto fields) {
-    fields(frame.group, message.from, message.to, message.term, message.body);
-    if (append != nullptr) fields(static_cast<std::uint32_t>(append->entries.size()));
-  });
+  const std::span<const raft::Record> entries = entries_of(frame);
   Pieces pieces;
-  pieces.reserve(1 + (append != nullptr ? append->entries.size() : 0));
-  pieces.push_back(piece_of(std::move(header)));
-  if (append == nullptr) return pieces;
-  for (const raft::Record& record : append->entries) {
-    CHECK(record.group() == frame.group, "a record must belong to the group of its frame");
-    pieces.push_back({record.owner(), record.bytes()});
-  }
+  pieces.reserve(1 + std::min(entries.size(), pieces_reserved_max));
+  pieces.push_back(piece_of(encode_listed<PeerFields>([&](auto fields) { list_head(frame, fields); })));
+  for (const raft::Record& record : entries) append_to(pieces, record.owner(), record.bytes());
   return pieces;
 }
 
-Result<PeerFrame> decode_peer_frame(const SharedBytes& bytes) {
-  Decoder from(*bytes);
-  FieldReader<PeerFields> fields(from);
-  PeerFrame frame;
-  frame.received_bytes = bytes->size();
-  raft::Message& message = frame.message;
-  fields(frame.group, message.from, message.to, message.term);
-  const std::uint8_t number = from.u8();
-  if (from.failed()) return fail(Code::corrupt, "peer frame: shorter than its header");
-  if (!fields.alternative(number, message.body)) {
-    return fail(Code::corrupt, "peer frame: unknown message type " + std::to_string(number));
-  }
-  if (auto* append = std::get_if<raft::Append>(&message.body)) {
-    if (auto taken = take_entries(from, frame.group, bytes, append->entries); !taken) return fail(taken);
-  }
-  if (!from.ok()) return fail(Code::corrupt, "peer frame: invalid length of the message");
-  return frame;
+Result<PeerFrame> decode_peer_frame(const SharedBytes& bytes) { return decode_peer_bytes(*bytes, bytes); }
+
+std::size_t encoded_size(const PeerFrame& frame) {
+  ByteCounter counter;
+  FieldWriter<PeerFields, ByteCounter> fields(counter);
+  list_head(frame, fields);
+  for (const raft::Record& record : entries_of(frame)) counter.size += record.size();
+  return counter.size;
 }
+
+void append_message(Bytes& body, const PeerFrame& frame, std::size_t size) {
+  const std::size_t before = body.size();
+  const std::size_t after = before + sizeof(std::uint32_t) + size;
+  body.resize_and_overwrite(after, [&](char* memory, std::size_t /*room*/) {
+    ByteCursor cursor{memory + before};
+    FieldWriter<PeerFields, ByteCursor> fields(cursor);
+    fields(static_cast<std::uint32_t>(size));
+    list_head(frame, fields);
+    for (const raft::Record& record : entries_of(frame)) cursor.raw(record.bytes());
+    return after;
+  });
+}
+
+BytesView take_message(BytesView& body) {
+  Decoder from(body);
+  const BytesView message = from.bytes();
+  body = from.rest();
+  return message;
+}
+
+Result<PeerFrame> decode_message(BytesView bytes) { return decode_peer_bytes(bytes, nullptr); }
 
 }  // namespace zraft::net

@@ -20,6 +20,7 @@
 #include "zraft/net/read_choice.h"
 #include "zraft/net/status.h"
 #include "zraft/node/network.h"
+#include "zraft/node/settled.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/node/transport.h"
 #include "zraft/raft/message.h"
@@ -201,6 +202,30 @@ struct SessionWrite {
   std::string client = {};
   bool is_ordered = false;  // see session::Write; only for groups of version 11 and later
 };
+// Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
+// Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only
+// for groups of version 11 and later.
+struct SessionWrites {
+  static constexpr std::size_t count_max = 1'024;
+  struct Commands {
+    std::shared_ptr<const void> owner;
+    std::vector<BytesView> list;  // 1 to count_max
+
+    [[nodiscard]] std::size_t bytes() const {
+      std::size_t sum = 0;
+      for (const BytesView command : list) sum += command.size();
+      return sum;
+    }
+  };
+  std::string group;
+  node::SessionId session;
+  std::uint64_t sequence = 0;
+  std::uint64_t acknowledged = 0;
+  bool is_ephemeral = false;
+  bool is_ordered = false;
+  Commands commands;
+  std::string client = {};
+};
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {
   std::string group;
@@ -232,9 +257,10 @@ struct CancelWatch {
   std::uint64_t watch = 0;
 };
 
-using AnyRequest = std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers,
-                                TransferLeadership, DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive,
-                                CloseSession, Watch, CancelWatch, RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus>;
+using AnyRequest =
+    std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers, TransferLeadership,
+                 DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive, CloseSession, Watch, CancelWatch,
+                 RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus, SessionWrites>;
 // A type of its own, so that public headers can name it without this one.
 struct RequestBody : AnyRequest {
   using AnyRequest::AnyRequest;
@@ -269,8 +295,15 @@ struct Watching {
   raft::Index index;  // later changes are reported
   std::vector<node::Watchable> watchable;
 };
+// Of the first writes of a SessionWrites. The request has not applied the others. To learn why a write was not applied,
+// the client sends it alone.
+struct Results {
+  std::vector<node::Settled> each;
+  raft::Term term = {};      // of the member that answers
+  std::uint32_t window = 0;  // how many such writes the session may have in flight, from the oldest unanswered one
+};
 
-using ReplyBody = std::variant<Nothing, Data, Status, SessionOpened, Watching>;
+using ReplyBody = std::variant<Nothing, Data, Status, SessionOpened, Watching, Results>;
 
 // An event of a watch: the body of a frame of the kind watch_event.
 struct WatchEvent {
@@ -289,6 +322,9 @@ struct WatchEvent {
   std::vector<node::Change> changes;
   Error error;
 };
+
+// The end of the text of too_large, if an answer does not fit into a frame.
+constexpr const char* write_was_applied = "If this was a write, it was applied";
 
 struct Reply {
   std::uint64_t id = 0;
@@ -315,9 +351,17 @@ struct Reply {
 // The records refer to `bytes` and keep it alive.
 [[nodiscard]] Result<PeerFrame> decode_peer_frame(const SharedBytes& bytes);
 
+// The body of a frame of the kind `peers`: bodies of the kind `peer`, each after its length.
+[[nodiscard]] std::size_t encoded_size(const PeerFrame& frame);  // without that length
+void append_message(Bytes& body, const PeerFrame& frame, std::size_t size);  // `size`: encoded_size()
+// Removes the first message from `body`, and returns it. Invalid bytes give one that decode_message() refuses.
+[[nodiscard]] BytesView take_message(BytesView& body);
+// Copies the records, or those of an idle group would keep the frames of busy ones in memory.
+[[nodiscard]] Result<PeerFrame> decode_message(BytesView bytes);
+
 // `version`: the one that both sides use.
 [[nodiscard]] Bytes encode(const Request& request, std::uint16_t version = wire_version);
-// With an `owner` of the bytes, the command of a SessionWrite is not copied.
+// With an `owner` of the bytes, the commands of a session are not copied.
 [[nodiscard]] Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner = nullptr);
 
 // Reads and writes in a session, and their answers, pass a link inside a process as objects (node::Link::send_object).

@@ -24,10 +24,13 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
               is_alternative<15, AnyRequest, Watch> && is_alternative<16, AnyRequest, CancelWatch> &&
               is_alternative<17, AnyRequest, RestorePeer> && is_alternative<18, AnyRequest, UpgradeGroup> &&
               is_alternative<19, AnyRequest, QueryChanges> && is_alternative<20, AnyRequest, AwaitStatus> &&
-              std::variant_size_v<AnyRequest> == 20);
+              is_alternative<21, AnyRequest, SessionWrites> && std::variant_size_v<AnyRequest> == 21);
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
-              is_alternative<5, ReplyBody, Watching> && std::variant_size_v<ReplyBody> == 5);
+              is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
+              std::variant_size_v<ReplyBody> == 6);
+
+constexpr std::size_t shared_client_max = 256;  // the name is copied into the entry of each write
 
 bool is_known(Consistency consistency) {
   return Consistency::linearizable <= consistency && consistency <= Consistency::after;
@@ -49,6 +52,20 @@ struct ServiceFields {
     if (membership) self = *std::move(membership);
   }
   static void list(Is<node::Watchable> auto& self, auto& fields) { fields(self.key, self.is_prefix); }
+
+  // A list with an element for each write of a SessionWrites.
+  template <class Element>
+  static void list_limited(const std::vector<Element>& self, auto& fields) {
+    fields(self);
+  }
+  template <class Element>
+  static void list_limited(std::vector<Element>& self, auto& fields) {
+    std::uint32_t count = 0;
+    fields(count);
+    if (count > SessionWrites::count_max) return fields.check(false);
+    self.resize(count);
+    for (Element& element : self) fields(element);
+  }
 
   // --- requests ---
 
@@ -94,6 +111,14 @@ struct ServiceFields {
     fields(self.data.bytes);
     list_client(self, fields);
   }
+  static void list(Is<SessionWrites> auto& self, auto& fields) {
+    fields(self.group, self.session, self.sequence, self.acknowledged);
+    fields.flags(self.is_ephemeral, self.is_ordered);
+    list_limited(self.commands.list, fields);
+    fields.check(!self.commands.list.empty());
+    list_client(self, fields);
+    fields.check(self.client.size() <= shared_client_max);
+  }
   static void list(Is<KeepAlive> auto& self, auto& fields) {
     fields(self.group, self.session, self.acknowledged);
     list_client(self, fields);
@@ -120,6 +145,11 @@ struct ServiceFields {
   static void list(Is<Data> auto& self, auto& fields) { fields(self.data); }
   static void list(Is<SessionOpened> auto& self, auto& fields) { fields(self.session); }
   static void list(Is<Watching> auto& self, auto& fields) { fields(self.data, self.index, self.watchable); }
+  static void list(Is<node::Settled> auto& self, auto& fields) { fields(self.index, self.result); }
+  static void list(Is<Results> auto& self, auto& fields) {
+    fields(self.term, self.window);
+    list_limited(self.each, fields);
+  }
   static void list(Is<Status> auto& self, auto& fields) { fields(self.host, self.version, self.peers); }
   static void list(Is<SnapshotProgress> auto& self, auto& fields) {
     fields(self.index, self.bytes, self.bytes_total, self.bytes_per_second);
@@ -159,9 +189,9 @@ void add_to(auto& body, auto& fields, std::uint16_t version) {
 }
 
 // A message near the limit of a frame is encoded, so that it is refused as on any other link.
-std::optional<std::size_t> object_size(BytesView data) {
+std::optional<std::size_t> object_size(std::size_t data_bytes) {
   constexpr std::size_t other_fields = 64;
-  return data.size() < frame_body_max / 2 ? std::optional(data.size() + other_fields) : std::nullopt;
+  return data_bytes < frame_body_max / 2 ? std::optional(data_bytes + other_fields) : std::nullopt;
 }
 
 }  // namespace
@@ -196,19 +226,31 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
   if (auto* write = std::get_if<SessionWrite>(&request.body)) {
     write->data = owner == nullptr ? piece_of(Bytes(write->data.bytes)) : Piece{owner, write->data.bytes};
   }
+  if (auto* writes = std::get_if<SessionWrites>(&request.body)) {
+    if (owner == nullptr) {
+      const Piece copy = piece_of(Bytes(bytes));
+      return decode_request(copy.bytes, copy.owner);
+    }
+    writes->commands.owner = owner;
+  }
   return request;
 }
 
 std::optional<std::size_t> size_as_object(const Request& request) {
-  if (const auto* write = std::get_if<SessionWrite>(&request.body)) return object_size(write->data.bytes);
-  if (const auto* query = std::get_if<Query>(&request.body)) return object_size(query->data);
+  if (const auto* write = std::get_if<SessionWrite>(&request.body)) return object_size(write->data.bytes.size());
+  if (const auto* writes = std::get_if<SessionWrites>(&request.body)) return object_size(writes->commands.bytes());
+  if (const auto* query = std::get_if<Query>(&request.body)) return object_size(query->data.size());
   const auto* changes = std::get_if<QueryChanges>(&request.body);
-  return changes == nullptr ? std::nullopt : object_size(changes->data);
+  return changes == nullptr ? std::nullopt : object_size(changes->data.size());
 }
 
 std::optional<std::size_t> size_as_object(const Reply& reply) {
-  const auto* data = std::get_if<Data>(&reply.body);
-  return data == nullptr ? std::nullopt : object_size(data->data);
+  if (const auto* data = std::get_if<Data>(&reply.body)) return object_size(data->data.size());
+  const auto* results = std::get_if<Results>(&reply.body);
+  if (results == nullptr) return std::nullopt;
+  std::size_t size = 0;
+  for (const node::Settled& one : results->each) size += sizeof one + one.result.size();
+  return object_size(size);
 }
 
 Bytes encode(const Reply& reply, std::uint16_t version) {

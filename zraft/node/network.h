@@ -5,7 +5,7 @@
 // partitions.
 //
 // A link delivers frames in order until it closes. Frames that are sent shortly before it closes may be lost. Frames of
-// the kinds `peer` and `beat` may also be lost, repeated and reordered while the link is open.
+// the kinds `peer`, `peers` and `beat` may also be lost, repeated and reordered while the link is open.
 //
 // All calls and callbacks run on the loop.
 #pragma once
@@ -34,10 +34,13 @@ enum class FrameKind : std::uint8_t {
   turned_away = 6,  // host to host: answers a Raft message for a member that is not here
   bulk = 7,         // part of a snapshot transfer: net/wire_bulk.h
   watch_event = 8,  // host to client: a watched key changed
+  peers = 9,        // several Raft messages, of any groups; since version 11
 };
 
 // The sender repeats what is important in these frames. All others arrive, in order, unless the link breaks.
-[[nodiscard]] constexpr bool may_be_lost(FrameKind kind) { return kind == FrameKind::peer || kind == FrameKind::beat; }
+[[nodiscard]] constexpr bool may_be_lost(FrameKind kind) {
+  return kind == FrameKind::peer || kind == FrameKind::peers || kind == FrameKind::beat;
+}
 
 // An open file that is being sent. Its contents never change. Any thread may read it.
 class SendableFile {

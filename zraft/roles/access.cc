@@ -29,7 +29,7 @@ Role role_for(const net::RequestBody& request) {
                                  std::is_same_v<Body, net::QueryChanges> || std::is_same_v<Body, net::SaveSnapshot>;
         constexpr bool is_write = std::is_same_v<Body, net::Propose> || std::is_same_v<Body, net::SessionWrite> ||
                                   std::is_same_v<Body, net::OpenSession> || std::is_same_v<Body, net::KeepAlive> ||
-                                  std::is_same_v<Body, net::CloseSession>;
+                                  std::is_same_v<Body, net::CloseSession> || std::is_same_v<Body, net::SessionWrites>;
         return is_free ? Role::none : is_read ? Role::read : is_write ? Role::write : Role::admin;
       },
       static_cast<const net::AnyRequest&>(request));
@@ -42,11 +42,22 @@ Result<Parts> parts_of_message(BytesView message, bool is_command, const Result<
   return find == nullptr ? whole : node::guarded([&] { return Result<Parts>(find(message)); }).value_or(whole);
 }
 
+Result<Parts> parts_of_commands(const net::SessionWrites::Commands& commands, const Result<KeyFinder>& keys) {
+  Parts all;
+  for (const BytesView command : commands.list) {
+    Result<Parts> parts = parts_of_message(command, true, keys);
+    if (!parts) return parts;
+    std::ranges::move(*parts, std::back_inserter(all));
+  }
+  return all;
+}
+
 // Returns the parts of the group that the request uses.
 Result<Parts> parts_of(const net::RequestBody& request, const Result<KeyFinder>& keys) {
   if (const auto* propose = std::get_if<net::Propose>(&request)) return parts_of_message(propose->data, true, keys);
   const auto* write = std::get_if<net::SessionWrite>(&request);
   if (write != nullptr) return parts_of_message(write->data.bytes, true, keys);
+  if (const auto* writes = std::get_if<net::SessionWrites>(&request)) return parts_of_commands(writes->commands, keys);
   if (const auto* query = std::get_if<net::Query>(&request)) return parts_of_message(query->data, false, keys);
   if (const auto* query = std::get_if<net::QueryChanges>(&request)) return parts_of_message(query->data, false, keys);
   if (std::holds_alternative<net::SaveSnapshot>(request)) return Parts{KeyAccess{}};
@@ -128,6 +139,7 @@ std::string verb_of(const net::RequestBody& request) {
   return std::visit(
       []<class Body>(const Body& body) -> std::string {
         if constexpr (std::is_same_v<Body, net::Propose> || std::is_same_v<Body, net::SessionWrite>) return "write";
+        if constexpr (std::is_same_v<Body, net::SessionWrites>) return "write";
         if constexpr (std::is_same_v<Body, net::Query>) return "read";
         if constexpr (std::is_same_v<Body, net::Watch> || std::is_same_v<Body, net::QueryChanges>) return "watch";
         if constexpr (std::is_same_v<Body, net::SaveSnapshot>) return "write a snapshot";
@@ -203,6 +215,7 @@ Result<> check_snapshot_access(const Rights& rights, const node::Principal* clie
 Result<> check_effect_on_roles(const KnownRoles& known, const node::Principal* client,
                                const net::RequestBody& request) {
   if (group_of(request) != roles_group) return check_hosts(known, request);
+  if (std::holds_alternative<net::SessionWrites>(request)) return std::unexpected(only_single_writes());
   if (const auto* propose = std::get_if<net::Propose>(&request)) return check_new_roles(known, client, propose->data);
   const auto* write = std::get_if<net::SessionWrite>(&request);
   return write == nullptr ? Result<>() : check_new_roles(known, client, write->data.bytes);
@@ -252,7 +265,12 @@ std::string describe(const net::RequestBody& request, const Result<KeyFinder>& k
 }
 
 bool is_write(const net::RequestBody& request) {
-  return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::SessionWrite>(request);
+  return std::holds_alternative<net::Propose>(request) || std::holds_alternative<net::SessionWrite>(request) ||
+         std::holds_alternative<net::SessionWrites>(request);
+}
+
+Error only_single_writes() {
+  return {Code::unsupported, "this node checks or logs each of these writes: send them one by one"};
 }
 
 bool is_administrative(const net::RequestBody& request) {

@@ -55,6 +55,8 @@ void limit_to_own_sessions(const node::Principal& client, net::RequestBody& requ
 [[nodiscard]] std::string describe(const net::RequestBody& request, const Result<KeyFinder>& keys = kv::key_finder());
 // Whether the request writes keys.
 [[nodiscard]] bool is_write(const net::RequestBody& request);
+// The refusal of a net::SessionWrites.
+[[nodiscard]] Error only_single_writes();
 // Whether the request changes groups, members or roles.
 [[nodiscard]] bool is_administrative(const net::RequestBody& request);
 
