@@ -371,6 +371,7 @@ void draw_sessions(Dice dice, Scenario& s) {
   watcher.cancel_ppm = dice.up_to(5 * percent);
   watcher.crash_ppm = dice.even() ? dice.up_to(20 * permille) : 0;
   client.keeps_order = dice.one_in(5);
+  client.burst_ppm = dice.even() ? dice.up_to(90 * percent) : 0;
   // Clients with live sessions write until the end. A healthy log must not wait for its next segment as long as an
   // election takes.
   s.host.worker_delay = std::min(s.host.worker_delay, s.host.host.election_timeout / 20);

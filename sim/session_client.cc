@@ -159,6 +159,9 @@ void SessionClient::act() {
     if (!is_calm_) idle = std::min(draw_exponential(random_, session_timeout_), session_timeout_ * 3);
   } else if (under_way_.size() < options_.writes_max) {
     is_in(options_.read_ppm) ? read() : write();
+    while (options_.burst_ppm > 0 && under_way_.size() < options_.writes_max && random_.chance(options_.burst_ppm)) {
+      write();
+    }
   }
   if (idle == Duration{}) return think();
   life_->loop.wake_at(life_->loop.now() + idle, [this] { think(); });

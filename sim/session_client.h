@@ -47,6 +47,7 @@ struct SessionClientOptions {
   std::uint64_t crash_ppm = 5'000;
   std::uint64_t pause_ppm = 5'000;
   std::uint64_t idle_ppm = 20'000;        // does nothing for a while
+  std::uint64_t burst_ppm = 0;            // share of the writes that another one follows in the same turn
   std::uint64_t ephemeral_ppm = 300'000;  // share of the writes
   std::uint64_t cancel_ppm = 0;           // share of the writes and reads, cancelled after a random time
   std::uint64_t resume_ppm = 500'000;     // share of the crashes

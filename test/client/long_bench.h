@@ -81,6 +81,8 @@ class LongBench : public SessionBench {
           if (!is_dead_[ask.host()]) answer_look(ask);
         } else if (ask.is<net::AwaitStatus>()) {
           if (!is_dead_[ask.host()]) answer_wait(ask);
+        } else if (ask.is<net::SessionWrites>() && !takes_shared_writes_) {
+          reply(ask, Error{Code::unsupported, "send them one by one"});
         } else {
           out.push_back(std::move(ask));
         }
@@ -167,6 +169,7 @@ class LongBench : public SessionBench {
     };
   }
 
+  bool takes_shared_writes_ = false;
   std::optional<Session> long_;
   std::vector<std::string> states_;
   std::vector<std::pair<std::string, Outcome>> told_;

@@ -26,12 +26,15 @@ class SessionLawsTest : public LongBench {
 
   void run(std::uint64_t seed, bool may_expire) {
     random_.emplace(seed);
+    takes_shared_writes_ = seed % 2 == 0;
     make({.hosts = {"a:1", "b:1", "c:1"}, .attempt_timeout = Duration::milliseconds(300)});
     long_.emplace(loop_, *session_, SessionOptions{.timeout = timeout}, Random(seed), nullptr);
     long_->watch({.is_persistent = true, .query = "all"}, in_ms(20'000), [this](Event event) { take(event); });
     for (int step = 0; step < 1500; ++step) {
       const bool is_wild = step < 1000;
-      if (is_wild && random_->chance(60'000)) begin_write();
+      for (bool is_more = is_wild && random_->chance(60'000); is_more; is_more = random_->chance(600'000)) {
+        begin_write();
+      }
       if (is_wild && random_->chance(5'000)) change_leader();
       if (is_wild && random_->chance(3'000)) is_hanging_[leader_] = !is_hanging_[leader_];
       if (!is_wild) is_hanging_.clear();
@@ -74,6 +77,8 @@ class SessionLawsTest : public LongBench {
     net::PeerStatus peer;
     peer.leader = "n@" + leader_;
     peer.term = {term_};
+    peer.role = "leader";
+    peer.version = takes_shared_writes_ ? versions::v11 : versions::v10;
     reply(ask, net::Status{.host = ask.host(), .version = "1", .peers = {peer}});
   }
 
@@ -140,6 +145,18 @@ class SessionLawsTest : public LongBench {
       tell_watches();
     }
     return {.error = {}, .leader = {}, .body = net::Data{replies_[write.sequence]}};
+  }
+  net::Reply on(const net::SessionWrites& writes) {
+    net::Results results;
+    for (const BytesView command : writes.commands.list) {
+      if (random_->chance(50'000)) break;
+      net::Reply one = on(net::SessionWrite{.sequence = writes.sequence + results.each.size(),
+                                            .acknowledged = writes.acknowledged,
+                                            .data = {nullptr, command}});
+      const auto* data = std::get_if<net::Data>(&one.body);
+      results.each.push_back(data == nullptr ? node::Settled{} : node::Settled{data->data, {1}});
+    }
+    return {.error = {}, .leader = {}, .body = std::move(results)};
   }
   net::Reply on(const net::Watch& watch) {
     asked_after_ = watch.after ? watch.after->value : applied_.size();

@@ -84,6 +84,7 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
   request.refresh = std::move(repeat.refresh);
   request.done = std::move(repeat.done);
   request.is_repeatable = true;
+  request.is_in_doubt = repeat.is_in_doubt;
   return std::holds_alternative<net::Watch>(request.body) ? RequestNumber{} : RequestNumber{last_id_};
 }
 
@@ -91,12 +92,7 @@ AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadli
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
   request.is_too_many = requests_.size() > settings_.requests_max;
   arm_sweep();
-  if (const auto* write = std::get_if<net::SessionWrite>(&request.body); write != nullptr && write->is_ordered) {
-    request.line = write->session;
-    lines_[request.line].held.insert(last_id_);
-    release_soon();
-    return request;
-  }
+  if (joins_line(last_id_, request)) return request;
   new_.push_back(last_id_);
   if (new_.size() > 1) return request;
   loop_.post([this, life = lifetime_.watch()] {
@@ -196,7 +192,7 @@ void AsyncClient::try_again(std::uint64_t id, Error why, Duration pause) {
   request.is_out = false;
   request.last_failure = std::move(why);
   if (request.is_pinned) return end(id, Code::all_failed, request.last_failure.text);
-  if (request.line != node::SessionId{}) return hold(id, request, pause);
+  if (hold(id, request, pause)) return;
   if (std::holds_alternative<net::Watch>(request.body)) {
     // The host may have set the watch already, and accepts each id only once.
     auto again = requests_.extract(id);
@@ -255,6 +251,7 @@ void AsyncClient::on_up(Connection& connection) {
 
 void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
+  if (const auto* results = std::get_if<net::Results>(&reply.body)) term_ = std::max(term_, results->term);
   if (!reply.leader.empty() || std::holds_alternative<net::Status>(reply.body)) look_for_wrong_nodes(reply);
   const std::uint64_t id = reply.id;
   const auto found = requests_.find(id);
@@ -474,8 +471,12 @@ bool AsyncClient::is_late(const Request& request, Instant now) const {
 }
 
 void AsyncClient::on_deadline(std::uint64_t id, Request& request) {
-  if (const auto line = lines_.find(request.line); line != lines_.end() && line->second.held.contains(id)) {
+  const auto line = lines_.find(request.line);
+  if (line != lines_.end() && line->second.held.contains({request.sequence, id})) {
     request.last_failure = line->second.last_failure;  // which holds up this write too
+    if (request.last_failure.code == Code::timeout_unknown_outcome) {
+      request.last_failure.text = "an earlier write was not answered";
+    }
     request.refusals = line->second.refusals;
   }
   if (request.is_repeatable && may_be_done(request)) {

@@ -4,7 +4,7 @@
 //   - A write that was sent and not answered is never sent again. It ends with timeout_unknown_outcome.
 //   - Reads, and writes that were refused without an effect, are retried until their deadline.
 //   - Requests that the group recognizes when they are repeated (repeat()) are retried in every case.
-//   - Ordered writes of a session are sent, and sent again, in the order of their calls (ordered_writes.cc).
+//   - Ordered writes of a session are sent, and sent again, in the order of their numbers (ordered_writes.cc).
 //   - Each callback is called once, after the call has returned, and at most 10 ms after the deadline.
 //   - After a failure, a host is avoided for a time that grows with each failure, with jitter.
 //   - While an answer of the leader is overdue, other hosts are asked for the leader. If one names a leader of a later
@@ -95,6 +95,7 @@ class AsyncClient {
     Duration attempt_timeout{};  // then it is sent again, perhaps to another host; 0: see Settings
     std::move_only_function<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
     std::move_only_function<void(Repeated)> done;
+    bool is_in_doubt = false;  // it was part of an earlier request that may have taken effect
   };
   // Returns 0 for a Watch, which cannot be cancelled this way, because each attempt has its own id.
   RequestNumber repeat(Repeat&& repeat);
@@ -137,7 +138,10 @@ class AsyncClient {
     bool is_local = false;     // any member may answer
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
-    node::SessionId line;      // of an ordered write: its session
+    bool is_ordered = false;
+    node::SessionId session;  // of writes, with the first sequence number
+    std::uint64_t sequence = 0;
+    node::SessionId line;  // `session`, while the request is in its Line
     std::string host;
     Instant sent;
     Instant vouched;                // of a query: when a status last showed that `host` can be working on it
@@ -148,12 +152,13 @@ class AsyncClient {
     Error last_failure;             // of the newest attempt
   };
 
-  // The ordered writes of one session.
+  // The writes of one session that go in order (ordered_writes.cc).
   struct Line {
-    std::set<std::uint64_t> held;      // requests that wait for their turn
+    std::set<std::pair<std::uint64_t, std::uint64_t>> held;  // sequence and id of requests that wait for their turn
     std::set<std::uint64_t> released;  // requests with an attempt in progress
     std::size_t window = SIZE_MAX;     // the maximum size of `released`
     std::optional<Instant> resumes;    // set after a failure, until the line goes on
+    bool has_moved = false;            // a request has ended since the line went on
     Error last_failure;
     std::size_t refusals = 0;  // of the request that has failed first
   };
@@ -192,7 +197,8 @@ class AsyncClient {
   void on_deadline(std::uint64_t id, Request& request);
   [[nodiscard]] bool is_late(const Request& request, Instant now) const;
   void wake_waiting();
-  void hold(std::uint64_t id, const Request& request, Duration pause);
+  [[nodiscard]] bool joins_line(std::uint64_t id, Request& request);
+  [[nodiscard]] bool hold(std::uint64_t id, Request& request, Duration pause);
   void leave_line(std::uint64_t id, const Request& request);
   void release_soon();
   void release_held();

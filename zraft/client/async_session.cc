@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sends all requests of a session with AsyncClient::repeat, which finds the leader and retries. `acknowledged` is the
-// sequence number before the oldest write without an outcome: earlier writes are never repeated, so the group can
-// forget their answers.
+// Sends all requests of a session with AsyncClient::repeat, which finds the leader and retries. Its writes are in
+// session_writes.cc.
 #include "zraft/client/async_session.h"
 
 #include <algorithm>
@@ -42,7 +41,7 @@ Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, R
       last_sequence_(options.resume ? options.resume->last_sequence : 0),
       watches_(loop, light, random_.fork(), std::nullopt) {
   if (options_.resume) {
-    for (const std::uint64_t sequence : options_.resume->unanswered) writes_[sequence];
+    for (const std::uint64_t sequence : options_.resume->unanswered) writes_.insert(sequence);
   }
   options_.timeout = std::clamp(options_.timeout, timeout_least, timeout_most);
   // After close(), a watch may report the end of the session before the answer of the close arrives. Then the answer
@@ -54,9 +53,10 @@ Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, R
 }
 
 Session::~Session() {
+  if (is_send_posted_) send_now();
   loop_.cancel(timer_);
+  loop_.cancel(late_timer_);
   if (closing_) loop_.cancel(closing_->timer);
-  for (auto& [sequence, write] : writes_) loop_.cancel(write.timer);
 }
 
 // --- opening ---
@@ -136,156 +136,12 @@ void Session::ask_version() {
                  .done = done});
 }
 
-// --- writes ---
-
-std::uint64_t Session::acknowledged() const { return writes_.empty() ? last_sequence_ : writes_.begin()->first - 1; }
-
 Error Session::why_over() const {
   if (is_over() && why_over_.code == Code::session_expired) return why_over_;
   return {Code::stopped, why_over_.text.empty() ? "the session is closed: open another one" : why_over_.text};
 }
 
-std::uint64_t Session::write(Bytes command, bool is_ephemeral, Instant deadline, Done done) {
-  return write_shared(piece_of(std::move(command)), is_ephemeral, deadline, std::move(done));
-}
-
-std::uint64_t Session::write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done) {
-  if (is_over() || was_closed_) {
-    refuse(why_over(), std::move(done));
-    return 0;
-  }
-  if (writes_.size() >= options_.writes_max) {
-    refuse({Code::busy, std::to_string(options_.writes_max) + " writes are in flight: wait for answers first"},
-           std::move(done));
-    return 0;
-  }
-  const std::uint64_t sequence = reserve();
-  begin_write(sequence, writes_.rbegin()->second,
-              {.command = std::move(command), .is_ephemeral = is_ephemeral, .deadline = deadline,
-               .done = std::move(done)});
-  return sequence;
-}
-
-std::uint64_t Session::reserve() {
-  if (is_over() || was_closed_ || writes_.size() >= options_.writes_max) return 0;
-  writes_.try_emplace(writes_.end(), ++last_sequence_);
-  return last_sequence_;
-}
-
-void Session::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral, Instant deadline, Done done) {
-  if (is_over() || was_closed_) return refuse(why_over(), std::move(done));
-  const auto found = writes_.find(sequence);
-  if (found == writes_.end() || found->second.done) {
-    return refuse({Code::bad_request, "the sequence number " + std::to_string(sequence) + " is not reserved"},
-                  std::move(done));
-  }
-  begin_write(sequence, found->second,
-              {.command = piece_of(std::move(command)), .is_ephemeral = is_ephemeral, .deadline = deadline,
-               .done = std::move(done)});
-}
-
-void Session::begin_write(std::uint64_t sequence, Write& write, Write&& wanted) {
-  write = std::move(wanted);
-  next_to_send_ = std::min(next_to_send_, sequence);
-  send_waiting();
-  if (!write.is_sent) write.timer = loop_.wake_at(write.deadline, [this, sequence] { on_late(sequence); });
-}
-
-// The deadline of a write has passed before it was sent.
-void Session::on_late(std::uint64_t sequence) {
-  writes_.at(sequence).timer = {};
-  std::string why = awaits_version_ ? "no leader answered in time" : "earlier writes were not answered in time";
-  if (state_ == SessionState::opening) {
-    const Error failure = light_.last_failure(opening_);
-    why = failure.text.empty() ? "no session was opened in time"
-                               : "no session was opened in time; the last failure was: " + failure.text;
-  }
-  tell(sequence, {{Code::timeout, why + "; nothing was changed"}, {}});
-}
-
-// The group keeps the answers of all writes since the oldest one without an outcome, so it accepts only a limited
-// number. In a fixed order, a write takes effect only if each earlier one has, or is acknowledged: the group then
-// refuses that one, if it arrives late.
-void Session::send_waiting() {
-  if (state_ == SessionState::opening || awaits_version_ || is_over() || was_closed_) return;
-  is_ordered_ |= options_.keeps_order && light_.group_version() >= versions::v11;
-  const std::uint64_t last = acknowledged() + (options_.keeps_order && !is_ordered_ ? 1 : session_window);
-  for (auto next = writes_.lower_bound(next_to_send_); next != writes_.end() && next->first <= last; ++next) {
-    if (options_.keeps_order && !next->second.done) return;  // later writes wait for a reserved one
-    next_to_send_ = next->first + 1;
-    if (!next->second.is_sent && next->second.done) send(next->first, next->second);
-  }
-}
-
-void Session::refuse(Error error, Done done) {
-  loop_.post([error = std::move(error), done = std::move(done), life = lifetime_.watch()]() mutable {
-    if (!life.is_over()) done({.error = std::move(error), .data = {}});
-  });
-}
-
-void Session::send(std::uint64_t sequence, Write& write) {
-  if (write.timer != node::TimerId{}) loop_.cancel(std::exchange(write.timer, {}));
-  write.is_sent = true;
-  const auto life = lifetime_.watch();
-  write.request = light_.repeat(
-      {.body = net::SessionWrite{.group = light_.group(),
-                                 .session = id_,
-                                 .sequence = sequence,
-                                 .acknowledged = acknowledged(),
-                                 .is_ephemeral = write.is_ephemeral,
-                                 .data = std::move(write.command),
-                                 .is_ordered = is_ordered_},
-       .deadline = write.deadline,
-       .refresh =
-           [this, life](net::RequestBody& body) {
-             if (!life.is_over()) std::get<net::SessionWrite>(body).acknowledged = acknowledged();
-           },
-       .done =
-           [this, life, sequence](Repeated&& answer) {
-             if (!life.is_over()) on_written(sequence, std::move(answer));
-           }});
-}
-
-// A refusal concerns only one attempt. If another attempt is in doubt, it may have applied the write, even if the
-// session has ended since.
-void Session::on_written(std::uint64_t sequence, Repeated&& answer) {
-  Error& error = answer.reply.error;
-  auto* data = std::get_if<net::Data>(&answer.reply.body);
-  if (error.code == Code::ok && data == nullptr) {
-    error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
-  }
-  const auto life = lifetime_.watch();
-  if (error.code == Code::ok) on_renewed(answer.sent);
-  if (error.code == Code::session_expired && !was_closed_) on_expired(error);
-  if (life.is_over()) return;
-  if (answer.is_in_doubt && error.code != Code::ok && error.code != Code::timeout_unknown_outcome) {
-    error = {Code::timeout_unknown_outcome,
-             "an attempt was not answered, and the write may have been applied; the last answer was: " + error.text};
-  }
-  if (data == nullptr) return tell(sequence, {.error = std::move(error), .data = {}});
-  tell(sequence, {.error = std::move(error), .data = std::move(data->data), .index = data->index.value});
-}
-
-void Session::tell(std::uint64_t sequence, Outcome&& outcome) {
-  const auto found = writes_.find(sequence);
-  if (found == writes_.end()) return;
-  Done done = std::move(found->second.done);
-  if (found->second.timer != node::TimerId{}) loop_.cancel(found->second.timer);
-  writes_.erase(found);
-  send_waiting();
-  if (done) done(std::move(outcome));
-}
-
-void Session::cancel_write(std::uint64_t sequence) {
-  const auto found = writes_.find(sequence);
-  if (found == writes_.end()) return;
-  if (found->second.is_sent) return light_.cancel(found->second.request);
-  Done done = std::move(found->second.done);
-  loop_.cancel(found->second.timer);
-  writes_.erase(found);
-  send_waiting();
-  if (done) refuse({Code::cancelled, "it was cancelled before it was sent"}, std::move(done));
-}
+// --- reads ---
 
 RequestNumber Session::query(Bytes query, net::ReadChoice choice, Instant deadline, Done done) {
   return light_.query(std::move(query), choice, deadline,
@@ -308,16 +164,14 @@ WatchNumber Session::watch(WatchOptions options, Instant deadline, OnEvent on_ev
 
 void Session::keep_alive() {
   is_keeping_alive_ = true;
+  writes_.shrink();
   const auto life = lifetime_.watch();
   light_.repeat({.body = net::KeepAlive{.group = light_.group(), .session = id_, .acknowledged = acknowledged()},
                  .deadline = loop_.now() + interval(),
                  // Short enough to try another host before the session expires.
                  .attempt_timeout = std::clamp(interval() / 2, std::min(attempt_least, light_.attempt_timeout()),
                                                light_.attempt_timeout()),
-                 .refresh =
-                     [this, life](net::RequestBody& body) {
-                       if (!life.is_over()) std::get<net::KeepAlive>(body).acknowledged = acknowledged();
-                     },
+                 .refresh = refresher(),
                  .done =
                      [this, life](const Repeated& answer) {
                        if (!life.is_over()) on_kept_alive(answer);
@@ -390,6 +244,7 @@ void Session::close(Instant deadline, std::move_only_function<void(Result<>)> do
     });
     return;
   }
+  send_now();
   was_closed_ = true;
   closing_.emplace(deadline, std::move(done), node::TimerId{});
   if (state_ != SessionState::opening) return send_close();
@@ -431,11 +286,7 @@ void Session::end(SessionState state, Error why) {
   if (was_never_open) told.code = why_over_.code;
   if (told.code == Code::timeout_unknown_outcome) told.code = Code::timeout;  // no write was sent
   watches_.end_all(told);
-  std::vector<std::uint64_t> waiting;
-  for (const auto& [sequence, write] : writes_) {
-    if (!write.is_sent) waiting.push_back(sequence);
-  }
-  for (const std::uint64_t sequence : waiting) {
+  for (const std::uint64_t sequence : unsent_until(Instant::never())) {
     tell(sequence, {.error = told, .data = {}});
     if (life.is_over()) return;
   }

@@ -6,16 +6,17 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 
+#include "zraft/base/numbered_queue.h"
 #include "zraft/client/async_client.h"
 #include "zraft/client/session.h"
 #include "zraft/client/watches.h"
 
 namespace zraft::client {
 
-constexpr std::uint64_t session_window = 1'000;  // distance from the oldest unanswered write to the newest sent one
+// The distance from the oldest unanswered write to the newest sent one. A leader may offer more for small writes.
+constexpr std::uint64_t session_window = 1'024;
 
 class Session {
  public:
@@ -30,7 +31,7 @@ class Session {
   Session& operator=(const Session&) = delete;
 
   // Returns the sequence number of the write; 0: refused, and `done` gets the reason. The write waits until the session
-  // is open, and while session_window earlier writes are in flight. Outcomes, besides those of AsyncClient::propose():
+  // is open, and while its window (session_window) is full. Outcomes, besides those of AsyncClient::propose():
   //   busy                      not applied; writes_max writes are in flight or waiting
   //   session_expired           not applied; the session has ended
   //   timeout_unknown_outcome   the deadline has passed, or the session has ended, and an attempt was not answered
@@ -69,13 +70,18 @@ class Session {
 
  private:
   struct Write {
-    Piece command;  // until it is sent
-    bool is_ephemeral = false;
-    bool is_sent = false;
+    Piece command;  // until it is sent alone
     Instant deadline;
     Done done;              // null: the sequence is only reserved
-    node::TimerId timer;    // for the deadline, until the write is sent
-    RequestNumber request;  // once it is sent
+    RequestNumber request;  // 0: it is not sent yet
+    bool is_ephemeral = false;
+    bool is_cancelled = false;
+  };
+  // Writes that share a request.
+  struct Run {
+    std::uint64_t first = 0;
+    std::size_t count = 0;
+    std::size_t bytes = 0;
   };
   struct Closing {
     Instant deadline;
@@ -90,12 +96,20 @@ class Session {
   void open();
   void on_opened(Repeated answer);
   void ask_version();
-  void begin_write(std::uint64_t sequence, Write& write, Write&& wanted);
-  void send(std::uint64_t sequence, Write& write);
+  void begin_write(std::uint64_t sequence, Write& write);
+  [[nodiscard]] bool may_send() const;
+  [[nodiscard]] bool may_share() const;
   void send_waiting();
-  void on_late(std::uint64_t sequence);
+  void send_now();
+  void send(const Run& run);
+  void send_alone(std::uint64_t sequence, Write& write, bool is_in_doubt);
+  [[nodiscard]] std::move_only_function<void(net::RequestBody&)> refresher();
+  void watch_deadline(Instant deadline);
+  void end_late();
+  void on_results(const Run& run, Repeated&& answer);
   void on_written(std::uint64_t sequence, Repeated&& answer);
   void tell(std::uint64_t sequence, Outcome&& outcome);
+  [[nodiscard]] std::vector<std::uint64_t> unsent_until(Instant deadline) const;
   void refuse(Error error, Done done);
   void keep_alive();
   void on_kept_alive(const Repeated& answer);
@@ -117,8 +131,13 @@ class Session {
   Error why_over_;
   node::SessionId id_;
   std::uint64_t last_sequence_ = 0;
-  std::map<std::uint64_t, Write> writes_;  // without an outcome
-  std::uint64_t next_to_send_ = 0;         // all writes below it were sent
+  NumberedQueue<Write> writes_;     // without an outcome
+  std::uint64_t next_to_send_ = 0;  // all writes below it were sent
+  std::uint64_t window_ = session_window;
+  bool is_send_posted_ = false;
+  bool writes_singly_ = false;  // a host has refused writes that share a request
+  node::TimerId late_timer_;    // for the deadlines of all writes that are not sent yet
+  Instant late_at_ = Instant::never();
   RequestNumber opening_;
   bool awaits_version_ = false;  // of the group, which decides how the order is kept
   bool is_ordered_ = false;      // the group keeps it

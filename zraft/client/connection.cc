@@ -70,10 +70,11 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
                                                       " supports only version " + std::to_string(newest_) +
                                                       "; first upgrade zraft on this node"});
   }
-  // Every member of the group knows ordered writes, so this host has none.
+  // Every member of the group knows these writes, so this host has none.
   const auto* write = std::get_if<net::SessionWrite>(&request.body);
-  if (write != nullptr && write->is_ordered && newest_ < versions::v11) {
-    return refuse(request.id, {Code::not_found, host_ + " has no member of the group " + write->group});
+  const bool is_new = write != nullptr ? write->is_ordered : std::holds_alternative<net::SessionWrites>(request.body);
+  if (is_new && newest_ < versions::v11) {
+    return refuse(request.id, {Code::not_found, host_ + " has no member of the group " + session_.group()});
   }
   const bool may_be_object = link_->carries_objects() && version_ == net::wire_version;
   const auto object_size = may_be_object ? net::size_as_object(request) : std::nullopt;

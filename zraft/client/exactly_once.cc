@@ -22,10 +22,9 @@ bool is_of_the_session(Code code) {
 
 }  // namespace
 
-std::uint64_t ExactlyOnce::write(Bytes command, Instant deadline, Done done) {
+std::uint64_t ExactlyOnce::write_shared(Piece command, Instant deadline, Done done) {
   const std::uint64_t number = ++last_;
-  Write write{.command = piece_of(std::move(command)), .deadline = deadline, .done = std::move(done)};
-  begin(number, writes_.emplace_hint(writes_.end(), number, std::move(write))->second);
+  begin(number, writes_.insert(number, std::move(command), deadline, std::move(done)));
   return number;
 }
 
@@ -35,7 +34,7 @@ void ExactlyOnce::begin(std::uint64_t number, Write& write) {
     has_waiting_ = true;
     write.session = nullptr;
     loop_.wake_at(write.deadline, [this, number, life = lifetime_.watch()] {
-      if (life.is_over() || !writes_.contains(number) || writes_.at(number).session != nullptr) return;
+      if (life.is_over() || !writes_.contains(number) || writes_.find(number)->session != nullptr) return;
       tell(number, {.error = {Code::timeout, "no session was opened in time; nothing was changed"}, .data = {}});
     });
     return begin_waiting();
@@ -49,15 +48,15 @@ void ExactlyOnce::begin(std::uint64_t number, Write& write) {
 void ExactlyOnce::begin_waiting() {
   if (!has_waiting_ || (session_ != nullptr && session_->under_way() > 0)) return;
   has_waiting_ = false;
-  for (auto& [number, write] : writes_) {
+  for (auto [number, write] : writes_) {
     if (write.session == nullptr) begin(number, write);
   }
 }
 
 void ExactlyOnce::on_written(std::uint64_t number, Outcome&& outcome) {
-  const auto found = writes_.find(number);
-  const bool is_lost = is_over(*found->second.session) && is_of_the_session(outcome.error.code);
-  if (is_lost && loop_.now() < found->second.deadline) return begin(number, found->second);
+  Write& write = *writes_.find(number);
+  const bool is_lost = is_of_the_session(outcome.error.code) && is_over(*write.session);
+  if (is_lost && loop_.now() < write.deadline) return begin(number, write);
   if (outcome.error.code == Code::timeout_unknown_outcome) unknown_ = std::max(unknown_, number);
   if (outcome.error.code == Code::ok && number > unknown_) unknown_ = 0;
   begin_waiting();
@@ -65,25 +64,27 @@ void ExactlyOnce::on_written(std::uint64_t number, Outcome&& outcome) {
 }
 
 void ExactlyOnce::tell(std::uint64_t number, Outcome&& outcome) {
-  Done done = std::move(writes_.extract(number).mapped().done);
+  Done done = std::move(writes_.find(number)->done);
+  writes_.erase(number);
   done(std::move(outcome));
 }
 
 void ExactlyOnce::cancel(std::uint64_t write) {
-  const auto found = writes_.find(write);
-  if (found == writes_.end()) return;
-  found->second.deadline = loop_.now();  // so the write is not repeated in another session
-  if (found->second.session != nullptr) return found->second.session->cancel_write(found->second.sequence);
-  loop_.post([done = std::move(found->second.done), life = lifetime_.watch()]() mutable {
+  Write* const found = writes_.find(write);
+  if (found == nullptr) return;
+  found->deadline = loop_.now();  // so the write is not repeated in another session
+  if (found->session != nullptr) return found->session->cancel_write(found->sequence);
+  loop_.post([done = std::move(found->done), life = lifetime_.watch()]() mutable {
     if (!life.is_over()) done({.error = {Code::cancelled, "it was cancelled before it was sent"}, .data = {}});
   });
-  writes_.erase(found);
+  writes_.erase(write);
 }
 
 // The request to close may be lost, and a write of the old session could then take effect after those of the next.
 void ExactlyOnce::rest() {
   if (session_ == nullptr || !writes_.empty() || (keeps_order_ && unknown_ != 0)) return;
   session_->close(loop_.now() + rest_timeout, [](const Result<>&) {});
+  writes_.shrink();
   forget_session();
 }
 

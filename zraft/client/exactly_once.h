@@ -7,8 +7,8 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "zraft/client/async_session.h"
@@ -24,7 +24,10 @@ class ExactlyOnce {
   ExactlyOnce& operator=(const ExactlyOnce&) = delete;
 
   // Returns a number for cancel(). Outcomes: those of Session::write(), except session_expired.
-  std::uint64_t write(Bytes command, Instant deadline, Done done);
+  std::uint64_t write(Bytes command, Instant deadline, Done done) {
+    return write_shared(piece_of(std::move(command)), deadline, std::move(done));
+  }
+  std::uint64_t write_shared(Piece command, Instant deadline, Done done);
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
@@ -57,7 +60,7 @@ class ExactlyOnce {
   const bool keeps_order_;
   bool has_waiting_ = false;   // a write may be without a session
   std::uint64_t unknown_ = 0;  // the last write with an unknown outcome, until a later one has succeeded
-  std::map<std::uint64_t, Write> writes_;
+  NumberedQueue<Write> writes_;
   std::uint64_t last_ = 0;
   std::unique_ptr<Session> session_;
   std::vector<std::unique_ptr<Session>> former_;  // sessions that may still have writes in progress

@@ -3,7 +3,11 @@
 // How an AsyncClient sends the ordered writes of a session (go-back-N). The group refuses an ordered write if it lacks
 // the one before, so after one failure all later attempts fail too. The client waits until they have ended, and starts
 // again at the oldest write. It sends that one alone, and one more at a time for each write that ends. So a group
-// without a leader, or at a limit, does not get the whole window in each round.
+// without a leader, or at a limit, does not get the whole window in each round. The line pauses only if no write has
+// ended in the last round: otherwise the failure may just follow from that of an earlier write.
+//
+// Other writes take this way too while their session is full. Its room returns only when the oldest write ends, so
+// retries in a random order would fill it with later ones.
 #include <utility>
 #include <vector>
 
@@ -11,24 +15,50 @@
 
 namespace zraft::client {
 
-// Takes back a request whose attempt has failed.
-void AsyncClient::hold(std::uint64_t id, const Request& request, Duration pause) {
-  Line& line = lines_.at(request.line);
+// For a new request. Returns false if it does not wait for its turn.
+bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
+  const auto note = [&request](const auto* write) {
+    if (write == nullptr) return;
+    request.is_ordered = write->is_ordered;
+    request.session = write->session;
+    request.sequence = write->sequence;
+  };
+  note(std::get_if<net::SessionWrite>(&request.body));
+  note(std::get_if<net::SessionWrites>(&request.body));
+  if (!request.is_ordered && !lines_.contains(request.session)) return false;
+  request.line = request.session;
+  lines_[request.line].held.emplace(request.sequence, id);
+  release_soon();
+  return true;
+}
+
+// Takes back a request whose attempt has failed. Returns false if it is retried by itself.
+bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
+  if (request.session == node::SessionId{}) return false;
+  if (!request.is_ordered && !request.last_failure.text.starts_with(node::session_is_full)) {
+    leave_line(id, request);
+    request.line = {};
+    return false;
+  }
+  request.line = request.session;
+  Line& line = lines_[request.line];
   line.released.erase(id);
-  line.held.insert(id);
+  line.held.emplace(request.sequence, id);
   if (!line.resumes) {
     line.resumes = loop_.now() + pause;
     line.last_failure = request.last_failure;
     line.refusals = request.refusals;
   }
   if (line.released.empty()) release_soon();
+  return true;
 }
 
 void AsyncClient::leave_line(std::uint64_t id, const Request& request) {
   const auto found = lines_.find(request.line);
   if (found == lines_.end()) return;
   Line& line = found->second;
-  line.held.erase(id);
+  line.has_moved = true;
+  line.held.erase({request.sequence, id});
   if (line.released.erase(id) > 0 && line.window < settings_.requests_max) ++line.window;
   if (!line.held.empty()) return release_soon();
   if (line.released.empty()) lines_.erase(found);
@@ -47,13 +77,15 @@ void AsyncClient::release_held() {
   std::vector<std::uint64_t> due;
   for (auto& [session, line] : lines_) {
     if (line.resumes) {
-      if (!line.released.empty() || loop_.now() < *line.resumes) continue;
+      if (!line.released.empty() || (!line.has_moved && loop_.now() < *line.resumes)) continue;
       line.resumes.reset();
+      line.has_moved = false;
       line.window = 1;
     }
     while (!line.held.empty() && line.released.size() < line.window) {
-      due.push_back(*line.held.begin());
-      line.released.insert(line.released.end(), line.held.extract(line.held.begin()));
+      due.push_back(line.held.begin()->second);
+      line.held.erase(line.held.begin());
+      line.released.insert(line.released.end(), due.back());
     }
   }
   const auto life = lifetime_.watch();

@@ -32,7 +32,7 @@ struct Settings {
   // Client::propose() writes in a session that the client opens by itself, so it can retry a write until the timeout,
   // and the group applies it at most once. If false, a write that was sent and not answered has an unknown outcome.
   bool exactly_once = true;
-  std::size_t requests_max = 100'000;                   // in flight; beyond: busy
+  std::size_t requests_max = 100'000;                   // in flight; beyond: busy. Small writes share one
   std::size_t queue_bytes_max = std::size_t{64} << 20;  // send queue of a connection; beyond: busy
   std::shared_ptr<net::TlsContext> loaded_tls = {};     // internal: certificates to use instead of `tls`
   // false: the client asks only `hosts`, and the leader that they name. It learns no other members.

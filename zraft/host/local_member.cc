@@ -4,11 +4,13 @@
 //
 //   caller: limits --> loop of the hub: client, retries, timeouts --> thread of the hub: callback
 //
-// The loop keeps every request until it ends, so closing the handle ends each exactly once.
+// The loop keeps every request until it ends, so closing the handle ends each exactly once. Proposals pass from thread
+// to thread in batches, and each needs one allocation on the whole way.
 #include "zraft/host/local_member.h"
 
 #include <algorithm>
 #include <atomic>
+#include <deque>
 #include <utility>
 
 #include "zraft/client/exactly_once.h"
@@ -26,6 +28,12 @@ constexpr Duration barrier_pause_min = Duration::milliseconds(2);
 constexpr Duration barrier_pause_max = Duration::milliseconds(64);
 // After this time without a proposal the session is closed, because its keep-alives would keep an idle group awake.
 constexpr Duration session_rest_after = Duration::seconds(10);
+// See gather_during(). With 1,024 in flight, several batches of this size keep more threads busy than one of all.
+constexpr std::size_t gathered_max = 256;
+constexpr Duration gather_time_max = Duration::milliseconds(1);
+constexpr const char* proposal_callback = "the callback of propose()";
+
+Duration within_limits(Duration timeout) { return std::clamp(timeout, Duration::nanoseconds(1), handle_timeout_max); }
 
 bool may_pass_barrier(Code code) {
   return code == Code::not_leader || code == Code::leader_changed || code == Code::loading || code == Code::busy ||
@@ -51,15 +59,13 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void wait_for_callbacks() override { queue_->finish(CallbackQueue::Until::earlier_have_run); }
   void leave();
   [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
-  [[nodiscard]] Instant deadline_of(Duration timeout) const {
-    return loop_.now() + std::clamp(timeout, Duration::nanoseconds(1), handle_timeout_max);
-  }
+  [[nodiscard]] Instant deadline_of(Duration timeout) const { return loop_.now() + within_limits(timeout); }
   // Runs `start` on the loop, with a Done that passes the result on to `done`. Or refuses the request.
   template <class T, class Start>
-  void accept(const char* name, std::size_t bytes, Done<T> done, Start start);
+  void accept(const char* name, Done<T> done, Start start);
+  void propose(Bytes command, Duration timeout, Done<Proposed> done);
 
   // --- on the loop ---
-  void propose(Bytes command, Instant deadline, Done<Proposed> done);
   void read_barrier(Instant deadline, Done<raft::Index> done);
   void status(Done<net::PeerStatus> done);
   void metrics(Done<std::string> done);
@@ -68,7 +74,10 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
  private:
   using Answer = MemberHub::Answer;
   struct Proposal {
+    Bytes command;  // any thread may read it, until the last attempt has gone
+    Duration timeout;
     Done<Proposed> done;
+    std::uint64_t asked_in = 0;  // see CallbackQueue
     std::optional<Result<Proposed>> result = {};
   };
   struct Question {
@@ -83,7 +92,15 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void look_at_member(std::optional<Error> last_failure);
   void connect();
   void disconnect(const std::string& why);
-  void on_written(std::uint64_t number, client::Outcome outcome);
+  template <class T>
+  [[nodiscard]] bool admits(const char* name, std::size_t bytes, Done<T>& done, std::unique_lock<std::mutex>& lock);
+  void count_out(std::size_t bytes);
+  void post_inbox();
+  void gather_during(std::vector<CallbackQueue::Callback>& callbacks);
+  void end_gathering(std::uint64_t number);
+  void begin_proposals();
+  void on_written(Proposal& proposal, client::Outcome&& outcome);
+  void pass_results();
   [[nodiscard]] std::uint64_t ask(Answer answer);
   [[nodiscard]] Answer answer_from_any_thread(std::uint64_t number);
   void answer(std::uint64_t number, net::Reply reply);
@@ -96,23 +113,28 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   const std::shared_ptr<CallbackQueue> queue_;
   std::atomic<std::uint32_t> program_version_ = 0;
 
-  std::mutex mutex_;  // guards the next six members
+  std::mutex mutex_;  // guards the next nine members
   std::shared_ptr<const MemberCallbacks> callbacks_;
   std::optional<Error> closed_;
   std::optional<raft::Term> leadership_;  // as the program was told
   bool has_told_failure_ = false;
   std::size_t requests_ = 0;
   std::size_t bytes_ = 0;
+  std::vector<std::shared_ptr<Proposal>> inbox_;
+  bool is_inbox_posted_ = false;
+  std::uint64_t gathering_ = 0;  // not 0: proposals wait in the inbox; see gather_during()
 
   // Only for the loop.
   std::unique_ptr<client::AsyncClient> client_;  // null: the handle is closed
   std::unique_ptr<client::ExactlyOnce> writes_;
   std::optional<raft::GroupId> group_id_;
-  std::map<std::uint64_t, Proposal> proposals_;
+  std::deque<std::shared_ptr<Proposal>> proposals_;  // in the order of the calls
+  bool is_passing_posted_ = false;
   std::map<std::uint64_t, Question> questions_;  // all other requests
   std::set<std::uint64_t> upgrades_;             // the questions that wait for the client
   std::uint64_t last_number_ = 0;
   node::TimerId rest_timer_;
+  node::TimerId gather_timer_;
 };
 
 LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks callbacks)
@@ -209,11 +231,11 @@ void LocalMember::State::disconnect(const std::string& why) {
   loop_.cancel(std::exchange(rest_timer_, {}));
   writes_.reset();
   hub_.links().dismiss(std::move(client_));
-  for (auto& [number, proposal] : std::exchange(proposals_, {})) {
-    proposal.done(std::move(proposal.result)
-                      .value_or(fail(Code::timeout_unknown_outcome,
-                                     why + " before the answer: the write may have been applied")));
+  for (const auto& proposal : proposals_) {
+    if (proposal->result) continue;
+    proposal->result = fail(Code::timeout_unknown_outcome, why + " before the answer: the write may have been applied");
   }
+  pass_results();
   for (const std::uint64_t number : std::exchange(upgrades_, {})) answer(number, {.error = {Code::stopped, why}});
 }
 
@@ -222,6 +244,7 @@ void LocalMember::State::close(const std::string& why) {
   if (closed_) return;
   closed_ = Error{Code::stopped, why + "; nothing was changed"};
   tell_leadership(std::nullopt);
+  post_inbox();
   post([this, why] {
     disconnect(why);
     while (!questions_.empty()) answer(questions_.begin()->first, {.error = {Code::stopped, why}});
@@ -241,34 +264,43 @@ void LocalMember::State::leave() {
 
 // --- requests ---
 
-template <class T, class Start>
-void LocalMember::State::accept(const char* name, std::size_t bytes, Done<T> done, Start start) {
+// Counts a request, and returns with the mutex held. Returns false if it has refused the request.
+template <class T>
+bool LocalMember::State::admits(const char* name, std::size_t bytes, Done<T>& done,
+                                std::unique_lock<std::mutex>& lock) {
   if (done == nullptr) done = [](const Result<T>&) {};
   if (loop_.is_in_child()) {
-    return done(fail(Code::stopped, "this process was forked from the one that runs the node"));
+    done(fail(Code::stopped, "this process was forked from the one that runs the node"));
+    return false;
   }
-  const std::uint64_t asked_in = queue_->current();
+  lock = std::unique_lock(mutex_);
+  if (!closed_ && requests_ < requests_max && (bytes_ == 0 || bytes == 0 || bytes_ + bytes <= bytes_max)) {
+    ++requests_;
+    bytes_ += bytes;
+    return true;
+  }
+  Error why = closed_.value_or(
+      Error{Code::busy, "the handle has " + std::to_string(requests_) + " requests with " + std::to_string(bytes_) +
+                            " bytes in flight: wait for their callbacks first; nothing was changed"});
+  auto task = [done = std::move(done), why = std::move(why)]() mutable { done(std::unexpected(std::move(why))); };
+  queue_->add({.name = name, .task = std::move(task), .asked_in = queue_->current()});
+  return false;
+}
+
+// Runs before the callback of the request, so this object still exists: leave() waits for it.
+void LocalMember::State::count_out(std::size_t bytes) {
   const std::lock_guard lock(mutex_);
-  std::optional<Error> refusal = closed_;
-  if (!refusal && (requests_ >= requests_max || (bytes_ > 0 && bytes_ + bytes > bytes_max && bytes > 0))) {
-    refusal = {Code::busy, "the handle has " + std::to_string(requests_) + " requests with " + std::to_string(bytes_) +
-                               " bytes in flight: wait for their callbacks first; nothing was changed"};
-  }
-  if (refusal) {
-    auto task = [done = std::move(done), why = std::move(*refusal)]() mutable {
-      done(std::unexpected(std::move(why)));
-    };
-    return queue_->add({.name = name, .task = std::move(task), .asked_in = asked_in});
-  }
-  ++requests_;
-  bytes_ += bytes;
-  Done<T> pass_on = [this, name, bytes, asked_in, done = std::move(done)](Result<T> result) mutable {
-    auto task = [self = shared_from_this(), bytes, done = std::move(done), result = std::move(result)]() mutable {
-      {
-        const std::lock_guard counting(self->mutex_);
-        --self->requests_;
-        self->bytes_ -= bytes;
-      }
+  --requests_;
+  bytes_ -= bytes;
+}
+
+template <class T, class Start>
+void LocalMember::State::accept(const char* name, Done<T> done, Start start) {
+  std::unique_lock<std::mutex> lock;
+  if (!admits(name, 0, done, lock)) return;
+  Done<T> pass_on = [this, name, asked_in = queue_->current(), done = std::move(done)](Result<T> result) mutable {
+    auto task = [this, done = std::move(done), result = std::move(result)]() mutable {
+      count_out(0);
       done(std::move(result));
     };
     queue_->add({.name = name, .task = std::move(task), .asked_in = asked_in});
@@ -277,27 +309,88 @@ void LocalMember::State::accept(const char* name, std::size_t bytes, Done<T> don
       [this, start = std::move(start), pass_on = std::move(pass_on)]() mutable { start(*this, std::move(pass_on)); });
 }
 
-void LocalMember::State::propose(Bytes command, Instant deadline, Done<Proposed> done) {
+void LocalMember::State::propose(Bytes command, Duration timeout, Done<Proposed> done) {
+  auto proposal = std::make_shared<Proposal>(std::move(command), timeout, std::move(done), queue_->current());
+  std::unique_lock<std::mutex> lock;
+  if (!admits(proposal_callback, proposal->command.size(), proposal->done, lock)) return;
+  inbox_.push_back(std::move(proposal));
+  if (gathering_ == 0 || inbox_.size() >= gathered_max) post_inbox();
+}
+
+// Requires: the mutex is held.
+void LocalMember::State::post_inbox() {
+  if (inbox_.empty() || std::exchange(is_inbox_posted_, true)) return;
+  loop_.post([this] { begin_proposals(); });
+}
+
+void LocalMember::State::begin_proposals() {
   loop_.cancel(std::exchange(rest_timer_, {}));
-  const std::uint64_t number = ++last_number_;
-  proposals_.emplace_hint(proposals_.end(), number, Proposal{.done = std::move(done)});
-  writes_->write(std::move(command), deadline,
-                 [this, number](client::Outcome outcome) { on_written(number, std::move(outcome)); });
+  std::vector<std::shared_ptr<Proposal>> batch;
+  {
+    const std::lock_guard lock(mutex_);
+    batch.swap(inbox_);
+    is_inbox_posted_ = false;
+    if (gathering_ == 0) loop_.cancel(std::exchange(gather_timer_, {}));
+    inbox_.reserve(std::min(batch.size(), gathered_max));
+  }
+  const Instant now = loop_.now();
+  for (std::shared_ptr<Proposal>& one : batch) {
+    Proposal& proposal = *one;
+    proposals_.push_back(one);
+    writes_->write_shared({std::move(one), proposal.command}, now + within_limits(proposal.timeout),
+                          [this, &proposal](client::Outcome&& outcome) { on_written(proposal, std::move(outcome)); });
+  }
+}
+
+void LocalMember::State::on_written(Proposal& proposal, client::Outcome&& outcome) {
+  if (outcome.error.code == Code::ok) {
+    proposal.result.emplace(std::in_place, std::move(outcome.data), raft::Index{outcome.index});
+  } else {
+    proposal.result = std::unexpected(std::move(outcome.error));
+  }
+  if (std::exchange(is_passing_posted_, true)) return;
+  post([this] {
+    is_passing_posted_ = false;
+    pass_results();
+    if (!proposals_.empty() || rest_timer_ != node::TimerId{}) return;
+    rest_timer_ = loop_.wake_at(loop_.now() + session_rest_after, [this] { writes_->rest(); });
+  });
 }
 
 // A result waits for those of earlier proposals.
-void LocalMember::State::on_written(std::uint64_t number, client::Outcome outcome) {
-  std::optional<Result<Proposed>>& result = proposals_.at(number).result;
-  if (outcome.error.code == Code::ok) {
-    result = Proposed{.result = std::move(outcome.data), .index = {outcome.index}};
-  } else {
-    result = std::unexpected(std::move(outcome.error));
+void LocalMember::State::pass_results() {
+  std::vector<CallbackQueue::Callback> callbacks;
+  callbacks.reserve(std::min(proposals_.size(), gathered_max) + 1);
+  for (; !proposals_.empty() && proposals_.front()->result; proposals_.pop_front()) {
+    const std::uint64_t asked_in = proposals_.front()->asked_in;
+    auto task = [this, proposal = std::move(proposals_.front())] {
+      count_out(proposal->command.size());
+      std::exchange(proposal->done, nullptr)(std::move(*proposal->result));
+    };
+    callbacks.push_back({.name = proposal_callback, .task = std::move(task), .asked_in = asked_in});
   }
-  while (!proposals_.empty() && proposals_.begin()->second.result) {
-    Proposal first = std::move(proposals_.extract(proposals_.begin()).mapped());
-    first.done(std::move(*first.result));
-  }
-  if (proposals_.empty()) rest_timer_ = loop_.wake_at(loop_.now() + session_rest_after, [this] { writes_->rest(); });
+  if (callbacks.size() > 1) gather_during(callbacks);
+  queue_->add_all(callbacks);
+}
+
+// Callbacks often propose again. If the loop woke up for the first of these proposals, the batches would become smaller
+// in each round. So they wait until the last callback has run, but only for a moment: a callback may be slow.
+void LocalMember::State::gather_during(std::vector<CallbackQueue::Callback>& callbacks) {
+  const std::lock_guard lock(mutex_);
+  gathering_ = ++last_number_;
+  callbacks.push_back({.name = proposal_callback, .task = [this, number = gathering_] { end_gathering(number); }});
+  if (gather_timer_ != node::TimerId{}) return;
+  gather_timer_ = loop_.wake_at(loop_.now() + gather_time_max, [self = shared_from_this()] {
+    self->gather_timer_ = {};
+    self->end_gathering(self->last_number_);
+  });
+}
+
+// Unless a later one has begun.
+void LocalMember::State::end_gathering(std::uint64_t number) {
+  const std::lock_guard lock(mutex_);
+  if (gathering_ <= number) gathering_ = 0;
+  post_inbox();
 }
 
 std::uint64_t LocalMember::State::ask(Answer answer) {
@@ -418,32 +511,29 @@ LocalMember::~LocalMember() {
 }
 
 void LocalMember::propose(Bytes command, Duration timeout, Done<Proposed> done) {
-  const std::size_t bytes = command.size();
-  auto start = [command = std::move(command), deadline = state_->deadline_of(timeout)](
-                   State& state, auto then) mutable { state.propose(std::move(command), deadline, std::move(then)); };
-  state_->accept("the callback of propose()", bytes, std::move(done), std::move(start));
+  state_->propose(std::move(command), timeout, std::move(done));
 }
 
 void LocalMember::read_barrier(Duration timeout, Done<raft::Index> done) {
-  state_->accept("the callback of read_barrier()", 0, std::move(done),
+  state_->accept("the callback of read_barrier()", std::move(done),
                  [deadline = state_->deadline_of(timeout)](State& state, auto then) {
                    state.read_barrier(deadline, std::move(then));
                  });
 }
 
 void LocalMember::status(Done<net::PeerStatus> done) {
-  state_->accept("the callback of status()", 0, std::move(done), std::mem_fn(&State::status));
+  state_->accept("the callback of status()", std::move(done), std::mem_fn(&State::status));
 }
 
 void LocalMember::metrics(Done<std::string> done) {
-  state_->accept("the callback of metrics()", 0, std::move(done), std::mem_fn(&State::metrics));
+  state_->accept("the callback of metrics()", std::move(done), std::mem_fn(&State::metrics));
 }
 
 std::uint32_t LocalMember::program_version() const { return state_->program_version(); }
 
 void LocalMember::upgrade(Duration timeout, Done<std::uint32_t> done) {
   state_->accept(
-      "the callback of upgrade()", 0, std::move(done),
+      "the callback of upgrade()", std::move(done),
       [deadline = state_->deadline_of(timeout)](State& state, auto then) { state.upgrade(deadline, std::move(then)); });
 }
 

@@ -14,27 +14,26 @@ namespace {
 constexpr Duration callback_look_interval = Duration::milliseconds(100);
 constexpr int callback_looks_max = 20;
 
+// The callback on this thread. If it runs others inside finish(), it remains the one.
+struct CallbackOfThread {
+  const CallbackQueue* queue = nullptr;
+  std::uint64_t number = 0;
+};
+thread_local CallbackOfThread callback_of_thread;
+
 }  // namespace
 
-void CallbackQueue::add(Callback callback) {
+void CallbackQueue::add_all(std::span<Callback> callbacks) {
   const std::lock_guard lock(mutex_);
-  waiting_.push_back({++added_, std::move(callback)});
-  if (!has_runner_) start_runner();
+  for (Callback& callback : callbacks) waiting_.emplace_back(++added_, std::move(callback));
+  if (!has_runner_ && !callbacks.empty()) start_runner();
 }
 
-std::uint64_t CallbackQueue::current() {
-  const std::lock_guard lock(mutex_);
-  return running_here();
+std::uint64_t CallbackQueue::current() const {
+  return callback_of_thread.queue == this ? callback_of_thread.number : 0;
 }
 
 // --- these functions require that the mutex is held ---
-
-std::uint64_t CallbackQueue::running_here() const {
-  for (const auto& [number, running] : running_) {
-    if (running.thread == std::this_thread::get_id()) return number;
-  }
-  return 0;
-}
 
 void CallbackQueue::start_runner() {
   has_runner_ = true;
@@ -46,22 +45,27 @@ void CallbackQueue::start_runner() {
 // Beside a callback that blocks, the results of its own requests come first.
 CallbackQueue::Place CallbackQueue::next() {
   if (running_.empty()) return waiting_.begin();
-  const auto is_awaited = [this](const Waiting& one) { return running_.contains(one.callback.asked_in); };
+  const auto is_awaited = [this](const Waiting& one) {
+    return std::ranges::find(running_, one.callback.asked_in, &Running::number) != running_.end();
+  };
   if (const auto awaited = std::ranges::find_if(waiting_, is_awaited); awaited != waiting_.end()) return awaited;
-  const bool is_in_event = std::ranges::any_of(running_, [](const auto& one) { return one.second.is_event; });
+  const bool is_in_event = std::ranges::any_of(running_, &Running::is_event);
   return std::ranges::find_if(waiting_, [&](const Waiting& one) { return !is_in_event || !one.callback.is_event; });
 }
 
 void CallbackQueue::run(const Place& place, std::unique_lock<std::mutex>& lock) {
   auto [number, callback] = std::move(*place);
-  waiting_.erase(place);
-  running_[number] = {.thread = std::this_thread::get_id(), .name = callback.name, .is_event = callback.is_event};
+  place == waiting_.begin() ? waiting_.pop_front() : static_cast<void>(waiting_.erase(place));
+  running_.emplace_back(number, std::this_thread::get_id(), callback.name, callback.is_event);
   ++started_;
   lock.unlock();
+  const CallbackOfThread before = callback_of_thread;
+  if (before.queue != this) callback_of_thread = {.queue = this, .number = number};
   if (const Result<> ran = client::call_guarded(callback.name, callback.task); !ran) complain_(ran.error().text);
   callback.task = nullptr;  // its destructor is the program's code too
+  callback_of_thread = before;
   lock.lock();
-  running_.erase(number);
+  running_.erase(std::ranges::find(running_, number, &Running::number));
   has_run_.notify_all();
 }
 
@@ -83,9 +87,9 @@ void CallbackQueue::run_all(std::uint64_t runner) {
 void CallbackQueue::finish(Until until) {
   std::unique_lock lock(mutex_);
   const std::uint64_t last = until == Until::is_empty ? UINT64_MAX : added_;
-  const bool is_inside = running_here() != 0;
-  const auto runs_elsewhere = [last](const auto& one) {
-    return one.first <= last && one.second.thread != std::this_thread::get_id();
+  const bool is_inside = current() != 0;
+  const auto runs_elsewhere = [last](const Running& one) {
+    return one.number <= last && one.thread != std::this_thread::get_id();
   };
   for (;;) {
     const bool has_waiting = !waiting_.empty() && waiting_.front().number <= last;
@@ -104,19 +108,19 @@ void CallbackQueue::look(std::uint64_t started_before, int looks) {
   std::unique_lock lock(mutex_);
   is_watched_ = has_runner_;
   if (!is_watched_) return;
-  const auto unreported = std::ranges::find_if(running_, [](const auto& one) { return !one.second.is_reported; });
+  const auto unreported = std::ranges::find(running_, false, &Running::is_reported);
   looks = started_ == started_before && unreported != running_.end() ? looks + 1 : 0;
   loop_.wake_at(loop_.now() + callback_look_interval,
                 [self = shared_from_this(), started = started_, looks] { self->look(started, looks); });
   if (looks != callback_looks_max) return;
-  const std::string name = unreported->second.name;
-  for (auto& [number, running] : running_) running.is_reported = true;
+  const std::string name = unreported->name;
+  for (Running& running : running_) running.is_reported = true;
   lock.unlock();
   complain_(name +
             " has blocked for 2 s, so the later callbacks of its handle now run beside it; wait for futures and do "
             "slow work on a thread of your own");
   lock.lock();
-  if (std::ranges::any_of(running_, [](const auto& one) { return one.second.is_reported; })) start_runner();
+  if (std::ranges::any_of(running_, &Running::is_reported)) start_runner();
 }
 
 }  // namespace zraft::host

@@ -9,13 +9,14 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "zraft/net/worker_pool.h"
 
@@ -35,9 +36,10 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   CallbackQueue(node::Loop& loop, net::WorkerPool& pool, Complain complain)
       : loop_(loop), pool_(pool), complain_(std::move(complain)) {}
 
-  void add(Callback callback);
+  void add(Callback callback) { add_all({&callback, 1}); }
+  void add_all(std::span<Callback> callbacks);  // moves them
   // Identifies the callback of this queue that runs on this thread. 0: none.
-  [[nodiscard]] std::uint64_t current();
+  [[nodiscard]] std::uint64_t current() const;
 
   enum class Until : std::uint8_t { earlier_have_run, is_empty };
   // Waits for callbacks. Inside one of them, it runs the others itself.
@@ -49,6 +51,7 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
     Callback callback;
   };
   struct Running {
+    std::uint64_t number = 0;
     std::thread::id thread;
     const char* name = "";
     bool is_event = false;
@@ -60,7 +63,6 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   void run_all(std::uint64_t runner);
   [[nodiscard]] Place next();
   void run(const Place& place, std::unique_lock<std::mutex>& lock);
-  [[nodiscard]] std::uint64_t running_here() const;
   void look(std::uint64_t started_before, int looks);
 
   node::Loop& loop_;
@@ -69,7 +71,7 @@ class CallbackQueue : public std::enable_shared_from_this<CallbackQueue> {
   std::mutex mutex_;  // guards the members below
   std::condition_variable has_run_;
   std::deque<Waiting> waiting_;
-  std::map<std::uint64_t, Running> running_;  // by number
+  std::vector<Running> running_;
   std::uint64_t added_ = 0;
   std::uint64_t started_ = 0;
   std::uint64_t runners_ = 0;  // tasks that were given to the pool; only the last one takes callbacks

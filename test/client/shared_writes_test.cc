@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The writes of a session that share a request (session_writes.cc). Each keeps its own outcome and deadline.
+#include "test/client/long_bench.h"
+
+namespace zraft::client::test {
+namespace {
+
+class SharedWrites : public LongBench {
+ protected:
+  using Asks = std::vector<Ask>;
+
+  void begin(bool keeps_order = false) {
+    takes_shared_writes_ = true;
+    open({.timeout = Duration::seconds(60), .keeps_order = keeps_order});
+    EXPECT_TRUE(fresh().empty());
+  }
+  void answer_look(const Ask& ask) override {
+    net::PeerStatus leader;
+    leader.role = "leader";
+    leader.version = version_;
+    reply(ask, net::Status{.peers = {leader}});
+  }
+  // Each letter is a write.
+  void write_all(std::string_view letters) {
+    for (const char letter : letters) write({letter});
+  }
+  // The first letter of each write; requests are separated by a blank.
+  static std::string shown(const Asks& asks) {
+    std::string text;
+    for (const Ask& ask : asks) {
+      if (!text.empty()) text += ' ';
+      if (ask.is<net::SessionWrite>()) {
+        text += ask.body<net::SessionWrite>().data.bytes.front();
+        continue;
+      }
+      for (const BytesView command : ask.body<net::SessionWrites>().commands.list) text += command.front();
+    }
+    return text;
+  }
+  [[nodiscard]] std::string all_told() const {
+    std::string text;
+    for (std::size_t at = 0; at < told_.size(); ++at) text += (at == 0 ? "" : ", ") + told(at);
+    return text;
+  }
+
+  raft::Version version_ = versions::v11;
+};
+
+TEST_F(SharedWrites, GetTheirOwnResults) {
+  begin();
+  write_all("ab");
+  reply(only(), net::Results{{{"A", {7}}, {"B", {9}}}});
+  EXPECT_EQ(all_told(), "a: A, b: B");
+  EXPECT_EQ(told_.at(1).second.index, 9U);
+  write_all("cd");
+  const Ask next = only();
+  EXPECT_EQ(next.body<net::SessionWrites>().sequence, 3U);
+  EXPECT_EQ(next.body<net::SessionWrites>().acknowledged, 2U);
+}
+
+TEST_F(SharedWrites, AreSmallConsecutiveAndOfOneKind) {
+  begin();
+  write_all("ab");
+  write(Bytes(5'000, 'c'));
+  write_all("de");
+  write("f", 5'000, /*is_ephemeral=*/true);
+  write("g", 5'000, /*is_ephemeral=*/true);
+  write_all("hi");
+  long_->cancel_write(write("x"));
+  write_all("j");
+  EXPECT_EQ(shown(fresh()), "ab c de fg hi j");
+}
+
+TEST_F(SharedWrites, StayWithinTheWindow) {
+  begin();
+  write_all(std::string(session_window, 'a') + "bc");
+  const Ask first = only();
+  ASSERT_EQ(first.body<net::SessionWrites>().commands.list.size(), session_window);
+  reply(first, net::Results{std::vector<node::Settled>(session_window, {"", {5}})});
+  EXPECT_EQ(shown(fresh()), "bc");
+}
+
+TEST_F(SharedWrites, UseALargerWindowWhileTheLeaderOffersIt) {
+  begin();
+  write_all("ab");
+  reply(only(), net::Results{.each = {{"A", {7}}, {"B", {8}}}, .window = 2 * session_window});
+  write_all(std::string(2 * session_window, 'c') + "de");
+  const Asks asks = fresh();
+  ASSERT_EQ(asks.size(), 2U);
+  EXPECT_EQ(shown(asks).size(), 2 * session_window + 1);
+  reply(asks[0], net::Results{std::vector<node::Settled>(session_window, {"", {9}})});
+  EXPECT_TRUE(fresh().empty());
+}
+
+TEST_F(SharedWrites, AreNotForAnOlderGroup) {
+  version_ = versions::v10;
+  begin();
+  write_all("ab");
+  EXPECT_EQ(shown(fresh()), "a b");
+}
+
+TEST_F(SharedWrites, EndIfAHostWantsSingleOnes) {
+  begin();
+  write_all("ab");
+  reply(only(), Error{Code::unsupported, "one by one"});
+  write_all("cd");
+  EXPECT_EQ(shown(fresh()), "a b c d");
+  EXPECT_EQ(all_told(), "");
+}
+
+TEST_F(SharedWrites, WithoutAResultLearnTheirErrorsAlone) {
+  begin();
+  write_all("abcd");
+  reply(only(), net::Results{{{"A", {7}}, {}, {"C", {9}}}});
+  const Asks alone = fresh();
+  ASSERT_EQ(shown(alone), "b d");
+  reply(alone[0], Error{Code::too_large, "no"});
+  reply(alone[1], net::Data{"D"});
+  EXPECT_EQ(all_told(), "a: A, c: C, b: too_large, d: D");
+}
+
+TEST_F(SharedWrites, KeepTheirDoubtWhenTheyGoOnAlone) {
+  begin();
+  write("a", 100);
+  write("b");
+  EXPECT_EQ(shown(fresh()), "ab");
+  wait_ms(110);
+  EXPECT_EQ(all_told(), "a: timeout_unknown_outcome");
+  reply(only(), expired);
+  EXPECT_EQ(told(1), "b: timeout_unknown_outcome");
+}
+
+TEST_F(SharedWrites, AreInDoubtIfTheirResultsDoNotFitIntoAFrame) {
+  begin();
+  write_all("ab");
+  reply(only(), Error{Code::too_large, "it was applied"}, {}, net::Data{});
+  const Asks alone = fresh();
+  reply(alone.at(0), Error{Code::too_large, net::write_was_applied}, {}, net::Data{});
+  reply(alone.at(1), expired);
+  EXPECT_EQ(all_told(), "a: too_large, b: timeout_unknown_outcome");
+}
+
+TEST_F(SharedWrites, OutliveTheCancellationOfOne) {
+  begin();
+  write_all("abc");
+  EXPECT_EQ(shown(fresh()), "abc");
+  long_->cancel_write(2);
+  EXPECT_EQ(shown(fresh()), "a c");
+  EXPECT_EQ(all_told(), "b: timeout_unknown_outcome");
+}
+
+TEST_F(SharedWrites, GoBeforeACloseOfTheSameTurn) {
+  begin();
+  write_all("ab");
+  long_->close(in_ms(1'000), [](const Result<>&) {});
+  const Asks asks = fresh();
+  ASSERT_EQ(asks.size(), 2U);
+  EXPECT_TRUE(asks[0].is<net::SessionWrites>());
+}
+
+TEST_F(SharedWrites, ThatFindTheirSessionFullGoOnInOrder) {
+  begin();
+  write_all("abcde");
+  reply(only(), net::Results{{{"A", {7}}, {}, {}, {}, {}}});
+  const Asks alone = fresh();
+  reply(alone.at(0), net::Data{"B"});
+  const Error full{Code::busy, std::string(node::session_is_full)};
+  for (const std::size_t at : {3U, 1U, 2U}) reply(alone.at(at), full);
+  write_all("f");
+  wait_ms(60);
+  const Ask oldest = only();
+  ASSERT_EQ(shown({oldest}), "c");
+  reply(oldest, Error{Code::busy, "only this command must wait"});
+  EXPECT_EQ(shown(fresh()), "d e");
+}
+
+TEST_F(SharedWrites, InOrderNeedNoPauseAfterOneThatHasFailed) {
+  begin(/*keeps_order=*/true);
+  write_all("abc");
+  reply(only(), net::Results{});
+  const Asks alone = fresh();
+  reply(alone.at(0), Error{Code::bad_request, "no"}, {}, net::Data{});
+  for (const std::size_t at : {1U, 2U}) reply(alone.at(at), Error{Code::busy, "too early"});
+  const Ask again = only();
+  ASSERT_EQ(shown({again}), "b");
+  reply(again, Error{Code::busy, "its own reason"});
+  EXPECT_TRUE(fresh().empty()) << "nothing has ended, so it pauses";
+}
+
+TEST_F(SharedWrites, ThatGoOnAloneKeepTheirPlaceInTheOrder) {
+  begin(/*keeps_order=*/true);
+  write_all("abc");
+  const Ask first = only();
+  write_all("de");
+  reply(only(), Error{Code::busy, "later"});
+  reply(first, net::Results{{{"A", {7}}}});
+  wait_ms(60);
+  const Asks oldest = fresh();
+  ASSERT_EQ(shown(oldest), "b");
+  reply(oldest[0], net::Data{"B"});
+  EXPECT_EQ(shown(fresh()), "c de");
+}
+
+}  // namespace
+}  // namespace zraft::client::test
