@@ -32,7 +32,7 @@ help:
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
 	@echo "make bench-all     measure all of bench/results.md again (40 minutes)"
-	@echo "make bench-peers   compare the speed with etcd, ZooKeeper, redis and the limit of the disk (10 minutes)"
+	@echo "make bench-peers   compare the speed with other Raft libraries, etcd, ZooKeeper and redis (25 minutes)"
 	@echo "make bench-micro   measure the processor time of the steps of a write"
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
 	@echo "make clean         remove build/"
@@ -139,12 +139,13 @@ bench-build:
 	@tools/install_deps.sh build bench
 	@$(CONFIGURE)
 	@cmake build/release >/dev/null  # finds SQLite if it was installed after the first configuration
-	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded example_sqlite
+	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load example_sqlite
 
 bench-all: bench-build
 	@$(WITH_GO) bench/run_all.py
 
 bench-peers: bench-build
+	@$(WITH_GO) bench/libraries.py --write
 	@bench/peers.py --sizes --scale --write
 
 bench-micro:

@@ -17,3 +17,9 @@ endif()
 add_executable(embedded embedded.cc)
 target_link_libraries(embedded PRIVATE zraft_host zraft_machines)
 zraft_use_tcmalloc(embedded)  # like zraftd
+
+# With the default allocator, like the program of a user.
+add_executable(counter_load drivers/counter_load.cc)
+target_link_libraries(counter_load PRIVATE zraft_host)
+add_executable(core_load drivers/core_load.cc)
+target_link_libraries(core_load PRIVATE zraft_raft)

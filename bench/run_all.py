@@ -18,6 +18,7 @@ import results
 
 # The commands that differ from their headings, most of them to take less time. These run even without a section.
 COMMANDS = {
+    "bench/libraries.py": "bench/libraries.py",
     "make bench-peers": "bench/peers.py --sizes --scale --seconds 2",
     "bench/idle_groups.py --groups 10000": "bench/idle_groups.py --groups 10000 --idle 20 --seconds 3",
     "bench/sessions.py --sessions 10000 --watchers 10000": "bench/sessions.py --seconds 15",
@@ -26,7 +27,7 @@ COMMANDS = {
     "bench/kubernetes.py": "bench/kubernetes.py",
     "bench/etcd_costs.py": "bench/etcd_costs.py",
     "bench/snapshot_costs.py": "bench/snapshot_costs.py",
-    "bench/large_store.py": "bench/large_store.py",
+    "bench/larger_than_memory.py steps": "bench/larger_than_memory.py steps --systems zraft",
     "bench/larger_than_memory.py memory": "bench/larger_than_memory.py memory",
     "bench/larger_than_memory.py catch_up": "bench/larger_than_memory.py catch_up",
     "bench/swap_pause.py": "bench/swap_pause.py",

@@ -1,0 +1,223 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+#
+# Compares the library with other Raft libraries (rivals/) and with its last release, in interleaved rounds: on this
+# disk, without disk and network, and on a disk with slow syncs. There it also compares zraftd with etcd. Without cargo
+# openraft is left out, and without FUSE the slow disk.
+#
+#   make bench-build && bench/libraries.py [--rounds N] [--seconds S] [--parts LIST] [--data DIR] [--write]
+#
+# mypy: allow-untyped-calls
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import statistics
+import sys
+from collections import defaultdict
+from typing import Any
+
+import clusters
+import results
+from harness.etcd_json import call
+from slow_disk import slow_disk
+
+RELEASE = "630555c6"
+RIVALS = clusters.ROOT / "bench/rivals"
+COMMAND_BYTES = 16
+SYNC_MS = 10
+PARTS = ["disk", "core", "slow"]
+HANDLE, CLIENT, EARLIER, DRAGONBOAT = "LocalMember", "Client", f"Client of {RELEASE}", "dragonboat 3.3.8"
+HASHICORP, CORE, OPENRAFT = "hashicorp/raft 1.7.3", "zraft's core", "openraft 0.10.2"
+PROGRAMS: dict[str, list[Any]] = {
+    HANDLE: [clusters.BIN / "counter_load", "handle"],
+    CLIENT: [clusters.BIN / "counter_load", "client"],
+    EARLIER: [clusters.BUILT / "earlier_counter_load", "client"],
+    DRAGONBOAT: [clusters.BUILT / "dragonboat"],
+    HASHICORP: [clusters.BUILT / "hashicorp"],
+    OPENRAFT: [clusters.BUILT / "openraft"],
+}
+ON_ONE_GROUP = [HANDLE, CLIENT, EARLIER, DRAGONBOAT, HASHICORP]
+# Groups, commands in flight, and the systems.
+LOADS = [(1, 1, ON_ONE_GROUP), (1, 64, ON_ONE_GROUP), (1, 1024, ON_ONE_GROUP),
+         (1, 16384, [HANDLE, CLIENT, DRAGONBOAT]), (48, 1024, [HANDLE, DRAGONBOAT])]
+SLOW_LOADS = [(1, in_flight, [HANDLE, DRAGONBOAT]) for in_flight in (1, 1024, 16384)]
+SERVERS = {"zraftd": clusters.ZraftByEtcd, "etcd": clusters.Etcd}
+
+Figures = dict[str, float]
+Rounds = dict[str, dict[str, list[Figures]]]  # by row and system
+
+
+def build(parts: list[str]) -> None:
+    clusters.BUILT.mkdir(parents=True, exist_ok=True)
+    clusters.output_of(["go", "build", "-C", RIVALS, "-o", f"{clusters.BUILT}/", "./..."])
+    if "disk" in parts:
+        built = clusters.programs_of(RELEASE).parent
+        clusters.output_of(["g++", "-std=c++23", "-O2", "-I", built.parent.parent, "-o", PROGRAMS[EARLIER][0],
+                            clusters.DRIVERS / "counter_load.cc", "-Wl,--start-group",
+                            *built.glob("**/libzraft_*.a"), "-Wl,--end-group", "-luring", "-lssl", "-lcrypto"])
+    if "core" in parts and shutil.which("cargo"):
+        target = clusters.BUILT / "cargo"
+        clusters.output_of(["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target],
+                           cwd=RIVALS / "openraft")
+        shutil.copy(target / "release/openraft-load", PROGRAMS[OPENRAFT][0])
+    if "slow" in parts:
+        clusters.fetch_etcd()
+        source = clusters.DRIVERS / "etcd_load.cc"
+        clusters.output_of(["g++", "-std=c++20", "-O2", "-o", clusters.BUILT / "etcd_load", source, "-lnghttp2"])
+
+
+def note(rounds: Rounds, row: str, system: str, found: Figures) -> None:
+    rounds[row].setdefault(system, []).append(found)
+    print(f"{row}, {system}: {found}", file=sys.stderr, flush=True)
+
+
+def row_of(groups: int, in_flight: int) -> str:
+    return f"{in_flight:,}" + (f" on {groups} groups" if groups > 1 else "")
+
+
+def run_library(system: str, data: pathlib.Path, groups: int, in_flight: int, seconds: float) -> Figures:
+    place = data / "library"
+    place.mkdir(parents=True)
+    command = [*PROGRAMS[system], place, groups, in_flight, COMMAND_BYTES, seconds]
+    try:
+        return dict(json.loads(clusters.output_of(command)))
+    finally:
+        shutil.rmtree(place)
+
+
+# A high rate takes longer to settle: logs and heaps grow at first.
+def run_loads(rounds: Rounds, loads: list[tuple[int, int, list[str]]], data: pathlib.Path, seconds: float) -> None:
+    for groups, in_flight, systems in loads:
+        for system in systems:
+            found = run_library(system, data, groups, in_flight, seconds if in_flight > 64 else seconds / 3)
+            note(rounds, row_of(groups, in_flight), system, found)
+
+
+def run_servers(rounds: Rounds, data: pathlib.Path, seconds: float) -> None:
+    for system, kind in SERVERS.items():
+        with kind(system, data) as cluster:
+            def term(endpoint: str = cluster.endpoints[0]) -> int:
+                return int(call(endpoint, "maintenance/status", 10)["raftTerm"])
+
+            for clients in (1, 64, 1024):
+                before = term()
+                found = cluster.run(clusters.Load("put", clients, min(clients, clusters.CONNECTIONS)), seconds)
+                note(rounds, row_of(1, clients), system, found | {"elections": term() - before})
+
+
+def measure(arguments: argparse.Namespace) -> dict[str, Rounds]:
+    found: dict[str, Rounds] = defaultdict(lambda: defaultdict(dict))
+    for _ in range(arguments.rounds):
+        if "disk" in arguments.parts:
+            run_loads(found["disk"], LOADS, arguments.data, arguments.seconds)
+        if "core" in arguments.parts:
+            command = [clusters.BIN / "core_load", 1024, COMMAND_BYTES, 1]
+            note(found["core"], row_of(1, 1024), CORE, json.loads(clusters.output_of(command)))
+            if PROGRAMS[OPENRAFT][0].exists():
+                note(found["core"], row_of(1, 1024), OPENRAFT, run_library(OPENRAFT, arguments.data, 1, 1024, 1))
+        if "slow" in arguments.parts and os.access("/dev/fuse", os.W_OK):
+            with slow_disk(arguments.data, SYNC_MS) as slow:
+                run_loads(found["slow"], SLOW_LOADS, slow, arguments.seconds / 2)
+                run_servers(found["servers"], slow, arguments.seconds / 4)
+    return found
+
+
+def median(rounds: list[Figures], field: str) -> float:
+    return statistics.median(one[field] for one in rounds)
+
+
+def table(rounds: Rounds, form: str) -> str:
+    """`form` names the medians of the fields. Elections and errors are sums; errors appear if there are any."""
+    systems = list(dict.fromkeys(system for row in rounds.values() for system in row))
+
+    def cell(found: list[Figures]) -> str:
+        sums = {field: sum(one.get(field, 0) for one in found) for field in ("elections", "errors")}
+        text = form.format(**{field: median(found, field) for field in found[0]} | sums)
+        return text + (f"; {sums['errors']} errors" if sums["errors"] else "")
+
+    rows = [[name, *(cell(row[system]) if system in row else "" for system in systems)] for name, row in rounds.items()]
+    return str(results.table(["in flight", *systems], rows))
+
+
+def ratios(rounds: Rounds) -> str:
+    def ratio(row: str, ours: str, field: str) -> str:
+        if ours not in rounds[row]:
+            return ""
+        pairs = zip(rounds[row][ours], rounds[row][DRAGONBOAT], strict=True)
+        return f"{statistics.median(one[field] / other[field] for one, other in pairs):.2f}"
+
+    def cells(row: str, ours: str) -> list[str]:
+        allocations = f"{median(rounds[row][ours], 'allocations'):.1f}" if ours in rounds[row] else ""
+        return [ratio(row, ours, "per_second"), ratio(row, ours, "cpu_us"), allocations]
+
+    head = [f"{ours}: {what}" for ours in (HANDLE, CLIENT) for what in ("rate", "processor time", "allocations")]
+    return str(results.table(["in flight", *head], [[row, *cells(row, HANDLE), *cells(row, CLIENT)] for row in rounds]))
+
+
+def page(arguments: argparse.Namespace, found: dict[str, Rounds]) -> str:
+    text = f"""{results.machine()}. Medians of {arguments.rounds} rounds of up to {arguments.seconds:g} s.
+
+Three members and their callers run in one process, with TCP on loopback, a counter, and commands of
+{COMMAND_BYTES} bytes. All sync their logs before they answer. Only zraft applies a command exactly once; it has its
+default options and the default allocator. [Each rival](rivals) is tuned for throughput, and proposes in its fastest
+way.
+"""
+    if "disk" in found:
+        text += f"""
+Commands a second; 99th percentile; processor time of the process for each command:
+
+{table(found["disk"], "{per_second:,.0f}; {p99_ms:.1f} ms; {cpu_us:.1f} us")}
+
+Compared with dragonboat, as medians of the rounds' ratios. Allocations are those of the process for each command,
+with the caller's copy of it:
+
+{ratios(found["disk"])}
+"""
+    if "core" in found:
+        text += f"""
+Without disk and network. zraft's core runs on one thread, and makes checksums; openraft runs its tasks on all cores,
+and is built without link-time optimisation:
+
+{table(found["core"], "{per_second:,.0f}; {cpu_us:.2f} us")}
+"""
+    if "slow" in found:
+        form = "{per_second:,.0f}; {p99_ms:.0f} ms; {elections:.0f}"
+        text += f"""
+On a disk whose syncs take {SYNC_MS} ms longer ([slow_disk.py](slow_disk.py)). Commands a second; 99th
+percentile; elections:
+
+{table(found["slow"], form)}
+
+The same for puts of {clusters.VALUE_BYTES} bytes through the API of etcd, with three servers:
+
+{table(found["servers"], form)}
+"""
+    return text
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Compare the library with other Raft libraries on this machine.")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=8, help="of the longest measurements")
+    parser.add_argument("--parts", type=lambda text: text.split(","), default=PARTS, help=f"default: {','.join(PARTS)}")
+    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
+    parser.add_argument("--write", action="store_true", help="update bench/results.md")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.parts) - set(PARTS):
+        clusters.fail(f"there is no part {', '.join(unknown)}: use {', '.join(PARTS)}")
+    if shutil.which("go") is None:
+        clusters.fail("the rivals are written in Go: add the directory that tools/install_go.sh prints to PATH")
+    build(arguments.parts)
+    if arguments.write and not results.wait_until_quiet():
+        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    try:
+        found = measure(arguments)
+    finally:
+        shutil.rmtree(arguments.data, ignore_errors=True)
+    results.report("bench/libraries.py", "Raft libraries", page(arguments, found), arguments.write)
+
+
+if __name__ == "__main__":
+    main()
