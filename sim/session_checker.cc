@@ -40,6 +40,14 @@ std::uint64_t digest_of(const session::SessionMachine& machine) {
   return keys_of(machine).digest() ^ (std::uint64_t{crc32c(machine.table().encode())} << 16);
 }
 
+// A store that cannot read a value fails the entry that it is at, which may have touched its session already, and the
+// member stops. The entries before it are still reported.
+bool has_lost_a_value(const session::SessionMachine& machine) {
+  const Inspection inspection;
+  const auto answer = machine.query(kv::encode(kv::Query(kv::Get{.key = "no such key"})));
+  return !answer && answer.error().code == Code::stopped;
+}
+
 std::string shown(const std::vector<node::Change>& changes) {
   std::string text;
   for (const node::Change& change : changes) text += (text.empty() ? "" : ", ") + change.key;
@@ -70,7 +78,7 @@ void SessionChecker::on_applied(raft::NodeId member, const raft::Record& record,
   if (outcome.ended != known.ended || checksum_of(outcome.changes) != known.changes) {
     return broken("I13: " + where + " had a different result than the first member that applied the entry");
   }
-  if (machine == nullptr || keys_of(*machine).index() != index) return;
+  if (machine == nullptr || keys_of(*machine).index() != index || has_lost_a_value(*machine)) return;
   if (is_first) {
     check_sessions(where, machine->table());
     check_keys(where, *machine);
