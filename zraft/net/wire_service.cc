@@ -54,17 +54,9 @@ struct ServiceFields {
   static void list(Is<node::Watchable> auto& self, auto& fields) { fields(self.key, self.is_prefix); }
 
   // A list with an element for each write of a SessionWrites.
-  template <class Element>
-  static void list_limited(const std::vector<Element>& self, auto& fields) {
+  static void list_limited(auto& self, auto& fields) {
     fields(self);
-  }
-  template <class Element>
-  static void list_limited(std::vector<Element>& self, auto& fields) {
-    std::uint32_t count = 0;
-    fields(count);
-    if (count > SessionWrites::count_max) return fields.check(false);
-    self.resize(count);
-    for (Element& element : self) fields(element);
+    fields.check(self.size() <= SessionWrites::count_max);
   }
 
   // --- requests ---
