@@ -237,6 +237,7 @@ int main(int argc, char** argv) {
   std::fflush(stdout);
   while (std::getchar() != EOF) {
   }
+  fuse_set_log_func([](fuse_log_level, const char*, va_list) {});  // the loop would complain of the closed device
   fuse_session_unmount(session);
   std::_Exit(0);
 }
