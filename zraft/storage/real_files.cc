@@ -13,6 +13,7 @@
 #include <atomic>
 #include <bit>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -42,6 +43,8 @@ constexpr std::size_t direct_alignment = 4096;
 constexpr unsigned dio_align = 0x2000;  // STATX_DIOALIGN, which older headers lack
 constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
 constexpr std::size_t direct_chunk = std::size_t{1} << 20;  // of blocking writes past the page cache
+constexpr std::size_t small_chunk = direct_chunk / 4;       // see preallocate()
+constexpr std::chrono::milliseconds quick_sync{3};
 constexpr std::size_t read_piece = std::size_t{256} << 10;
 constexpr std::size_t parallel_threads_max = 4;
 
@@ -196,15 +199,21 @@ class RealFile final : public File {
     }
     // Writes zeros, because the first write to a block that is only reserved needs a journal entry: a durable write of
     // 4 KiB took 5 ms there, and 0.2 ms on blocks with zeros (ext4). Each chunk is synced before the next, because the
-    // log is written at the same time: 16 MiB at once delayed its writes by 90 ms, chunks delay them by 20 ms.
+    // log's writes wait behind it: their p99 is 3 ms beside small chunks, and 9 ms beside large ones. Only a disk with
+    // slow syncs gets large ones, or the log would outrun the zeros.
     // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
     const Descriptor direct(is_aligned(*present, size) ? open_direct() : -1);
     const int fd = direct.get() >= 0 ? direct.get() : file_->get();
     static Aligned<direct_chunk> zeros;  // never written, so it needs no memory
-    for (std::uint64_t at = *present; at < size; at += direct_chunk) {
-      const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(direct_chunk, size - at));
+    bool has_quick_syncs = false;
+    for (std::uint64_t at = *present; at < size;) {
+      const std::size_t wanted = has_quick_syncs || at == *present ? small_chunk : direct_chunk;
+      const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(wanted, size - at));
       if (auto ok = write_all(fd, path_, at, {zeros.bytes, chunk}); !ok) return ok;
+      const auto begun = std::chrono::steady_clock::now();
       if (uninterrupted([&] { return ::fdatasync(file_->get()); }) != 0) return failed(path_ + ": fdatasync");
+      has_quick_syncs |= std::chrono::steady_clock::now() - begun <= quick_sync;
+      at += chunk;
     }
     if (uninterrupted([&] { return ::fsync(file_->get()); }) != 0) return failed(path_ + ": fsync");
     return {};
