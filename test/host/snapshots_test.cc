@@ -35,6 +35,23 @@ TEST(HostSnapshots, W56_AreWrittenWhenDueAndTheLogIsTruncatedInMemoryAndOnDisk) 
   EXPECT_GT(world.status(1).first.value, 150U);
 }
 
+TEST(HostSnapshots, AreWrittenBeforeASmallLogIsFull) {
+  const Options usual;
+  // With the second size, the log would have room until a snapshot is due, but not for the command that makes it due.
+  for (const std::uint64_t snapshot_bytes : {usual.snapshots.bytes, std::uint64_t{100'000}}) {
+    SnapshotWorld world(3);
+    world.each([&](HostWorld& host) {
+      host.options.log_bytes_max = 100'000;
+      host.options.snapshots = {.bytes = snapshot_bytes};
+      if (snapshot_bytes == usual.snapshots.bytes) host.options.log_bytes_retained = usual.log_bytes_retained;
+    });
+    world.start();
+    world.create({1, 2, 3});
+    for (int count = 0; count < 40; ++count) world.write(1, 8'000);
+    EXPECT_TRUE(world.agree({1, 2, 3})) << snapshot_bytes;
+  }
+}
+
 TEST(HostSnapshots, AreWrittenWhenAGroupWithALongLogBecomesIdle) {
   SnapshotWorld world(3);
   world.each([](HostWorld& host) { host.options.snapshots.entries = 1'000; });

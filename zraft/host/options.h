@@ -119,7 +119,7 @@ struct Options {
   std::size_t log_bytes_retained = std::size_t{8} << 20;      // kept before the newest snapshot, for lagging members
 
   // --- snapshots ---
-  node::SnapshotRules snapshots = {};  // when a member writes a snapshot
+  node::SnapshotRules snapshots = {};  // when a member writes a snapshot; earlier if log_bytes_max needs that
   std::size_t snapshot_backups = 0;    // number of older snapshots to keep in addition to the newest
   Duration snapshot_backup_age{};      // their maximum age relative to the newest, in cluster time; 0: no limit
   std::uint64_t snapshot_rate = 0;     // maximum rate of all snapshots sent, in bytes per second; 0: no limit

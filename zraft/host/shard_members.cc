@@ -17,6 +17,16 @@ constexpr Duration look_again = Duration::milliseconds(10);  // between checks w
 // The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
 
+// Only a snapshot frees the log. If the log were full before one is due, it would refuse commands for ever.
+void fit_snapshots_to_log(node::Node::Options& options) {
+  raft::Config& core = options.core;
+  std::uint64_t& due_after = options.snapshots.bytes;
+  const std::uint64_t other_bytes = std::min(core.log_bytes_retained, core.log_bytes_max) + core.command_bytes_max;
+  if (due_after == 0 || (other_bytes <= core.log_bytes_max && due_after <= core.log_bytes_max - other_bytes)) return;
+  due_after = std::min<std::uint64_t>(due_after, core.log_bytes_max / 2);
+  core.log_bytes_retained = std::min(core.log_bytes_retained, core.log_bytes_max / 8);
+}
+
 }  // namespace
 
 node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry) const {
@@ -31,6 +41,7 @@ node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry
   options.core.log_bytes_max = options_.log_bytes_max;
   options.core.log_bytes_retained = options_.log_bytes_retained;
   options.snapshots = options_.snapshots;
+  fit_snapshots_to_log(options);
   options.core.replication = options_.replication;
   options.core.quiesce_after = std::max(options_.quiesce_after, Duration{});
   // Members of a group must draw different timeouts, even if their hosts have the same seed.
