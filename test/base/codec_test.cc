@@ -7,6 +7,7 @@
 
 #include <limits>
 
+#include "zraft/base/fields.h"
 #include "zraft/base/random.h"
 
 namespace zraft {
@@ -110,6 +111,17 @@ TEST(Decoder, NeverReadsPastTheEnd) {
       ASSERT_LE(in.left(), left);
       left = in.left();
     }
+  }
+}
+
+TEST(Codec, RefusesALongListBeforeItTakesMemory) {
+  const Bytes bytes = encode_fields<OwnFields>(std::vector<Bytes>(3));
+  for (const std::size_t count_max : {2U, 3U}) {
+    Decoder in(bytes);
+    std::vector<Bytes> values;
+    FieldReader<>{in}.limited(values, count_max);
+    EXPECT_EQ(in.ok(), count_max == 3);
+    EXPECT_EQ(values.capacity() == 0, count_max == 2);
   }
 }
 

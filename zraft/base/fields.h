@@ -82,6 +82,11 @@ class FieldWriter {
   }
   // Two booleans in one byte, the first in its lowest bit.
   void flags(bool first, bool second) { put(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0))); }
+  // A list. FieldReader refuses one with more than `count_max` elements, before it takes memory for them.
+  template <class Value>
+  void limited(const std::vector<Value>& values, std::size_t /*count_max*/) {
+    put(values);
+  }
   // Bytes without a length, at the end of a message.
   void rest(BytesView bytes) { out_.raw(bytes); }
   // States a condition on the preceding fields. Only FieldReader enforces the condition.
@@ -157,6 +162,13 @@ class FieldReader {
     first = (bits & 1) != 0;
     second = (bits & 2) != 0;
   }
+  // Does not reserve memory for the claimed number of elements, because a short input could then allocate much memory.
+  template <class Value>
+  void limited(std::vector<Value>& values, std::size_t count_max) {
+    std::size_t left = in_.count(1);
+    check(left <= count_max);
+    for (; left > 0 && !in_.failed(); --left) take(values.emplace_back());
+  }
   // The bytes are a view of the input.
   void rest(BytesView& bytes) { bytes = in_.raw(in_.left()); }
   void check(bool holds) {
@@ -200,10 +212,9 @@ class FieldReader {
   void take(std::optional<Value>& value) {
     if (in_.boolean()) take(value.emplace());
   }
-  // Does not reserve memory for the claimed number of elements, because a short input could then allocate much memory.
   template <class Value>
   void take(std::vector<Value>& values) {
-    for (std::size_t left = in_.count(1); left > 0 && !in_.failed(); --left) take(values.emplace_back());
+    limited(values, SIZE_MAX);
   }
   template <class... Alternatives>
   void take(std::variant<Alternatives...>& value) {

@@ -53,12 +53,6 @@ struct ServiceFields {
   }
   static void list(Is<node::Watchable> auto& self, auto& fields) { fields(self.key, self.is_prefix); }
 
-  // A list with an element for each write of a SessionWrites.
-  static void list_limited(auto& self, auto& fields) {
-    fields(self);
-    fields.check(self.size() <= SessionWrites::count_max);
-  }
-
   // --- requests ---
 
   static void list(Is<Propose> auto& self, auto& fields) { fields(self.group, self.data); }
@@ -106,7 +100,7 @@ struct ServiceFields {
   static void list(Is<SessionWrites> auto& self, auto& fields) {
     fields(self.group, self.session, self.sequence, self.acknowledged);
     fields.flags(self.is_ephemeral, self.is_ordered);
-    list_limited(self.commands.list, fields);
+    fields.limited(self.commands.list, SessionWrites::count_max);
     fields.check(!self.commands.list.empty());
     list_client(self, fields);
     fields.check(self.client.size() <= shared_client_max);
@@ -140,7 +134,7 @@ struct ServiceFields {
   static void list(Is<node::Settled> auto& self, auto& fields) { fields(self.index, self.result); }
   static void list(Is<Results> auto& self, auto& fields) {
     fields(self.term, self.window);
-    list_limited(self.each, fields);
+    fields.limited(self.each, SessionWrites::count_max);
   }
   static void list(Is<Status> auto& self, auto& fields) { fields(self.host, self.version, self.peers); }
   static void list(Is<SnapshotProgress> auto& self, auto& fields) {
