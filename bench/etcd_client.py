@@ -109,8 +109,8 @@ def main() -> None:
     clusters.build_go_load()
     clusters.BUILT.mkdir(exist_ok=True)
     clusters.output_of(["g++", "-std=c++20", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     rounds = measure(arguments)
     rates = ", ".join(f"{work} {ratio(rounds, operation, 'per_second')}" for operation, work in OPERATIONS.items())
     results.report("bench/etcd_client.py", f"compared with etcd: {rates}", page(arguments, rounds), arguments.write)

@@ -183,8 +183,8 @@ def main() -> None:
                            count_instructions(old, data, None))
     if arguments.only in (None, "time"):
         clusters.fetch_etcd()
-        if arguments.write and not results.wait_until_quiet():
-            clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or leave out --write")
+        if arguments.write:
+            results.require_quiet()
         rows += time_rows(arguments)
     text = f"""{results.machine()}. 64 clients with a connection each. Native puts are in a session.
 

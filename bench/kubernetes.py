@@ -126,8 +126,8 @@ def main() -> None:
         parser.error("--seconds must be at least 5, the interval of the lists, and --updates at least 1")
     Zraft.binaries = arguments.binaries
     clusters.build_go_load()
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     measured = {}
     for name in arguments.systems:
         with SYSTEMS[name](name, arguments.data) as cluster:

@@ -153,8 +153,8 @@ def main() -> None:
     if not arguments.no_etcd:
         clusters.build_go_load()
         arguments.etcd = arguments.etcd or str(clusters.etcd_program())
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     rows = measure(arguments)
     page = f"""{results.machine()}. One node, {arguments.keys:,} values of 4 KiB, no history in zraft. Before a start,
 the files are dropped from the page cache.

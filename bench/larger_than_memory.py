@@ -291,8 +291,8 @@ def parsed_arguments() -> argparse.Namespace:
 def main() -> None:
     arguments = parsed_arguments()
     clusters.build_go_load()
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     measured = {system: measure(system, arguments) for system in arguments.systems}
     rows = [[step, *(found.get(step, "") for found in measured.values())] for step in max(measured.values(), key=len)]
     cap = f"each under a cap of {arguments.cap:,} MiB" if arguments.cap else "without a cap"

@@ -210,8 +210,8 @@ def main() -> None:
     if shutil.which("go") is None:
         clusters.fail("the rivals are written in Go: add the directory that tools/install_go.sh prints to PATH")
     build(arguments.parts)
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     try:
         found = measure(arguments)
     finally:

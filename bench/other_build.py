@@ -29,6 +29,9 @@ from harness.etcd_json import call, encoded
 
 SYSTEMS = ["zraft", "other", "etcd"]
 START_MAX = 300  # seconds
+# Puts of large values run so many times longer. Older builds write them into a snapshot only every few seconds, so a
+# short run would leave that work out.
+LARGE_BYTES, LARGE_FACTOR = 2048, 5
 ETCD_LOAD = clusters.BUILT / "etcd_load"
 
 Rounds = dict[str, dict[str, list[float]]]  # by row and system
@@ -82,7 +85,7 @@ def rates(arguments: argparse.Namespace, rounds: Rounds) -> None:
         clusters.BUILT.mkdir(parents=True, exist_ok=True)
         source = clusters.DRIVERS / "etcd_load.cc"
         clusters.output_of(["g++", "-std=c++20", "-O2", "-o", ETCD_LOAD, source, "-lnghttp2"])
-    keys, seconds = arguments.keys or clusters.KEYS, arguments.seconds
+    keys = arguments.keys or clusters.KEYS
     for number in range(arguments.rounds):
         for size in arguments.sizes or [256, 4096]:
             for system in arguments.systems[:: -1 if number % 2 else 1]:
@@ -90,6 +93,7 @@ def rates(arguments: argparse.Namespace, rounds: Rounds) -> None:
                     cluster.fill(keys, size)
                     for operation in ("put", "get"):
                         load = Load(operation, value_bytes=size, keys=keys)
+                        seconds = arguments.seconds * (LARGE_FACTOR if operation == "put" and size > LARGE_BYTES else 1)
                         commands = {"etcd's API": [ETCD_LOAD, cluster.etcd_hosts(), load.clients, load.connections,
                                                    size, keys, seconds, operation]}
                         if system != "etcd":
@@ -135,7 +139,7 @@ def main() -> None:
     parser.add_argument("--keys", type=int, help="default: 10,000 for rates, a million for start")
     parser.add_argument("--sizes", type=int, nargs="+", help="bytes of a value")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=3, help="of each measurement of a rate")
+    parser.add_argument("--seconds", type=float, default=2, help="of a rate; more for puts of large values")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
@@ -145,8 +149,8 @@ def main() -> None:
         arguments.binaries = clusters.programs_of(arguments.commit)
     if "etcd" in arguments.systems:
         clusters.build_go_load()
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     rounds: Rounds = defaultdict(dict)
     (rates if arguments.work == "rates" else start)(arguments, rounds)
     rows = [[row, *cells_of(found, arguments.systems)] for row, found in rounds.items()]

@@ -227,8 +227,8 @@ def main():
     if unknown := set(arguments.systems) - set(SYSTEMS):
         clusters.fail(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")
     clusters.build_drivers()
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     try:
         runs = measure(arguments)
     finally:

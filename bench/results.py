@@ -5,6 +5,7 @@ import datetime
 import os
 import pathlib
 import platform
+import sys
 import time
 
 KNOWN_LOAD = "ZRAFT_BENCH_LOAD"  # a variable of the environment: the load before a series of benchmarks (run_all.py)
@@ -25,6 +26,12 @@ def wait_until_quiet():
     while (LOAD := os.getloadavg()[0]) > LOAD_MAX and time.monotonic() < end:
         time.sleep(5)
     return LOAD <= LOAD_MAX
+
+
+def require_quiet():
+    """For a run whose figures are published."""
+    if not wait_until_quiet():
+        sys.exit(f"bench: the load average is {LOAD:.1f}: stop the other programs, or measure without --write")
 
 
 def machine():

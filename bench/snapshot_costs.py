@@ -108,8 +108,8 @@ def main() -> None:
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     arguments.old = arguments.old or clusters.programs_of("85c0f8c")
-    if arguments.write and not results.wait_until_quiet():
-        clusters.fail(f"the load average is {results.LOAD:.1f}: stop the other programs, or measure without --write")
+    if arguments.write:
+        results.require_quiet()
     history, ratio = history_table(arguments)
     page = f"""{results.machine()}. The bytes are those of all three members.
 
