@@ -42,12 +42,7 @@ class OrderedWrites : public ExactlyOnceTest {
     make(one_host());
     writes_.emplace(loop_, *session_, Random(11), /*keeps_order=*/true);
   }
-  void answer_look(const Ask& ask) override {
-    net::PeerStatus leader;
-    leader.role = "leader";
-    leader.version = version_;
-    reply(ask, net::Status{.peers = {leader}});
-  }
+  void answer_look(const Ask& ask) override { reply_as_leader(ask, version_); }
   // Each letter is a write.
   Asks begin(std::string_view letters) {
     for (const char letter : letters) put({letter});

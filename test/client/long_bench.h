@@ -120,6 +120,12 @@ class LongBench : public SessionBench {
                                                                    .body = std::move(body)}));
     loop_.run_posted();
   }
+  void reply_as_leader(const Ask& look, raft::Version version) {
+    net::PeerStatus leader;
+    leader.role = "leader";
+    leader.version = version;
+    reply(look, net::Status{.peers = {leader}});
+  }
   void tell(const Ask& ask, net::WatchEvent event) {
     event.watch = ask.request.id;
     if (ask.link->handler == nullptr) return;

@@ -15,12 +15,7 @@ class SharedWrites : public LongBench {
     open({.timeout = Duration::seconds(60), .keeps_order = keeps_order});
     EXPECT_TRUE(fresh().empty());
   }
-  void answer_look(const Ask& ask) override {
-    net::PeerStatus leader;
-    leader.role = "leader";
-    leader.version = version_;
-    reply(ask, net::Status{.peers = {leader}});
-  }
+  void answer_look(const Ask& ask) override { reply_as_leader(ask, version_); }
   // Each letter is a write.
   void write_all(std::string_view letters) {
     for (const char letter : letters) write({letter});

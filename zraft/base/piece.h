@@ -25,11 +25,18 @@ using Pieces = std::vector<Piece>;
   return {std::move(owner), view};
 }
 
+// Lets `bytes` grow by `more`, if these follow them directly. Requires: both are in one buffer.
+[[nodiscard]] inline bool extend(BytesView& bytes, BytesView more) {
+  if (bytes.data() + bytes.size() != more.data()) return false;
+  bytes = {bytes.data(), bytes.size() + more.size()};
+  return true;
+}
+
 // Adds bytes of `owner`. If they continue the last piece, that one grows, so records of one buffer need one piece.
 inline void append_to(Pieces& pieces, const std::shared_ptr<const void>& owner, BytesView bytes) {
-  BytesView* const last = pieces.empty() || pieces.back().owner != owner ? nullptr : &pieces.back().bytes;
-  if (last == nullptr || last->data() + last->size() != bytes.data()) return pieces.push_back({owner, bytes});
-  *last = {last->data(), last->size() + bytes.size()};
+  if (pieces.empty() || pieces.back().owner != owner || !extend(pieces.back().bytes, bytes)) {
+    pieces.push_back({owner, bytes});
+  }
 }
 
 [[nodiscard]] inline std::size_t size_of(const Pieces& pieces) {

@@ -84,6 +84,16 @@ Shard::Answer with_window(Shard::Answer answer) {
   };
 }
 
+// The entry of a SessionWrite, or the first one of a SessionWrites, without its command.
+session::Write write_of(const auto& request) {
+  return {.session = request.session,
+          .sequence = request.sequence,
+          .acknowledged = request.acknowledged,
+          .is_ephemeral = request.is_ephemeral,
+          .command = {},
+          .is_ordered = request.is_ordered};
+}
+
 }  // namespace
 
 void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
@@ -460,13 +470,7 @@ void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
 void Shard::on(net::SessionWrite&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  const session::Write write{.session = body.session,
-                             .sequence = body.sequence,
-                             .acknowledged = body.acknowledged,
-                             .is_ephemeral = body.is_ephemeral,
-                             .command = {},
-                             .is_ordered = body.is_ordered};
-  propose(*group, write, body.client, deadline, std::move(answer), std::move(body.data));
+  propose(*group, write_of(body), body.client, deadline, std::move(answer), std::move(body.data));
 }
 
 void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
@@ -474,13 +478,7 @@ void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
   if (group == nullptr) return answer(refusal(body.group));
   const auto limit = group->limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
-  const session::Write first{.session = body.session,
-                             .sequence = body.sequence,
-                             .acknowledged = body.acknowledged,
-                             .is_ephemeral = body.is_ephemeral,
-                             .command = {},
-                             .is_ordered = body.is_ordered};
-  auto [entries, sizes] = session::encode_all(first, body.commands.list, *limit);
+  auto [entries, sizes] = session::encode_all(write_of(body), body.commands.list, *limit);
   // A machine that syncs stores all unacknowledged answers with each batch.
   if (group->shared_machine()->version() >= versions::v11 && !group->node().runner().can_sync()) {
     answer = with_window(std::move(answer));

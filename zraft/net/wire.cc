@@ -89,11 +89,12 @@ void list_head(const PeerFrame& frame, auto& fields) {
 
 std::span<const raft::Record> entries_of(const PeerFrame& frame) {
   const auto* append = std::get_if<raft::Append>(&frame.message.body);
-  if (append == nullptr) return {};
-  for (const raft::Record& record : append->entries) {
-    CHECK(record.group() == frame.group, "a record must belong to the group of its frame");
-  }
-  return append->entries;
+  return append == nullptr ? std::span<const raft::Record>() : append->entries;
+}
+
+BytesView bytes_to_send(const raft::Record& record, const PeerFrame& frame) {
+  CHECK(record.group() == frame.group, "a record must belong to the group of its frame");
+  return record.bytes();
 }
 
 // `owner`: of the bytes. Null: the records get a copy.
@@ -231,7 +232,7 @@ Pieces encode(const PeerFrame& frame) {
   Pieces pieces;
   pieces.reserve(1 + std::min(entries.size(), pieces_reserved_max));
   pieces.push_back(piece_of(encode_listed<PeerFields>([&](auto fields) { list_head(frame, fields); })));
-  for (const raft::Record& record : entries) append_to(pieces, record.owner(), record.bytes());
+  for (const raft::Record& record : entries) append_to(pieces, record.owner(), bytes_to_send(record, frame));
   return pieces;
 }
 
@@ -253,7 +254,7 @@ void append_message(Bytes& body, const PeerFrame& frame, std::size_t size) {
     FieldWriter<PeerFields, ByteCursor> fields(cursor);
     fields(static_cast<std::uint32_t>(size));
     list_head(frame, fields);
-    for (const raft::Record& record : entries_of(frame)) cursor.raw(record.bytes());
+    for (const raft::Record& record : entries_of(frame)) cursor.raw(bytes_to_send(record, frame));
     return after;
   });
 }

@@ -245,7 +245,7 @@ Result<> SessionMachine::end(SessionId session, raft::Index index, node::Outcome
 }
 
 Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
-  if (!client.empty() && !table_.may_use(write.session, client)) return deny(write.session, client, outcome);
+  if (!table_.may_use(write.session, client)) return deny(write.session, client, outcome);
   const SessionTable::Decision decision = table_.begin_write(write, record.time());
   if (!decision.apply) {
     const StoredReply& reply = *decision.reply;

@@ -136,7 +136,7 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
   }
   SessionState& state = found->second;
   see(write.session, state, now);
-  if (state.acknowledged < write.acknowledged) acknowledge(write.session, state, write.acknowledged);
+  acknowledge(write.session, state, write.acknowledged);
   if (write.sequence <= state.acknowledged) {
     return {.apply = false,
             .reply = refuse(Code::bad_request, "cannot repeat the answer to write " + std::to_string(write.sequence) +

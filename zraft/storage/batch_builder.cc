@@ -72,9 +72,7 @@ void BatchBuilder::entry(raft::GroupId group, const raft::Record& record) {
     run_ = OpenRun{group, length_at};
     run_length_ = 0;
   }
-  if (Part& last = parts_.back(); last.owner == record.owner() && last.record.end() == record.bytes().begin()) {
-    last.record = {last.record.data(), last.record.size() + record.size()};
-  } else {
+  if (Part& last = parts_.back(); last.owner != record.owner() || !extend(last.record, record.bytes())) {
     parts_.push_back({.offset = 0, .length = 0, .owner = record.owner(), .record = record.bytes()});
   }
   size_ += record.size();
