@@ -24,7 +24,8 @@ class Completion {
   Completion(Completion&& other) noexcept : done_(std::exchange(other.done_, nullptr)) {}
   Completion& operator=(Completion&&) = delete;
   ~Completion() {
-    if (done_) (*this)({.error = {Code::stopped, "the client was stopped before the answer arrived"}, .data = {}});
+    constexpr const char* why = "the client was stopped before the answer arrived: a write may have been applied";
+    if (done_) (*this)({.error = {Code::stopped, why}, .data = {}});
   }
   void operator()(Outcome outcome) {
     Done done = std::exchange(done_, nullptr);
