@@ -272,11 +272,17 @@ SessionChecker::Done SessionChecker::on(const session::Write& write, const raft:
     return {};
   }
   if (session.answers.contains(write.sequence)) return {.ended = {}, .is_repeated = true, .changes = {}};
-  if (write.is_ordered && write.sequence - 1 > session.acknowledged && !session.answers.contains(write.sequence - 1)) {
+  if (write.is_ordered && session.answers.upper_bound(write.sequence) != session.answers.end()) {
+    ++counts_["ordered writes after they were skipped"];
+    return {};
+  }
+  const std::uint64_t before = write.sequence - 1 - std::min<std::uint64_t>(write.skipped, write.sequence - 1);
+  if (write.is_ordered && before > session.acknowledged && !session.answers.contains(before)) {
     ++counts_["ordered writes too early"];
     return {};
   }
   if (write.is_ordered) ++counts_["ordered writes"];
+  if (write.skipped > 0) ++counts_["ordered writes that skip others"];
   if (write.is_ordered && write.sequence - 1 > write.acknowledged) ++counts_["ordered writes behind one in flight"];
   const std::uint64_t index = record.index().value;
   KvModel::Effect effect = keys_.apply(index, write.command, write.is_ephemeral ? write.session.value : 0);

@@ -196,7 +196,10 @@ void SessionClient::write() {
   const Operation op = draw_write();
   const bool is_ephemeral = random_.chance(options_.ephemeral_ppm);
   const std::uint64_t id = history_.call(op, world_.now());
-  const Instant deadline = life_->loop.now() + options_.timeout;
+  // A write that ends before earlier ones leaves a gap in the order.
+  const bool is_short = options_.keeps_order && !is_calm_ && random_.below(4) == 0;
+  const Instant deadline =
+      life_->loop.now() + (is_short ? draw_exponential(random_, options_.timeout / 32) : options_.timeout);
   UnderWay& here = under_way_[id];
   here.is_write = true;
   client::Session* const session = life_->session.get();

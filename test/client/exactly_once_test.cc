@@ -112,6 +112,35 @@ TEST_F(OrderedWrites, AcknowledgeAWriteThatHasFailed) {
   EXPECT_EQ(again[0].body<net::SessionWrite>().acknowledged, 1U);
 }
 
+TEST_F(OrderedWrites, SkipThoseThatHaveTimedOut) {
+  for (const char letter : std::string_view("aXXbXc")) put({letter}, letter == 'X' ? 100 : 5'000);
+  wait_ms(110);
+  opened(9);
+  const Asks asks = fresh();
+  ASSERT_EQ(letters_of(asks), "abc");
+  std::vector<int> skipped;
+  for (const Ask& ask : asks) skipped.push_back(ask.body<net::SessionWrite>().skipped);
+  EXPECT_EQ(skipped, (std::vector{0, 2, 1}));
+}
+
+TEST_F(OrderedWrites, SkipOneThatWasRefusedInTheirNextAttempt) {
+  const Asks asks = begin("abcd");
+  for (const std::size_t at : {0U, 1U, 3U}) reply(asks[at], Error{Code::busy, "later"});
+  reply(asks[2], Error{Code::too_large, "no"});
+  const Asks again = soon();
+  ASSERT_EQ(letters_of(again), "abd") << "one round must find all refused commands";
+  EXPECT_EQ(again[2].body<net::SessionWrite>().skipped, 1U);
+}
+
+TEST_F(OrderedWrites, DoNotBlameAFailureThatIsOver) {
+  for (const Ask& ask : begin("abc")) reply(ask, Error{Code::not_leader, "no leader"});
+  put("d", 200);
+  reply(soon().at(0), net::Data{"done"});
+  wait_ms(200);
+  ASSERT_EQ(told(1), "d: timeout");
+  EXPECT_EQ(told_.at(1).second.error.text, "earlier writes were not answered in time; nothing was changed");
+}
+
 TEST_F(OrderedWrites, KeepTheirOrderAcrossAnExpiredSession) {
   const Asks asks = begin("abc");
   reply(asks[1], expired);

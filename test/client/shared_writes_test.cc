@@ -177,9 +177,9 @@ TEST_F(SharedWrites, InOrderNeedNoPauseAfterOneThatHasFailed) {
   const Asks alone = fresh();
   reply(alone.at(0), Error{Code::bad_request, "no"}, {}, net::Data{});
   for (const std::size_t at : {1U, 2U}) reply(alone.at(at), Error{Code::busy, "too early"});
-  const Ask again = only();
-  ASSERT_EQ(shown({again}), "b");
-  reply(again, Error{Code::busy, "its own reason"});
+  const Asks again = fresh();
+  ASSERT_EQ(shown(again), "b c");
+  for (const Ask& ask : again) reply(ask, Error{Code::busy, "its own reason"});
   EXPECT_TRUE(fresh().empty()) << "nothing has ended, so it pauses";
 }
 

@@ -43,7 +43,8 @@ class WritesInOneRequest : public ::testing::TestWithParam<std::size_t> {
                                   .session = session_,
                                   .sequence = sequence,
                                   .is_ordered = is_ordered_,
-                                  .commands = {.owner = nullptr, .list = {commands.begin(), commands.end()}}});
+                                  .commands = {.owner = nullptr, .list = {commands.begin(), commands.end()}},
+                                  .skipped = skipped_});
   }
   // Counted from the entry that has opened the session. 0: refused.
   [[nodiscard]] std::vector<std::uint64_t> indexes_of(const net::Reply& reply) const {
@@ -59,6 +60,7 @@ class WritesInOneRequest : public ::testing::TestWithParam<std::size_t> {
   std::optional<Caller> alice_;
   node::SessionId session_;
   bool is_ordered_ = true;
+  std::uint16_t skipped_ = 0;
   std::uint64_t last_id_ = 0;
 };
 
@@ -70,6 +72,19 @@ TEST_P(WritesInOneRequest, AreAppliedOnceEachAndInOrder) {
   EXPECT_EQ(indexes_of(write(5, {put("e"), put("f")})), (Indexes{0, 0}));
   EXPECT_EQ(indexes_of(write(4, {put("d"), "no command", put("f")})), (Indexes{7}));
   EXPECT_EQ(indexes_of(write(UINT64_MAX, {put("x"), put("y")})), (Indexes{0}));
+}
+
+TEST_P(WritesInOneRequest, SkipOthersForGood) {
+  using Indexes = std::vector<std::uint64_t>;
+  start();
+  EXPECT_EQ(indexes_of(write(1, {put("a")})), (Indexes{1}));
+  skipped_ = 2;
+  EXPECT_EQ(indexes_of(write(5, {put("e")})), (Indexes{0})) << "the second write is still missing";
+  EXPECT_EQ(indexes_of(write(4, {put("d"), put("e")})), (Indexes{3, 4}));
+  skipped_ = 0;
+  EXPECT_EQ(indexes_of(write(2, {put("b"), put("c"), put("d")})), (Indexes{0, 0, 3}));
+  skipped_ = UINT16_MAX;
+  EXPECT_EQ(indexes_of(write(9, {put("i")})), (Indexes{8}));
 }
 
 TEST_P(WritesInOneRequest, KeepTheirIndexesInARetryAlsoWithoutAnOrder) {

@@ -26,6 +26,12 @@ TEST(SessionMachine, W29_AfterAnExceptionTheStateMachineRunsOffTheLoop) {
   EXPECT_TRUE(SessionMachine::open(std::make_unique<Throwing>()).value()->may_block());
 }
 
+TEST(SessionEntries, OfSeveralWritesSkipOnlyBeforeTheFirst) {
+  const std::vector<BytesView> commands{"a", "b"};
+  EXPECT_EQ(encode_all({{9}, 8, 3, false, {}, true, 2}, commands, "").entries,
+            encode(Write{{9}, 8, 3, false, "a", true, 2}) + encode(Write{{9}, 9, 3, false, "b", true, 0}));
+}
+
 TEST(SessionEntries, OfSeveralWritesAreLikeThoseOfSingleOnes) {
   const std::vector<BytesView> commands{"first", ""};
   for (const BytesView client : {"", "alice"}) {

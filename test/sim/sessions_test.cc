@@ -38,6 +38,7 @@ TEST_P(Sessions, KeepTheOrderOfManyWritesInFlight) {
   RunResult result = Cluster(scenario, {}).run();
   EXPECT_EQ(result.broken, std::vector<std::string>{});
   EXPECT_GT(result.counts["ordered writes behind one in flight"], 0U);
+  EXPECT_GT(result.counts["ordered writes that skip others"], 0U);
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, Sessions, testing::Values(1, 3, 6));

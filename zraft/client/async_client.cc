@@ -113,7 +113,7 @@ void AsyncClient::cancel(RequestNumber number) {
   auto taken = requests_.extract(number.value);
   if (taken.empty()) return;
   Request& request = taken.mapped();
-  leave_line(number.value, request);
+  leave_line(number.value, request, Code::cancelled);
   Error error{Code::cancelled, "it was cancelled; nothing was changed"};
   if (may_be_done(request)) {
     request.is_in_doubt = true;
@@ -226,7 +226,7 @@ void AsyncClient::wake_waiting() {
 void AsyncClient::end(std::uint64_t id, net::Reply&& reply) {
   const auto taken = requests_.extract(id);
   if (taken.empty()) return;
-  leave_line(id, taken.mapped());
+  leave_line(id, taken.mapped(), reply.error.code);
   tell(taken.mapped(), std::move(reply));
 }
 
@@ -478,6 +478,9 @@ void AsyncClient::on_deadline(std::uint64_t id, Request& request) {
       request.last_failure.text = "an earlier write was not answered";
     }
     request.refusals = line->second.refusals;
+    if (request.last_failure.code == Code::ok && !may_be_done(request)) {
+      return end(id, Code::timeout, std::string("earlier writes were not answered in time") + unchanged);
+    }
   }
   if (request.is_repeatable && may_be_done(request)) {
     request.is_in_doubt = true;

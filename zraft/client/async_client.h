@@ -159,7 +159,8 @@ class AsyncClient {
     std::size_t window = SIZE_MAX;     // the maximum size of `released`
     std::optional<Instant> resumes;    // set after a failure, until the line goes on
     bool has_moved = false;            // a request has ended since the line went on
-    Error last_failure;
+    bool has_refusal = false;          // and one has ended with an error other than a timeout
+    Error last_failure;                // until a write succeeds again
     std::size_t refusals = 0;  // of the request that has failed first
   };
 
@@ -199,7 +200,7 @@ class AsyncClient {
   void wake_waiting();
   [[nodiscard]] bool joins_line(std::uint64_t id, Request& request);
   [[nodiscard]] bool hold(std::uint64_t id, Request& request, Duration pause);
-  void leave_line(std::uint64_t id, const Request& request);
+  void leave_line(std::uint64_t id, const Request& request, Code outcome);
   void release_soon();
   void release_held();
 

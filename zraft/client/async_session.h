@@ -92,6 +92,7 @@ class Session {
   [[nodiscard]] bool is_over() const { return state_ == SessionState::expired || state_ == SessionState::closed; }
   [[nodiscard]] Duration interval() const { return options_.timeout / 3; }
   [[nodiscard]] std::uint64_t acknowledged() const;
+  [[nodiscard]] std::uint16_t ended_before(std::uint64_t sequence) const;  // see session::Write::skipped
   [[nodiscard]] Error why_over() const;
   void open();
   void on_opened(Repeated answer);

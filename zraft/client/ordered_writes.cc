@@ -6,6 +6,9 @@
 // without a leader, or at a limit, does not get the whole window in each round. The line pauses only if no write has
 // ended in the last round: otherwise the failure may just follow from that of an earlier write.
 //
+// After a refused command the line sends all writes again. So one round finds all commands that the leader refuses, and
+// the next one skips them. Otherwise each would cost a round of its own.
+//
 // Other writes take this way too while their session is full. Its room returns only when the oldest write ends, so
 // retries in a random order would fill it with later ones.
 #include <utility>
@@ -14,6 +17,14 @@
 #include "zraft/client/async_client.h"
 
 namespace zraft::client {
+namespace {
+
+bool is_refusal(Code code) {
+  return code != Code::ok && code != Code::cancelled && code != Code::timeout && code != Code::all_failed &&
+         code != Code::timeout_unknown_outcome;
+}
+
+}  // namespace
 
 // For a new request. Returns false if it does not wait for its turn.
 bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
@@ -36,7 +47,7 @@ bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
 bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
   if (request.session == node::SessionId{}) return false;
   if (!request.is_ordered && !request.last_failure.text.starts_with(node::session_is_full)) {
-    leave_line(id, request);
+    leave_line(id, request, Code::cancelled);
     request.line = {};
     return false;
   }
@@ -53,11 +64,13 @@ bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
   return true;
 }
 
-void AsyncClient::leave_line(std::uint64_t id, const Request& request) {
+void AsyncClient::leave_line(std::uint64_t id, const Request& request, Code outcome) {
   const auto found = lines_.find(request.line);
   if (found == lines_.end()) return;
   Line& line = found->second;
   line.has_moved = true;
+  line.has_refusal |= is_refusal(outcome);
+  if (outcome == Code::ok && !line.resumes) line.last_failure = {};
   line.held.erase({request.sequence, id});
   if (line.released.erase(id) > 0 && line.window < settings_.requests_max) ++line.window;
   if (!line.held.empty()) return release_soon();
@@ -80,7 +93,7 @@ void AsyncClient::release_held() {
       if (!line.released.empty() || (!line.has_moved && loop_.now() < *line.resumes)) continue;
       line.resumes.reset();
       line.has_moved = false;
-      line.window = 1;
+      line.window = std::exchange(line.has_refusal, false) ? SIZE_MAX : 1;
     }
     while (!line.held.empty() && line.released.size() < line.window) {
       due.push_back(line.held.begin()->second);

@@ -152,8 +152,8 @@ void Session::send_waiting() {
 }
 
 // The group keeps the answers of all writes since the oldest one without an outcome, so it accepts only a limited
-// number. In a fixed order, a write takes effect only if each earlier one has, or is acknowledged: the group then
-// refuses that one, if it arrives late.
+// number. In a fixed order, a write takes effect only if each earlier one has, or is acknowledged or skipped: the group
+// then refuses that one, if it arrives late.
 void Session::send_now() {
   if (!may_send()) return;
   is_ordered_ |= options_.keeps_order && light_.group_version() >= versions::v11;
@@ -228,12 +228,22 @@ void Session::send_alone(std::uint64_t sequence, Write& write, bool is_in_doubt)
                                  .is_in_doubt = is_in_doubt});
 }
 
-// Lets each attempt of a request acknowledge as much as possible.
+// Otherwise each write that has timed out or was refused would hold up the later ones until it is acknowledged. They
+// would then time out too, and the writes would never catch up.
+std::uint16_t Session::ended_before(std::uint64_t sequence) const {
+  const std::uint64_t most = std::min<std::uint64_t>(sequence - 1 - acknowledged(), UINT16_MAX);
+  std::uint16_t count = 0;
+  while (count < most && !writes_.contains(sequence - 1 - count)) ++count;
+  return count;
+}
+
+// Lets each attempt of a request acknowledge and skip as much as possible.
 std::move_only_function<void(net::RequestBody&)> Session::refresher() {
   return [this, life = lifetime_.watch()](net::RequestBody& body) {
     if (life.is_over()) return;
     const auto refresh = [this](auto& any) {
       if constexpr (requires { any.acknowledged; }) any.acknowledged = acknowledged();
+      if constexpr (requires { any.skipped; }) any.skipped = any.is_ordered ? ended_before(any.sequence) : 0;
     };
     std::visit(refresh, static_cast<net::AnyRequest&>(body));
   };

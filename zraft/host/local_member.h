@@ -65,7 +65,7 @@ class LocalMember {
 
   // Sends a command to the leader, wherever it is, and retries until the timeout. The group applies it at most once.
   // Commands take effect in the order of the calls or not at all, and their callbacks run in that order. So a timeout
-  // is told after earlier results. An error delays later commands by a few round trips, and does not make them fail.
+  // is told after earlier results. Later commands go on after an error; after a refusal they are sent again.
   // This member may apply the command after `done` has run.
   // Errors: timeout_unknown_outcome (it may have been applied, or still be, but not after a later one). All others mean
   // that it is not applied: timeout, busy, too_large, not_found (no such group here), those of StateMachine::admit, ...

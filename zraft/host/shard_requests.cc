@@ -91,7 +91,8 @@ session::Write write_of(const auto& request) {
           .acknowledged = request.acknowledged,
           .is_ephemeral = request.is_ephemeral,
           .command = {},
-          .is_ordered = request.is_ordered};
+          .is_ordered = request.is_ordered,
+          .skipped = request.skipped};
 }
 
 }  // namespace

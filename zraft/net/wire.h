@@ -201,6 +201,7 @@ struct SessionWrite {
   Piece data;  // shared by all attempts
   std::string client = {};
   bool is_ordered = false;  // see session::Write; only for groups of version 11 and later
+  std::uint16_t skipped = 0;
 };
 // Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
 // Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only
@@ -225,6 +226,7 @@ struct SessionWrites {
   bool is_ordered = false;
   Commands commands;
   std::string client = {};
+  std::uint16_t skipped = 0;  // before the first write
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {

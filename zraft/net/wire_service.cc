@@ -91,15 +91,18 @@ struct ServiceFields {
     fields(self.group, self.nonce[0], self.nonce[1], self.session_timeout_ms);
     list_client(self, fields);
   }
-  static void list(Is<SessionWrite> auto& self, auto& fields) {
+  static void list_write(auto& self, auto& fields) {
     fields(self.group, self.session, self.sequence, self.acknowledged);
     fields.flags(self.is_ephemeral, self.is_ordered);
+    if (self.is_ordered) fields(self.skipped);
+  }
+  static void list(Is<SessionWrite> auto& self, auto& fields) {
+    list_write(self, fields);
     fields(self.data.bytes);
     list_client(self, fields);
   }
   static void list(Is<SessionWrites> auto& self, auto& fields) {
-    fields(self.group, self.session, self.sequence, self.acknowledged);
-    fields.flags(self.is_ephemeral, self.is_ordered);
+    list_write(self, fields);
     fields.limited(self.commands.list, SessionWrites::count_max);
     fields.check(!self.commands.list.empty());
     list_client(self, fields);

@@ -25,6 +25,7 @@ struct EntryFields {
   static void list(Is<Write> auto& self, auto& fields) {
     fields(self.session, self.sequence, self.acknowledged);
     fields.flags(self.is_ephemeral, self.is_ordered);
+    if (self.is_ordered) fields(self.skipped);
     fields.rest(self.command);
   }
   static void list(Is<Compare> auto& self, auto& fields) { fields(self.index, self.digest); }
@@ -51,7 +52,9 @@ Bytes encode(const Entry& entry, BytesView client) {
 EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client) {
   first.command = {};
   const Bytes head = encode(first, client);
-  const std::size_t sequence_at = head.size() - sizeof first.sequence - sizeof first.acknowledged - 1;
+  ByteCounter of_write;
+  FieldWriter<EntryFields, ByteCounter>{of_write}(first);
+  const BytesView before_write = BytesView(head).substr(0, head.size() - of_write.size);
   EncodedWrites all;
   all.sizes.reserve(commands.size());
   std::size_t size = 0;
@@ -61,10 +64,11 @@ EncodedWrites encode_all(Write first, std::span<const BytesView> commands, Bytes
   all.entries.resize_and_overwrite(size, [&](char* memory, std::size_t /*room*/) {
     ByteCursor to{memory};
     for (const BytesView command : commands) {
-      ByteCursor sequence{to.next + sequence_at};
-      to.raw(head);
-      to.raw(command);
-      FieldWriter<OwnFields, ByteCursor>{sequence}(first.sequence++);
+      first.command = command;
+      to.raw(before_write);
+      FieldWriter<EntryFields, ByteCursor>{to}(first);
+      ++first.sequence;
+      first.skipped = 0;
     }
     return size;
   });

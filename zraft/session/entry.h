@@ -73,8 +73,9 @@ struct Write {
   std::uint64_t acknowledged = 0;  // the client has received all answers up to this sequence, and will not retry them
   bool is_ephemeral = false;
   BytesView command;  // a view of the encoded entry
-  // The write is applied only if the one before it is applied or acknowledged.
+  // The write is applied only if the one before it is applied or acknowledged, and no later one is applied.
   bool is_ordered = false;
+  std::uint16_t skipped = 0;  // if ordered: so many writes before it have ended at the client, and do not count
   friend bool operator==(const Write&, const Write&) = default;
 };
 // The leader's digest at that index. All members compare it with theirs (session/state_comparison.h). Does not affect

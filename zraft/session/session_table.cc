@@ -143,14 +143,18 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
                                                    " of the session: the client has acknowledged it already")};
   }
   if (const StoredReply* known = state.replies.find(write.sequence)) return {.apply = false, .reply = *known};
-  // The oldest unacknowledged write is always accepted. Otherwise a client whose later writes were answered first
-  // could never acknowledge anything.
-  const bool is_oldest = write.sequence == state.acknowledged + 1;
-  if (write.is_ordered && !is_oldest && !state.replies.contains(write.sequence - 1)) {
+  if (write.is_ordered && state.replies.from(write.sequence) != state.replies.end()) {
+    return {.apply = false, .reply = refuse(Code::bad_request, "the write is too late: a later one has skipped it")};
+  }
+  const bool follows_acknowledged = write.sequence - 1 - state.acknowledged <= write.skipped;
+  if (write.is_ordered && !follows_acknowledged && !state.replies.contains(write.sequence - 1 - write.skipped)) {
     return {
         .apply = false,
         .reply = refuse(Code::busy, "the write before it is not applied yet; send the writes again in their order")};
   }
+  // The oldest unacknowledged write is always accepted. Otherwise a client whose later writes were answered first
+  // could never acknowledge anything.
+  const bool is_oldest = write.sequence == state.acknowledged + 1;
   const std::size_t count_max = version_ >= versions::v11 ? replies_max_v11 : replies_max;
   if (!is_oldest && (state.replies.size() >= count_max || state.reply_bytes >= reply_bytes_max)) {
     return {.apply = false,
