@@ -97,6 +97,22 @@ TEST_F(KeptSnapshots, AreWrittenWhenAMemberNeedsTheFirstOne) {
   EXPECT_EQ(wanted, 1);
 }
 
+// Only after an error of the disk does a member start again by itself.
+TEST_F(KeptSnapshots, ThatTheDiskHasDamagedAreNoFaultOfTheStateMachine) {
+  save(10);
+  const auto code_of_refusal = [this] {
+    Code code = Code::ok;
+    snapshots_.read(
+        up_to(10).last, [](node::SnapshotReader&) -> Result<> { return fail(Code::corrupt, "it makes no sense"); },
+        [&code](const Result<>& how) { code = how.error().code; });
+    run(Duration::seconds(1));
+    return code;
+  };
+  EXPECT_EQ(code_of_refusal(), Code::corrupt);
+  disk_.flip("kept/snap-10-1/file", 3, 1);
+  EXPECT_EQ(code_of_refusal(), Code::io);
+}
+
 TEST_F(KeptSnapshots, AreVerifiedAgainIfAChunkArrivedDamaged) {
   save(10);
   save(20);

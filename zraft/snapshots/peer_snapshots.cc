@@ -152,14 +152,20 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
       random_.fork(), tell_, std::move(fetched));
 }
 
+// The disk may have damaged a fetched snapshot, or a part that it shares with an earlier one. That counts as an error
+// of the disk, so the member starts again, and then fetches another one.
 void PeerSnapshots::read(raft::Position position, Use use, Done done) {
   auto held = pin(position, {});
+  const storage::SnapshotManifest* known = find(position);
   on_disk<Result<>>(
-      [&files = seams_.files, directory = peer_.directory, position, use = std::move(use),
-       is_over = is_over_]() mutable -> Result<> {
+      [&files = seams_.files, directory = peer_.directory, position, use = std::move(use), is_over = is_over_,
+       manifest = known == nullptr ? std::nullopt : std::optional(*known)]() mutable -> Result<> {
         auto reader = storage::open_snapshot(files, directory, position, [is_over] { return is_over->load(); });
-        if (!reader) return fail(reader);
-        return use(**reader);
+        const Result<> used = reader ? use(**reader) : fail(reader);
+        if (used || used.error().code != Code::corrupt) return used;
+        const auto goes_on = [&is_over](std::size_t) { return !is_over->load(); };
+        const bool is_sound = reader && manifest && storage::verify_snapshot(files, directory, *manifest, goes_on);
+        return is_sound ? used : fail(Code::io, used.error().text);
       },
       [held = std::move(held), done = std::move(done)](Result<> read) mutable { done(std::move(read)); });
 }
