@@ -3,6 +3,7 @@
 // See users.h. A write has an unknown outcome only after its session has expired, so it cannot take effect later.
 #include "sim/users.h"
 
+#include <algorithm>
 #include <variant>
 
 #include "sim/distributions.h"
@@ -39,14 +40,15 @@ Users::~Users() {
   fabric_.on_end(process_, Ending::killed);
 }
 
-// Prefers the nodes that know a leader, as clients do.
+// Prefers the nodes that know a leader, as clients do. A patient write at a node that has never joined would not end.
 etcd::GroupClient& Users::any_node() {
   const std::size_t first = draw_index(random_, nodes_.size());
   for (std::size_t tried = 0; tried < nodes_.size(); ++tried) {
     etcd::GroupClient& node = *nodes_[(first + tried) % nodes_.size()];
     if (node.status().leader_problem().empty()) return node;
   }
-  return *nodes_[first];
+  const auto joined = std::ranges::find_if(nodes_, [](const auto& node) { return node->status().has_member(); });
+  return nodes_[first]->status().has_member() || joined == nodes_.end() ? *nodes_[first] : **joined;
 }
 
 void Users::later(node::Task task) {
