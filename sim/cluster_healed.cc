@@ -31,6 +31,7 @@ void Cluster::live() {
   for (const auto& host : hosts_) slow_writes_end_ = std::max(slow_writes_end_, host->disk().busy_until());
   nemesis_->rest();
   churn_->rest();
+  operator_->drop_upgrades();  // if the faults have ended early, one might still add an entry during the last checks
   for (const auto& group : groups_) {
     for (const auto& front_end : group->front_ends) front_end->lift_quota();
   }
@@ -189,8 +190,6 @@ void Cluster::end_calm(Instant healed) {
   if (scenario_.sessions.clients > 0 && broken_.empty()) end_session_clients();
   if (scenario_.revisions.front_ends > 0 && broken_.empty()) end_front_ends();
   if (!broken_.empty()) return;
-  // If the faults have ended early, the operator's upgrade may be on its way just now.
-  run_until(timeout, [this] { return all_groups([this](const Group& group) { return has_converged(group); }); });
   for (const auto& group : groups_) {
     expect(has_converged(*group), "I50", "the members do not stay identical\n" + state_of(*group));
   }

@@ -54,6 +54,7 @@ void Operator::create_with_version(const std::string& group, const std::vector<s
 // Only the leader accepts it.
 void Operator::upgrade_after(Duration pause, const std::string& group, const std::vector<std::string>& hosts) {
   loop_.wake_at(loop_.now() + pause, [this, group, hosts] {
+    if (!wants_upgrades_) return;
     for (const std::string& host : hosts) {
       session_.ask(host, net::UpgradeGroup{group}, loop_.now() + Duration::seconds(1),
                    [this](const net::Reply& reply) { upgrades_ += reply.error.code == Code::ok ? 1 : 0; });

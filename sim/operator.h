@@ -29,6 +29,7 @@ class Operator {
   void create_with_version(const std::string& group, const std::vector<std::string>& peers, raft::Version version,
                            std::function<void(Result<>)> done);
   void upgrade_after(Duration pause, const std::string& group, const std::vector<std::string>& hosts);
+  void drop_upgrades() { wants_upgrades_ = false; }  // that have not begun
   [[nodiscard]] std::uint64_t upgrades() const { return upgrades_; }  // that have succeeded
   void change(client::MemberChange change, Duration patience, std::function<void(Result<>)> done);
   void transfer(const std::string& group, const std::string& peer, Duration patience,
@@ -44,6 +45,7 @@ class Operator {
   SimLoop loop_;
   SimNetwork network_;
   client::AsyncClient session_;
+  bool wants_upgrades_ = true;
   std::uint64_t upgrades_ = 0;
 };
 
