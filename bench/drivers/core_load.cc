@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -95,6 +96,7 @@ int main(int count, char** words) {
   const std::size_t in_flight = std::strtoul(words[1], nullptr, 10);
   const auto bytes = static_cast<std::uint32_t>(std::strtoul(words[2], nullptr, 10));
   const std::chrono::duration<double> length(std::strtod(words[3], nullptr));
+  std::thread([] {}).join();  // without a second thread, shared pointers would count without atomic instructions
   zraft::raft::Cores cores;
   double operations = 0;
   const std::clock_t processor = std::clock();
