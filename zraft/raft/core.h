@@ -138,6 +138,7 @@ struct Leader {
   std::vector<NodeId> agreed;         // members that agreed to quiesce since then
   bool lease_is_void = false;         // a successor was asked to campaign, so the others may elect it at any time (P40)
   std::optional<Instant> full_since;  // proposals are refused since then, because the log is full
+  Instant last_heartbeats = {};       // when the last regular ones were due
 };
 
 // The recovery of entries that this member has lost (lost_entries.cc).
@@ -270,6 +271,7 @@ class Core {
   void append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes);
   void replicate(Leader& role);
   void heartbeat(Leader& role);
+  void postpone_heartbeats(Leader& role);
   void send_entries(Progress& progress);
   void advance_commit(Leader& role);
   void follow(Follower& role, NodeId leader);

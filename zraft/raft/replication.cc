@@ -91,9 +91,9 @@ void Core::on(Leader& role, const Tick&) {
     change_ = BecomeFollower{std::nullopt, "its disk has stalled"};
     return;
   }
-  // A tenth of the heartbeats would make 1,000 groups 15 to 20 % faster, but failures would be detected later.
   if (role.heartbeat_due <= now_) {
     role.heartbeat_due = now_ + config_.heartbeat_interval;
+    role.last_heartbeats = now_;
     role.heartbeat_wanted = true;
   }
   drive_membership(role);
@@ -121,8 +121,23 @@ void Core::heartbeat(Leader& role) {
   }
 }
 
+// New entries serve as heartbeats if every member is about to get them, and all disks have the earlier ones. So a lost
+// message or a stalled disk ends the pause. Only heartbeats renew a lease, so there is no pause with leases. They also
+// tell who has room in its log, so it lasts for an election timeout at most.
+void Core::postpone_heartbeats(Leader& role) {
+  const auto awaits_entries = [this](const Progress& progress) {
+    return progress.state() == Progress::State::replicate && progress.next() <= log_.last().index &&
+           progress.inflight_messages() == 0 && progress.match() <= promises_.durable();
+  };
+  if (config_.lease_reads || role.heartbeat_due <= now_) return;
+  if (!std::ranges::all_of(role.progresses, awaits_entries)) return;
+  const Instant due = std::min(now_ + config_.heartbeat_interval, role.last_heartbeats + config_.election_timeout);
+  role.heartbeat_due = std::max(role.heartbeat_due, due);
+}
+
 // Thesis 10.2.2: messages are pipelined, and contain all entries of a turn.
 void Core::replicate(Leader& role) {
+  postpone_heartbeats(role);
   const Index last = log_.last().index;
   for (Progress& progress : role.progresses) {
     if (progress.state() == Progress::State::snapshot) continue;

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// When the entries of a busy group take the place of its heartbeats, and when they must not.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "test/raft/one_core.h"
+
+namespace zraft::raft {
+namespace {
+
+constexpr NodeId leader{1};
+constexpr std::uint64_t followers = 2;
+constexpr std::uint64_t intervals = 20;  // in write_for_a_while()
+constexpr std::uint64_t timeouts = 4;    // the same time
+
+// Each entry is acknowledged before the next one, which follows within a heartbeat interval.
+void write_for_a_while(CoreCluster& cluster) {
+  cluster.forget_sent();
+  for (int i = 0; i < 30; ++i) {
+    cluster.propose(leader, {"x"});
+    cluster.advance(ms(40));
+  }
+}
+
+TEST(Heartbeats, OfABusyGroupComeOnceInAnElectionTimeout) {
+  CoreCluster cluster(cluster_of(3));
+  cluster.advance(ms(600));
+  write_for_a_while(cluster);
+  EXPECT_EQ(cluster.sent("heartbeat"), timeouts * followers);
+  EXPECT_EQ(cluster.core(leader).term(), Term{2});
+}
+
+TEST(Heartbeats, TellTheLastCommitWithinAnInterval) {
+  CoreCluster cluster(cluster_of(3));
+  cluster.advance(ms(600));
+  write_for_a_while(cluster);
+  cluster.propose(leader, {"last"});
+  cluster.advance(cluster.core(leader).config().heartbeat_interval + cluster_of(3).network);
+  EXPECT_EQ(cluster.applied({2}).back(), "last");
+}
+
+TEST(Heartbeats, ContinueWhileAMemberAcknowledgesNothing) {
+  CoreCluster cluster(cluster_of(3));
+  cluster.advance(ms(600));
+  cluster.crash({3});
+  write_for_a_while(cluster);
+  write_for_a_while(cluster);
+  EXPECT_EQ(cluster.sent("heartbeat"), intervals * followers);
+}
+
+TEST(Heartbeats, ContinueForALease) {
+  CoreCluster::Options options = cluster_of(3);
+  options.config.lease_reads = true;
+  CoreCluster cluster(options);
+  cluster.advance(ms(600));
+  write_for_a_while(cluster);
+  EXPECT_EQ(cluster.sent("heartbeat"), intervals * followers);
+}
+
+TEST(Heartbeats, ABusyLeaderNoticesItsStalledDiskInTime) {
+  CoreCluster cluster(cluster_of(3));
+  cluster.advance(ms(600));
+  write_for_a_while(cluster);
+  cluster.hold_writes(leader);
+  const Config config = cluster.core(leader).config();
+  const Instant stalled = cluster.now();
+  while (cluster.core(leader).is_leader()) {
+    ASSERT_LE(cluster.now() - stalled, config.election_timeout * 2 + config.heartbeat_interval);
+    cluster.propose(leader, {"x"});
+    cluster.advance(ms(30));
+  }
+}
+
+}  // namespace
+}  // namespace zraft::raft
