@@ -110,13 +110,27 @@ CowMap::Item::Past CowMap::Item::past_after(const NewItem& fresh) const {
   return next;
 }
 
+const CowMap::Item* CowMap::Item::step_towards(std::uint64_t revision) const {
+  if (!has_past_) return nullptr;
+  const Past mine = past();
+  return mine.mark_revision > revision ? mine.mark : mine.previous;
+}
+
 const CowMap::Item* CowMap::Item::at(const Item* item, std::uint64_t revision) {
-  while (item != nullptr && item->revision_ > revision) {
-    if (!item->has_past_) return nullptr;
-    const Past past = item->past();
-    item = past.mark_revision > revision ? past.mark : past.previous;
-  }
+  while (item != nullptr && item->revision_ > revision) item = item->step_towards(revision);
   return item == nullptr || item->is_deletion_ ? nullptr : item;
+}
+
+void CowMap::Item::each_at(std::span<const Item*> items, std::uint64_t revision) {
+  for (bool has_moved = true; std::exchange(has_moved, false);) {
+    for (const Item*& item : items) {
+      if (item == nullptr || item->revision_ <= revision) continue;
+      item = item->step_towards(revision);
+      prefetch(item, members_size + sizeof(Past));
+      has_moved = true;
+    }
+  }
+  for (const Item*& item : items) item = at(item, revision);
 }
 
 std::uint64_t CowMap::Item::owner() const {

@@ -26,6 +26,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <span>
 
 #include "zraft/base/piece.h"
 #include "zraft/machines/store/kv_store.h"
@@ -69,6 +70,8 @@ class CowMap {
     // Returns the item of the same key that was valid at `revision`, or null if the key did not exist. Skips up to 64
     // items at a time. Requires: no item after that revision was dropped.
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
+    // The same for each of several items, in place. Their chains are followed in turns, so they are loaded in parallel.
+    static void each_at(std::span<const Item*> items, std::uint64_t revision);
     [[nodiscard]] BytesView key() const { return {text(), key_size_}; }
     [[nodiscard]] std::size_t value_size() const { return value_size_; }
     // Null if the value is small.
@@ -101,6 +104,7 @@ class CowMap {
     };
 
     Item(const NewItem& fresh);
+    [[nodiscard]] const Item* step_towards(std::uint64_t revision) const;
     [[nodiscard]] Past past_after(const NewItem& fresh) const;
     // The rest begins directly after the last member, because padding would cost four bytes for each key.
     static constexpr std::size_t members_size = 20;

@@ -23,6 +23,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -153,6 +154,8 @@ class VersionedMap {
   void set_numbers(const Numbers& numbers, std::deque<Moment> moments);
 
  private:
+  static constexpr std::size_t keys_at_once = 16;  // for Item::each_at()
+
   struct History {
     CowMap deleted;  // the last item of each key whose deletion is kept
     ChangeLog log;
@@ -192,14 +195,19 @@ void VersionedMap::visit(Keys keys, kv::Revision revision, Visit visit) const {
     return;
   }
   CowMap::Cursor deleted = history_->deleted.lower_bound(keys.key);
-  while (true) {
+  const auto take_next = [&]() {
     const Item* here = is_over(now.item()) ? nullptr : now.item();
     const Item* gone = is_over(deleted.item()) ? nullptr : deleted.item();
-    if (here == nullptr && gone == nullptr) return;
-    const bool is_gone = here == nullptr || (gone != nullptr && gone->key() < here->key());
-    const Item* then = Item::at(is_gone ? gone : here, kv::number_of(revision));
-    if (then != nullptr && !visit(*then)) return;
-    is_gone ? deleted.advance() : now.advance();
+    const bool is_gone = gone != nullptr && (here == nullptr || gone->key() < here->key());
+    if (is_gone || here != nullptr) (is_gone ? deleted : now).advance();
+    return is_gone ? gone : here;
+  };
+  std::array<const Item*, keys_at_once> items{};
+  for (std::ranges::generate(items, take_next); items.front() != nullptr; std::ranges::generate(items, take_next)) {
+    Item::each_at(items, kv::number_of(revision));
+    for (const Item* then : items) {
+      if (then != nullptr && !visit(*then)) return;
+    }
   }
 }
 
