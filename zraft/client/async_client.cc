@@ -113,7 +113,7 @@ void AsyncClient::cancel(RequestNumber number) {
   auto taken = requests_.extract(number.value);
   if (taken.empty()) return;
   Request& request = taken.mapped();
-  leave_line(number.value, request, Code::cancelled);
+  leave_line(number.value, request, std::nullopt);
   Error error{Code::cancelled, "it was cancelled; nothing was changed"};
   if (may_be_done(request)) {
     request.is_in_doubt = true;

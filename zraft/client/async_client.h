@@ -62,6 +62,11 @@ class EventSink {
   virtual void on_link_lost(const std::string& host, const Error& why) = 0;
 };
 
+// The errors that the client gives to a request, whatever its commands are.
+[[nodiscard]] constexpr bool is_of_time(Code code) {
+  return code == Code::timeout || code == Code::all_failed || code == Code::timeout_unknown_outcome;
+}
+
 class AsyncClient {
  public:
   // Requires: the loop and the network outlive it; hosts is not empty.
@@ -200,7 +205,7 @@ class AsyncClient {
   void wake_waiting();
   [[nodiscard]] bool joins_line(std::uint64_t id, Request& request);
   [[nodiscard]] bool hold(std::uint64_t id, Request& request, Duration pause);
-  void leave_line(std::uint64_t id, const Request& request, Code outcome);
+  void leave_line(std::uint64_t id, const Request& request, std::optional<Code> answer);  // empty: it has none
   void release_soon();
   void release_held();
 

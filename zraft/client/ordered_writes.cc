@@ -17,14 +17,6 @@
 #include "zraft/client/async_client.h"
 
 namespace zraft::client {
-namespace {
-
-bool is_refusal(Code code) {
-  return code != Code::ok && code != Code::cancelled && code != Code::timeout && code != Code::all_failed &&
-         code != Code::timeout_unknown_outcome;
-}
-
-}  // namespace
 
 // For a new request. Returns false if it does not wait for its turn.
 bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
@@ -47,7 +39,7 @@ bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
 bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
   if (request.session == node::SessionId{}) return false;
   if (!request.is_ordered && !request.last_failure.text.starts_with(node::session_is_full)) {
-    leave_line(id, request, Code::cancelled);
+    leave_line(id, request, std::nullopt);
     request.line = {};
     return false;
   }
@@ -64,13 +56,13 @@ bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
   return true;
 }
 
-void AsyncClient::leave_line(std::uint64_t id, const Request& request, Code outcome) {
+void AsyncClient::leave_line(std::uint64_t id, const Request& request, std::optional<Code> answer) {
   const auto found = lines_.find(request.line);
   if (found == lines_.end()) return;
   Line& line = found->second;
   line.has_moved = true;
-  line.has_refusal |= is_refusal(outcome);
-  if (outcome == Code::ok && !line.resumes) line.last_failure = {};
+  line.has_refusal |= answer && answer != Code::ok && !is_of_time(*answer);
+  if (answer == Code::ok && !line.resumes) line.last_failure = {};
   line.held.erase({request.sequence, id});
   if (line.released.erase(id) > 0 && line.window < settings_.requests_max) ++line.window;
   if (!line.held.empty()) return release_soon();

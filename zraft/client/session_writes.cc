@@ -18,11 +18,6 @@ constexpr std::size_t shared_command_max = std::size_t{1} << 10;  // a larger on
 constexpr std::size_t shared_bytes_max = std::size_t{64} << 10;
 constexpr Duration late_pause = Duration::milliseconds(5);  // between two looks at all writes
 
-// The errors that the client gives to a request, whatever its commands are.
-bool is_of_time(Code code) {
-  return code == Code::timeout || code == Code::all_failed || code == Code::timeout_unknown_outcome;
-}
-
 }  // namespace
 
 std::uint64_t Session::acknowledged() const { return writes_.empty() ? last_sequence_ : writes_.first_number() - 1; }

@@ -43,7 +43,7 @@ class Snapshots {
   // The size of the newest complete snapshot; 0: there is none.
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;
 
-  // Passes the snapshot at `position` to `use`, off the loop. Errors: those of `use`; corrupt, io.
+  // Passes the snapshot at `position` to `use`, off the loop. Errors: those of `use`; io, also for damage.
   using Use = std::move_only_function<Result<>(SnapshotReader&)>;
   virtual void read(raft::Position position, Use use, Done done) = 0;
 };
