@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <utility>
+#include <vector>
 
 #include "test/raft/one_core.h"
 
@@ -48,6 +50,27 @@ TEST(Heartbeats, ContinueWhileAMemberAcknowledgesNothing) {
   write_for_a_while(cluster);
   write_for_a_while(cluster);
   EXPECT_EQ(cluster.sent("heartbeat"), intervals * followers);
+}
+
+// As with a member whose disk is full: it acknowledges each probe, and drops the entries.
+TEST(Heartbeats, DoNotWaitForEntriesThatAreSentAgain) {
+  OneCore bench;
+  bench.lead();
+  for (const std::uint64_t member : {2U, 3U}) bench.receive(member, 2, Appended{.match = {2}});
+  bench.tick();
+  bench.give(Propose{.id = {1}, .data = "x"});
+  const Instant due = bench->deadline();
+  bench.pass(ms(10));
+  std::vector<Input> answers;
+  for (const NodeId member : {NodeId{2}, NodeId{3}}) {
+    const AppendRejected rejected{.rejected = {3}, .hint = at(2, 2)};
+    answers.emplace_back(Receive{{.from = member, .to = leader, .term = {2}, .body = rejected}});
+    answers.emplace_back(Receive{{.from = member, .to = leader, .term = {2}, .body = Appended{.match = {2}}}});
+  }
+  bench.forget();
+  bench.give_all(std::move(answers));
+  EXPECT_EQ(bench.sent<Append>().size(), followers);
+  EXPECT_EQ(bench->deadline(), due);
 }
 
 TEST(Heartbeats, ContinueForALease) {

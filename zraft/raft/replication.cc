@@ -121,16 +121,15 @@ void Core::heartbeat(Leader& role) {
   }
 }
 
-// New entries serve as heartbeats if every member is about to get them, and all disks have the earlier ones. So a lost
-// message or a stalled disk ends the pause. Only heartbeats renew a lease, so there is no pause with leases. They also
-// tell who has room in its log, so it lasts for an election timeout at most.
+// New entries serve as heartbeats if all earlier ones are on all disks. So a lost message or a stalled disk ends the
+// pause. There is no pause with leases, which only heartbeats renew, or during a handover, which a Tick must end in
+// time. Heartbeats also tell who has room in its log, so a pause lasts for an election timeout at most.
 void Core::postpone_heartbeats(Leader& role) {
-  const auto awaits_entries = [this](const Progress& progress) {
-    return progress.state() == Progress::State::replicate && progress.next() <= log_.last().index &&
-           progress.inflight_messages() == 0 && progress.match() <= promises_.durable();
-  };
-  if (config_.lease_reads || role.heartbeat_due <= now_) return;
-  if (!std::ranges::all_of(role.progresses, awaits_entries)) return;
+  if (config_.lease_reads || role.handover || role.heartbeat_due <= now_) return;
+  if (!out_.write || out_.write->entries.empty()) return;
+  const Index earlier = out_.write->entries.front().index() - 1;
+  const auto keeps_up = [earlier](const Progress& progress) { return progress.match() == earlier; };
+  if (promises_.durable() != earlier || !std::ranges::all_of(role.progresses, keeps_up)) return;
   const Instant due = std::min(now_ + config_.heartbeat_interval, role.last_heartbeats + config_.election_timeout);
   role.heartbeat_due = std::max(role.heartbeat_due, due);
 }
