@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `make demo`, whose nodes are killed by the user at last.
+import contextlib
 import os
 import pathlib
 import signal
@@ -23,7 +24,8 @@ class Demo(SystemTest):
         self.addCleanup(lambda: demo.poll() is None and os.killpg(demo.pid, signal.SIGKILL))
         wait.until("the demo is ready", lambda: "Stop the demo" in log.read_text(), 4 * wait.PATIENCE)
         for child in pathlib.Path(f"/proc/{demo.pid}/task/{demo.pid}/children").read_text().split():
-            os.kill(int(child), signal.SIGKILL)
+            with contextlib.suppress(ProcessLookupError):  # not a node, but a command that has just ended
+                os.kill(int(child), signal.SIGKILL)
         self.assertEqual(demo.wait(wait.PATIENCE), 0)
         self.assertIn("All nodes have stopped.", log.read_text())
 
