@@ -43,7 +43,9 @@ constexpr std::size_t direct_alignment = 4096;
 constexpr unsigned dio_align = 0x2000;  // STATX_DIOALIGN, which older headers lack
 constexpr std::size_t spare_buffer_max = std::size_t{8} << 20;
 constexpr std::size_t direct_chunk = std::size_t{1} << 20;  // of blocking writes past the page cache
-constexpr std::size_t small_chunk = direct_chunk / 4;       // see preallocate()
+constexpr std::size_t small_chunk = direct_chunk / 4;       // this and the next three: see preallocate()
+constexpr std::size_t least_chunk = small_chunk / 4;
+constexpr std::uint64_t zeros_for_each_byte = 8;
 constexpr std::chrono::milliseconds quick_sync{3};
 constexpr std::size_t read_piece = std::size_t{256} << 10;
 constexpr std::size_t parallel_threads_max = 4;
@@ -123,10 +125,21 @@ Result<Bytes> read_all(int fd, const std::string& path, std::uint64_t offset, st
   return bytes;
 }
 
+// `logged`: the bytes that the log has written during the last chunk of zeros. None: it is idle, or waits for the file.
+std::uint64_t chunk_after(std::uint64_t last, std::uint64_t logged) {
+  const std::uint64_t wanted = logged == 0 ? 2 * last : zeros_for_each_byte * logged;
+  return std::clamp<std::uint64_t>(wanted - wanted % direct_alignment, least_chunk, small_chunk);
+}
+
 class RealFile final : public File {
  public:
-  RealFile(AsyncIo& io, std::shared_ptr<SpareBuffer> spare, std::string path, int fd)
-      : io_(io), spare_(std::move(spare)), path_(std::move(path)), file_(std::make_shared<Descriptor>(fd)) {}
+  RealFile(AsyncIo& io, std::shared_ptr<SpareBuffer> spare, std::atomic<std::uint64_t>& written, std::string path,
+           int fd)
+      : io_(io),
+        spare_(std::move(spare)),
+        written_(written),
+        path_(std::move(path)),
+        file_(std::make_shared<Descriptor>(fd)) {}
 
   void write(std::uint64_t offset, Pieces pieces, bool durable,
              std::move_only_function<void(Result<>)> done) override {
@@ -139,6 +152,7 @@ class RealFile final : public File {
     if (durable) transfer->sync = is_dirty_ || pieces.empty() ? Transfer::Sync::file : Transfer::Sync::this_write;
     is_dirty_ = !durable;
     const std::size_t size = size_of(pieces);
+    written_.fetch_add(size, std::memory_order_relaxed);
     if (size > 0 && is_aligned(offset, size) && use_direct()) {
       transfer->file = direct_;
       gather(pieces, size, *transfer);
@@ -199,21 +213,22 @@ class RealFile final : public File {
     }
     // Writes zeros, because the first write to a block that is only reserved needs a journal entry: a durable write of
     // 4 KiB took 5 ms there, and 0.2 ms on blocks with zeros (ext4). Each chunk is synced before the next, because the
-    // log's writes wait behind it: their p99 is 3 ms beside small chunks, and 9 ms beside large ones. Only a disk with
-    // slow syncs gets large ones, or the log would outrun the zeros.
+    // log's writes wait behind it: their p99 is 1.5 ms beside the least chunks, 3 ms beside small ones, and 9 ms beside
+    // large ones. So chunks are only as large as it takes to stay ahead of the log; large, if syncs are slow.
     // The zeros bypass the page cache, because nobody reads them, and its new pages cost processor time.
     const Descriptor direct(is_aligned(*present, size) ? open_direct() : -1);
     const int fd = direct.get() >= 0 ? direct.get() : file_->get();
     static Aligned<direct_chunk> zeros;  // never written, so it needs no memory
     bool has_quick_syncs = false;
-    for (std::uint64_t at = *present; at < size;) {
-      const std::size_t wanted = has_quick_syncs || at == *present ? small_chunk : direct_chunk;
-      const auto chunk = static_cast<std::size_t>(std::min<std::uint64_t>(wanted, size - at));
+    for (std::uint64_t at = *present, wanted = least_chunk; at < size;) {
+      const auto chunk = static_cast<std::size_t>(std::min(wanted, size - at));
+      const std::uint64_t written_before = written_;
       if (auto ok = write_all(fd, path_, at, {zeros.bytes, chunk}); !ok) return ok;
       const auto begun = std::chrono::steady_clock::now();
       if (uninterrupted([&] { return ::fdatasync(file_->get()); }) != 0) return failed(path_ + ": fdatasync");
       has_quick_syncs |= std::chrono::steady_clock::now() - begun <= quick_sync;
       at += chunk;
+      wanted = has_quick_syncs ? chunk_after(chunk, written_ - written_before) : direct_chunk;
     }
     if (uninterrupted([&] { return ::fsync(file_->get()); }) != 0) return failed(path_ + ": fsync");
     return {};
@@ -302,6 +317,7 @@ class RealFile final : public File {
 
   AsyncIo& io_;
   const std::shared_ptr<SpareBuffer> spare_;  // of all files
+  std::atomic<std::uint64_t>& written_;       // the same
   const std::string path_;
   const std::shared_ptr<Descriptor> file_;
   std::shared_ptr<Descriptor> direct_;
@@ -395,7 +411,7 @@ Result<std::unique_ptr<File>> RealFiles::open(const std::string& path, OpenMode 
   const int fd = uninterrupted([&] { return ::open(name.c_str(), flags, 0600); });
   if (fd < 0) return failed(name + ": open");
   read_no_more_than_asked(fd);
-  auto file = std::make_unique<RealFile>(*io_, spare_, name, fd);
+  auto file = std::make_unique<RealFile>(*io_, spare_, written_, name, fd);
   if (mode != OpenMode::read_write) return file;
   if (::flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return fail(Code::busy, name + " is still being written by the kernel for a process that has ended: try again");

@@ -6,6 +6,7 @@
 // including the way from and to the loop: io_uring 140 us, the thread 150 to 170 us, io_uring through the cache 200 us.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -51,6 +52,7 @@ class RealFiles final : public Files {
 
   const std::string root_;
   const std::shared_ptr<SpareBuffer> spare_;
+  std::atomic<std::uint64_t> written_ = 0;  // bytes, by File::write()
   std::unique_ptr<AsyncIo> io_;
   const std::string method_;
   std::vector<int> locks_;
