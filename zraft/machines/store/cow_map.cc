@@ -126,7 +126,8 @@ void CowMap::Item::each_at(std::span<const Item*> items, std::uint64_t revision)
     for (const Item*& item : items) {
       if (item == nullptr || item->revision_ <= revision) continue;
       item = item->step_towards(revision);
-      prefetch(item, 2 * (members_size + sizeof(Past)));  // the item may begin at the end of a cache line
+      // Twice the size, because the item may begin at the end of a cache line.
+      if (item != nullptr) prefetch(item, 2 * (members_size + sizeof(Past)));
       has_moved = true;
     }
   }
