@@ -7,6 +7,7 @@
 #include <liburing.h>
 
 #include <cerrno>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -16,8 +17,9 @@
 namespace zraft::net {
 class TcpCalls::Ring {
  public:
-  Ring() : is_open_(io_uring_queue_init(calls_max, &ring_, 0) == 0) {}
+  Ring() : is_open_(open(ring_)) {}
   ~Ring() {
+    const std::scoped_lock lock(mapping_);
     if (is_open_) io_uring_queue_exit(&ring_);
   }
   Ring(const Ring&) = delete;
@@ -67,6 +69,14 @@ class TcpCalls::Ring {
   }
 
  private:
+  static bool open(io_uring& ring) {
+    const std::scoped_lock lock(mapping_);
+    return io_uring_queue_init(calls_max, &ring, 0) == 0;
+  }
+
+  // liburing maps a ring without the C library, so ThreadSanitizer does not notice when a new ring gets the addresses
+  // of one that another thread has closed. It would report a race, unless this lock orders the two.
+  static inline std::mutex mapping_;
   io_uring ring_{};
   const bool is_open_;
 };
