@@ -284,7 +284,7 @@ void draw_parts(Dice dice, Scenario& s) {
 // A third of the runs have an earlier released version: either with the hosts of that release, or with an upgrade.
 void draw_version(Dice dice, Scenario& s) {
   constexpr raft::Version earlier[] = {versions::v3, versions::v4,  versions::v5,
-                                       versions::v5, versions::v10, versions::v10};
+                                       versions::v5, versions::v10, versions::v11};
   if (!dice.one_in(3)) return;
   s.version = earlier[dice.up_to(5)];
   if (s.version != versions::v3 && dice.even()) s.host.host.version = s.version;

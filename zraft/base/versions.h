@@ -29,7 +29,10 @@ constexpr std::uint16_t v10 = 10;
 // for a change of a member's status, and send several writes in one request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
-constexpr std::uint16_t newest = v11;
+// Members tell their leader what they have applied, and for how long they elect no other.
+constexpr std::uint16_t v12 = 12;
+
+constexpr std::uint16_t newest = v12;
 
 // Only builds between two releases have used these numbers, each for a part of version 10.
 constexpr bool is_unreleased(std::uint16_t version) { return v5 < version && version < v10; }
