@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 namespace zraft::host {
@@ -17,21 +16,10 @@ constexpr Duration check_interval = Duration::milliseconds(1);
 // stopped must not be chosen. Nothing: the core chooses.
 std::optional<raft::NodeId> successor_in(Group& group) {
   const raft::Core& core = group.node().core();
-  const auto* leader = std::get_if<raft::Leader>(&core.role());
-  if (leader == nullptr) return std::nullopt;
-  const auto rank = [&core](const raft::Progress& one) {
-    return std::tuple(!one.is_full(), core.membership().find(one.id())->priority, one.match());
+  const auto is_reached = [&](raft::NodeId id) {
+    return id == core.config().self || group.transport().reached_since(id).has_value();
   };
-  const raft::Progress* best = nullptr;
-  bool is_any_gone = false;
-  for (const raft::Progress& progress : leader->progresses) {
-    if (!std::ranges::binary_search(core.membership().voters, progress.id())) continue;
-    const bool is_reached = group.transport().reached_since(progress.id()).has_value();
-    is_any_gone = is_any_gone || !is_reached;
-    if (!is_reached || core.membership().find(progress.id())->priority == 0) continue;
-    if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
-  }
-  return is_any_gone && best != nullptr ? std::optional(best->id()) : std::nullopt;
+  return std::ranges::all_of(core.membership().voters, is_reached) ? std::nullopt : core.successor(is_reached);
 }
 
 }  // namespace

@@ -21,6 +21,7 @@ constexpr std::size_t small_queue = std::size_t{1} << 20;  // always allowed
 constexpr std::size_t turned_away_max = 1'000;  // for one link; further ones are not counted
 constexpr std::size_t shared_message_max = std::size_t{4} << 10;  // a larger one is not worth the copy
 constexpr std::size_t shared_frame_max = std::size_t{60} << 10;
+constexpr std::size_t early_max = 16'384;  // messages of one link
 constexpr std::size_t campaigns_at_once = 32;
 constexpr Duration campaigns_pause = Duration::milliseconds(20);
 constexpr std::int64_t rest_after_late = 4;
@@ -34,6 +35,23 @@ bool listens_at(const std::string& told, const std::string& dialled) {
   const auto wanted = parse_address(dialled);
   if (!own || !wanted || own->port != wanted->port || (own->host != "0.0.0.0" && own->host != "::")) return false;
   return wanted->host.contains(':') || wanted->host.find_first_not_of("0123456789.") == std::string::npos;
+}
+
+// The message without the fields that version 12 has added. Empty: it has none.
+std::optional<raft::Body> before_v12(const raft::Body& body) {
+  if (const auto* it = std::get_if<raft::Appended>(&body); it != nullptr && it->applied) {
+    return raft::Appended{it->match, it->round};
+  }
+  if (const auto* it = std::get_if<raft::HeartbeatReply>(&body); it != nullptr && it->applied) {
+    return raft::HeartbeatReply{it->round, it->sent, it->quiesces, it->is_full};
+  }
+  if (const auto* it = std::get_if<raft::PreVote>(&body); it != nullptr && it->is_incomplete) {
+    return raft::PreVote{it->proposed, it->granted};
+  }
+  if (const auto* it = std::get_if<raft::Vote>(&body); it != nullptr && it->is_incomplete) {
+    return raft::Vote{it->granted};
+  }
+  return std::nullopt;
 }
 }
 
@@ -57,7 +75,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   HostLink(const HostLink&) = delete;
   HostLink& operator=(const HostLink&) = delete;
 
-  void send(const PeerFrame& frame);
+  void send(PeerFrame&& frame);
   void retry_now();
   // Returns a copy of the name that is valid until drop_user().
   [[nodiscard]] const std::string* add_user(const std::string& name);
@@ -118,6 +136,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
+  std::vector<PeerFrame> early_;  // wait for the hello of the other side
   Bytes shared_;  // the messages of this turn that share a frame
   node::Lifetime lifetime_;
 };
@@ -173,6 +192,7 @@ void PeerMesh::HostLink::pause(const Error& why) {
   if (is_paused()) return;
   link_.reset();
   shared_.clear();
+  early_.clear();
   status_.is_up = false;
   run_ = 0;
   ++mesh_.paused_;
@@ -219,6 +239,7 @@ void PeerMesh::HostLink::on_frame(node::FrameKind kind, const SharedBytes& body)
   version_ = theirs->version;
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
+  for (PeerFrame& frame : std::exchange(early_, {})) send(std::move(frame));
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = true, .why = {}});
 }
 
@@ -243,7 +264,18 @@ bool PeerMesh::HostLink::has_room(std::size_t size) const {
   return queued <= small_queue || mesh_.queued_bytes() + size <= mesh_.settings_.all_queues_bytes_max;
 }
 
-void PeerMesh::HostLink::send(const PeerFrame& frame) {
+void PeerMesh::HostLink::send(PeerFrame&& frame) {
+  if (!is_up() || std::min(version_, mesh_.settings_.version) < versions::v12) {
+    std::optional<raft::Body> older = before_v12(frame.message.body);
+    if (older && is_up()) {
+      frame.message.body = std::move(*older);
+    } else if (older) {
+      // The version of the other side is not known yet. In the older form, it would take this host for an older one.
+      if (!is_paused() && early_.size() < early_max) return early_.push_back(std::move(frame));
+      ++status_.dropped;
+      return;
+    }
+  }
   const std::size_t size = encoded_size(frame);
   if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(size)) {
     ++status_.dropped;

@@ -5,6 +5,7 @@
 #include "zraft/net/wire.h"
 
 #include <algorithm>
+#include <functional>
 #include <span>
 #include <type_traits>
 #include <utility>
@@ -43,18 +44,29 @@ struct PeerFields {
   static void list(Is<raft::RequestPreVote> auto& self, auto& fields) {
     fields(self.proposed, self.last, self.membership);
   }
-  static void list(Is<raft::PreVote> auto& self, auto& fields) { fields(self.proposed, self.granted); }
+  static void list(Is<raft::PreVote> auto& self, auto& fields) {
+    fields(self.proposed, self.granted);
+    fields.ending(self.is_incomplete, std::identity());
+  }
   static void list(Is<raft::RequestVote> auto& self, auto& fields) { fields(self.last, self.transfer); }
-  static void list(Is<raft::Vote> auto& self, auto& fields) { fields(self.granted); }
+  static void list(Is<raft::Vote> auto& self, auto& fields) {
+    fields(self.granted);
+    fields.ending(self.is_incomplete, std::identity());
+  }
   // The number of the entries and their records follow.
   static void list(Is<raft::Append> auto& self, auto& fields) { fields(self.previous, self.commit); }
-  static void list(Is<raft::Appended> auto& self, auto& fields) { fields(self.match, self.round); }
+  static void list(Is<raft::Appended> auto& self, auto& fields) {
+    fields(self.match, self.round);
+    fields.ending(self.applied, [](const auto& applied) { return applied.has_value(); });
+  }
   static void list(Is<raft::AppendRejected> auto& self, auto& fields) { fields(self.rejected, self.hint); }
   static void list(Is<raft::Heartbeat> auto& self, auto& fields) {
     fields(self.commit, self.round, self.sent, self.may_quiesce, self.match);
   }
   static void list(Is<raft::HeartbeatReply> auto& self, auto& fields) {
     fields(self.round, self.sent, self.quiesces, self.is_full);
+    fields.ending(self.applied, [](const auto& applied) { return applied.has_value(); });
+    if (self.applied) fields.ending(self.promise, [](Duration promise) { return promise != Duration{}; });
   }
   static void list(Is<raft::StaleTerm, raft::TimeoutNow> auto&, auto&) {}
   static void list(Is<raft::Removed> auto& self, auto& fields) { fields(self.membership); }

@@ -49,7 +49,7 @@ Core::Core(Config config, Recovered recovered, Instant now)
   commit_ = handed_ = applied_ = std::max(commit_, recovered.applied);
   arm_election();
   // The only voter has no leader to wait for.
-  if (membership().voters == std::vector{config_.self} && !membership().is_joint()) election_due_ = now_;
+  if (is_only_voter()) election_due_ = now_;
   out_.membership_changed = true;
 }
 
@@ -124,7 +124,6 @@ void Core::on(const Tick&) {
 void Core::on(const Receive& input) {
   const Message& message = input.message;
   if (!admit(message)) return;
-  std::erase(repair_.unheard, message.from);  // admit() has compared the terms
   const auto* append = std::get_if<Append>(&message.body);
   if (append != nullptr && !is_well_formed(message, *append)) return;
   if (is_of_leader(message)) {
@@ -198,7 +197,7 @@ void Core::on(const Written& input) {
       out_.send.push_back(std::move(*message));
     } else if (auto* candidate = std::get_if<Candidate>(&role_);
                candidate != nullptr && std::get<OwnVote>(kept).term == hard_.term) {
-      count_vote(*candidate, config_.self, true);
+      count_vote(*candidate, config_.self, {.granted = true});
     }
   }
   if (auto* role = std::get_if<Leader>(&role_)) {
@@ -210,6 +209,7 @@ void Core::on(const Written& input) {
 void Core::on(const Applied& input) {
   CHECK(applied_ <= input.index && input.index <= handed_, "an entry was applied that the core has not given out");
   applied_ = input.index;
+  applying_since_ = now_;
 }
 
 // --- roles ---
@@ -288,7 +288,9 @@ void Core::commit_to(Index index) {
 
 void Core::hand_over_committed() {
   const Index end = std::min({commit_, promises_.durable(), handed_ + apply_batch_max});
-  if (handed_ < end) out_.apply.reserve(end - handed_);
+  if (end <= handed_) return;
+  if (applied_ == handed_) applying_since_ = now_;
+  out_.apply.reserve(end - handed_);
   while (handed_ < end) {
     handed_ = next(handed_);
     out_.apply.push_back(log_.at(handed_));

@@ -30,6 +30,7 @@
 #include "zraft/raft/output.h"
 #include "zraft/raft/progress.h"
 #include "zraft/raft/promises.h"
+#include "zraft/raft/quorum.h"
 #include "zraft/raft/reads.h"
 
 namespace zraft::raft {
@@ -48,8 +49,11 @@ struct Config {
   std::size_t log_bytes_retained = std::size_t{8} << 20;
   std::size_t reads_max = 100'000;  // waiting for a round; beyond: busy
   ReplicationLimits replication;
-  // Allows this member to answer reads by its lease while it leads.
+  // Allows this member to answer reads by its lease while it leads, and to grant one while it follows.
   bool lease_reads = false;
+  // This member elects no leader before this time. The caller must set it if the member has run with lease_reads and a
+  // longer election timeout, until that timeout has passed since then.
+  Instant promised_until{};
   // Safety margin of a lease, in percent of the election timeout. It must cover the difference in speed of any two
   // clocks.
   std::int64_t lease_margin_percent = 10;
@@ -89,6 +93,14 @@ struct Recovered {
 // been mixed (P69). Errors: corrupt; the text names the mismatch and says what to do.
 [[nodiscard]] Result<> check(const Recovered& recovered);
 
+// The recovery of entries that this member has lost, with one leader (lost_entries.cc).
+struct Repair {
+  std::optional<std::uint64_t> attempt;  // the number of the request to the leader
+  Instant asked_at;
+  bool is_known = false;       // the leader knows where this log ends
+  std::optional<Index> fence;  // the leader's answer: everything up to here must be committed and durable
+};
+
 struct Follower {
   std::optional<NodeId> leader;
   Round round;                   // the newest one received from the leader
@@ -96,6 +108,7 @@ struct Follower {
   std::vector<RequestId> asked;  // covered by the current attempt
   std::optional<std::uint64_t> attempt;
   Instant asked_at;
+  Repair repair;
 };
 
 struct Candidate {
@@ -103,6 +116,7 @@ struct Candidate {
   Phase phase = Phase::pre_vote;
   std::vector<NodeId> granted;
   std::vector<NodeId> refused;
+  std::vector<NodeId> incomplete;  // those that refused only because they have lost entries
 };
 
 // A handover in progress (thesis 3.10). The leader accepts no proposals and begins no change of members meanwhile.
@@ -110,15 +124,8 @@ struct Handover {
   NodeId target;
   Instant end;                  // the handover is abandoned then (P70)
   std::optional<RequestId> id;  // the request to answer, if any
-  bool is_told = false;         // the target has the whole log and was asked to campaign
-};
-
-// One round of replication to a learner that is to be promoted (thesis 4.2.1). The learner has caught up if it takes
-// less than an election timeout to receive everything that was in the log when the round began.
-struct CatchUp {
-  NodeId learner;
-  Index target;
-  Instant began;
+  bool is_named = false;        // the caller has chosen the target; otherwise a better one may replace it
+  bool is_told = false;         // the target was ready, and was asked to campaign
 };
 
 struct Leader {
@@ -132,22 +139,14 @@ struct Leader {
   Index settled_membership;         // the newest committed membership that was processed
   std::optional<RequestId> change;  // the request of the change in progress
   std::optional<Handover> handover;
-  std::vector<CatchUp> catching_up;
+  Index front;                        // the most that any voter is known to have applied
+  Pace pace;                          // of this member
   Instant handover_pause;             // no automatic handover before this time
   Instant disturbed;                  // the time of the last activity
   std::vector<NodeId> agreed;         // members that agreed to quiesce since then
   bool lease_is_void = false;         // a successor was asked to campaign, so the others may elect it at any time (P40)
   std::optional<Instant> full_since;  // proposals are refused since then, because the log is full
-  Instant last_heartbeats = {};       // when the last regular ones were due
-};
-
-// The recovery of entries that this member has lost (lost_entries.cc).
-struct Repair {
-  std::optional<Instant> terms_by;       // do not wait longer for the terms of the other voters; empty: not asked yet
-  std::vector<NodeId> unheard;           // voters whose terms are unknown
-  std::optional<std::uint64_t> attempt;  // the number of the request to the leader
-  Instant asked_at;
-  std::optional<Index> target;  // the leader's answer: everything up to here must be committed and durable
+  Instant last_heartbeats = {};       // when the last regular ones were sent
 };
 
 using Role = std::variant<Follower, Candidate, Leader>;
@@ -176,6 +175,8 @@ class Core {
   [[nodiscard]] bool has_lease(Instant now) const;
   // The cluster time that an entry appended at `now` gets. Empty if this member does not lead.
   [[nodiscard]] std::optional<ClusterTime> cluster_time(Instant now) const;
+  // The voter to which this leader would hand over, among those that are allowed. Empty: none, or it does not lead.
+  [[nodiscard]] std::optional<NodeId> successor(const std::function<bool(NodeId)>& is_allowed = nullptr) const;
   // When this member last heard a leader.
   [[nodiscard]] Instant leader_heard() const { return leader_heard_; }
   [[nodiscard]] const HardState& hard_state() const { return hard_; }
@@ -261,8 +262,11 @@ class Core {
   [[nodiscard]] bool is_protecting_leader() const;
   [[nodiscard]] bool can_campaign() const;
   [[nodiscard]] bool disk_answers() const;
+  [[nodiscard]] bool machine_hangs() const;
+  [[nodiscard]] bool is_only_voter() const;
+  void look_for_leader();
   void answer_vote(const Message& message, const RequestVote& body);
-  void count_vote(Candidate& role, NodeId voter, bool granted);
+  void count_vote(Candidate& role, NodeId voter, Vote vote);
   void arm_election();
 
   // replication.cc: thesis 3.5, 3.6.2, 6.4, 10.2.1
@@ -271,12 +275,17 @@ class Core {
   void append_all(EntryType type, BytesView payloads, std::span<const std::uint32_t> sizes);
   void replicate(Leader& role);
   void heartbeat(Leader& role);
+  [[nodiscard]] Heartbeat heartbeat_for(const Progress& progress) const;
   void postpone_heartbeats(Leader& role);
   void send_entries(Progress& progress);
   void advance_commit(Leader& role);
+  void note_pace(Leader& role, Progress& progress, std::optional<Index> applied);
+  // The largest value that a quorum has reached, if this leader has reached `own`.
+  template <class Value, class ValueOf>
+  [[nodiscard]] Value quorum_of(const Leader& role, Value own, ValueOf value_of) const;
   void follow(Follower& role, NodeId leader);
+  [[nodiscard]] HeartbeatReply reply_to(const Heartbeat& body) const;
   void acknowledge(const Follower& role, Index match);
-  [[nodiscard]] bool has_room() const;
   [[nodiscard]] bool has_quorum_contact(const Leader& role) const;
   [[nodiscard]] bool is_well_formed(const Message& message, const Append& body) const;
   [[nodiscard]] ClusterTime cluster_time(const Leader& role, Instant now) const;
@@ -291,10 +300,10 @@ class Core {
   void repeat_offer(Progress& progress);
 
   // lost_entries.cc
-  [[nodiscard]] bool holds(const Message& message, Position match);
-  [[nodiscard]] bool may_confirm() const;
-  void ask_for_terms();
-  void drive_repair(const Follower& role);
+  [[nodiscard]] bool holds(const Heartbeat& body) const;
+  void notice_loss(Follower& role, const Heartbeat& body);
+  [[nodiscard]] bool may_confirm(const Follower& role) const;
+  void drive_repair(Follower& role);
 
   // read_index.cc: thesis 6.4, 6.4.1
   void on(Follower&, const ReadBarrier&);
@@ -304,25 +313,28 @@ class Core {
   void refuse_reads(Follower& role);
   void settle_reads(Leader& role);
 
-  // reconfigure.cc: thesis 3.10, 4.1 to 4.3
+  // reconfigure.cc: thesis 4.1 to 4.3
   [[nodiscard]] std::optional<Code> reason_to_refuse(const Leader& role, const Reconfigure& input) const;
   [[nodiscard]] bool names_removed(const Membership& wanted) const;
-  [[nodiscard]] bool would_be_heard(const Leader& role, const Membership& wanted) const;
+  [[nodiscard]] bool would_work(const Leader& role, const Membership& wanted) const;
+  [[nodiscard]] bool can_vote(const Progress& progress) const;
+  [[nodiscard]] bool has_caught_up(const Progress& progress) const;
   void adopt(Leader& role, const Membership& membership);
   void drive_membership(Leader& role);
   void settle_membership(Leader& role);
   void promote(Leader& role);
-  [[nodiscard]] bool has_caught_up(Leader& role, NodeId learner);
-  [[nodiscard]] std::optional<NodeId> best_successor(const Leader& role) const;
-  void hand_over_to(Leader& role, NodeId target, std::optional<RequestId> id);
-  void drive_handover(Leader& role);
-  void prefer_by_priority(Leader& role);
-  void yield_when_full(Leader& role);
-  void leave_office(Leader& role);
   static constexpr std::int64_t long_silence = 10;  // election timeouts without a leader
   void be_removed(NodeId told_by);
   bool finds_itself_removed();
   bool tell_removed(NodeId who, Index its_membership);
+
+  // handover.cc: thesis 3.10
+  [[nodiscard]] bool can_serve(const Progress& progress) const;
+  void hand_over(Leader& role, Handover handover);
+  void drive_handover(Leader& role);
+  void give_way(Leader& role);
+  void leave_office(Leader& role);
+  [[nodiscard]] bool has_room() const;
 
   // quiesce.cc
   [[nodiscard]] bool disturbs(const Input& input) const;
@@ -344,6 +356,7 @@ class Core {
   Index free_to_;  // drop the log up to here as soon as a snapshot covers it
   Index handed_;   // the last entry that was given out to be applied
   Index applied_;  // the last entry that the state machine has applied
+  Instant applying_since_;  // when it last finished an entry, or got one while it had none
   Role role_;
   Change change_;
   Instant election_due_;
@@ -353,8 +366,21 @@ class Core {
   std::optional<NodeId> told_removed_by_;  // who claimed that this member was removed, since it last heard a leader
   bool is_removed_ = false;
   bool is_quiesced_ = false;
-  Repair repair_;
   Instant next_ignored_;  // no ignored message is reported before this time
 };
+
+template <class Value, class ValueOf>
+Value Core::quorum_of(const Leader& role, Value own, ValueOf value_of) const {
+  const auto value = [&](NodeId id) {
+    if (id == config_.self) return own;
+    const Progress* progress = role.progresses.find(id);
+    return progress == nullptr ? Value{} : std::invoke(value_of, *progress);
+  };
+  const auto is_incomplete = [&](NodeId id) {
+    const Progress* progress = role.progresses.find(id);
+    return progress != nullptr && commit_ < progress->fence();
+  };
+  return quorum_value(membership(), value, is_incomplete);
+}
 
 }  // namespace zraft::raft

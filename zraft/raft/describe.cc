@@ -32,6 +32,7 @@ Bytes run_of(const std::vector<Record>& records) {
 }
 
 Bytes words(const RequestPreVote& body) {
+  if (body.proposed == Term{}) return "looks for a leader";
   return "asks for a pre-vote at term " + text(body.proposed) + " with " + describe(body.last);
 }
 Bytes words(const PreVote& body) {

@@ -7,12 +7,14 @@
 
 #include "zraft/base/check.h"
 #include "zraft/raft/core.h"
+#include "zraft/raft/lineage.h"
 #include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
 namespace {
 
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;
+constexpr const char* has_lost_entries = "own log has lost entries";
 
 }  // namespace
 
@@ -32,16 +34,26 @@ void Core::arm_election() {
 // campaign, nobody could be elected.
 bool Core::can_campaign() const {
   if (is_removed_ || hard_.is_incomplete || !disk_answers()) return false;
+  if (is_only_voter()) return true;
+  if (now_ < config_.promised_until) return false;
   const Membership* by = &membership();
   if (!by->is_voter(config_.self) && commit_ < log_.membership_index()) {
     const Membership& before = log_.membership_at(log_.membership_index() - 1).membership;
     if (before.is_joint()) by = &before;
   }
   if (!by->is_voter(config_.self)) return false;
-  // A member with priority 0 may be the only one that has all committed entries, so it campaigns after a long time
-  // without a leader. It leads until another member has these entries too (prefer_by_priority).
-  return by->find(config_.self)->priority > 0 ||
-         config_.election_timeout * long_silence <= now_ - leader_heard_;
+  // A member with priority 0, or whose state machine hangs, lets the others try first. But it may be the only one that
+  // has all committed entries. It then leads until another member has them too (give_way).
+  const std::int64_t timeouts = by->find(config_.self)->priority == 0 ? long_silence : machine_hangs() ? 4 : 0;
+  return config_.election_timeout * timeouts <= now_ - leader_heard_;
+}
+
+bool Core::is_only_voter() const {
+  return !membership().is_joint() && membership().voters.size() == 1 && membership().voters.front() == config_.self;
+}
+
+bool Core::machine_hangs() const {
+  return applied_ < handed_ && config_.election_timeout * 2 <= now_ - applying_since_;
 }
 
 // P19: a member whose disk has stalled cannot make a vote durable.
@@ -59,6 +71,21 @@ void Core::on(Follower& role, const Tick&) {
   // leader of this term.
   if (role.leader) change_ = BecomeFollower{std::nullopt, "its leader is silent"};
   arm_election();
+  look_for_leader();
+}
+
+// The leader may have quiesced while this member was away. A candidate would wake it, and so does this request.
+void Core::look_for_leader() {
+  if (is_removed_ || !disk_answers()) return;
+  // A member that has not received its own addition must not be told that it was removed. It may never be added, so it
+  // does not keep the group awake for long.
+  const bool is_joining = membership().find(config_.self) == nullptr && !was_removed(membership(), config_.self);
+  if (is_joining && config_.election_timeout * long_silence <= now_ - leader_heard_) return;
+  const Index its_membership = is_joining ? Index{UINT64_MAX} : log_.membership_index();
+  for (const Member& member : membership().members) {
+    if (member.id == config_.self || !membership().is_voter(member.id)) continue;
+    send(member.id, RequestPreVote{.proposed = {}, .last = log_.last(), .membership = its_membership});
+  }
 }
 
 void Core::on(Candidate&, const Tick&) {
@@ -119,33 +146,32 @@ bool Core::admit(const Message& message) {
 // A member that hears a leader has promised not to elect another one. The promise survives restarts and changes of term
 // (thesis 6.4.1). It is safe only because a leader without a quorum steps down by itself (P16).
 bool Core::is_protecting_leader() const {
-  return is_leader() || now_ - leader_heard_ < config_.election_timeout;
+  return is_leader() || now_ - leader_heard_ < config_.election_timeout || now_ < config_.promised_until;
 }
 
 // The checks that votes and pre-votes share (P11). Returns null if there is no reason to refuse.
 const char* Core::reason_to_refuse(const Message& message, Position last) const {
   const auto* request = std::get_if<RequestVote>(&message.body);
   if ((request == nullptr || !request->transfer) && is_protecting_leader()) return "a leader is active";
-  if (hard_.is_incomplete) return "own log has lost entries";
+  if (hard_.is_incomplete) return has_lost_entries;
   // Thesis 3.6.1: the candidate's log must be at least as up to date as this one.
   if (last < log_.last()) return "its log is out of date";
   return nullptr;
 }
 
 void Core::on(const Message& message, const RequestPreVote& body) {
-  if (tell_removed(message.from, body.membership)) return;
+  if (tell_removed(message.from, body.membership) || body.proposed == Term{}) return;
   const char* why = reason_to_refuse(message, body.last);
   if (why == nullptr && body.proposed <= hard_.term) why = "its term is out of date";
   tell(why == nullptr ? Event::Kind::grants_pre_vote : Event::Kind::refuses_pre_vote, message.from, body.last,
        why == nullptr ? "" : why);
-  send(message.from, PreVote{.proposed = body.proposed, .granted = why == nullptr});
+  send(message.from,
+       PreVote{.proposed = body.proposed, .granted = why == nullptr, .is_incomplete = why == has_lost_entries});
   // P12: the heartbeat informs a pre-candidate that there is a leader. If the pre-candidate has a later term, its
   // answer informs this leader of that term.
   const auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || body.proposed <= hard_.term) return;
-  if (const Progress* progress = leader->progresses.find(message.from)) {
-    send(message.from, Heartbeat{.commit = std::min(progress->match(), commit_), .round = {}, .sent = {}});
-  }
+  if (const Progress* progress = leader->progresses.find(message.from)) send(message.from, heartbeat_for(*progress));
 }
 
 // Thesis 3.4: a member has one vote in each term, and gives it to the first valid candidate. The same candidate gets
@@ -156,7 +182,7 @@ void Core::answer_vote(const Message& message, const RequestVote& body) {
   if (why == nullptr && leader()) why = "this term has a leader";
   if (why != nullptr) {
     tell(Event::Kind::refuses_vote, message.from, body.last, why);
-    send(message.from, Vote{.granted = false});
+    send(message.from, Vote{.granted = false, .is_incomplete = why == has_lost_entries});
     return;
   }
   if (!hard_.vote) {
@@ -183,7 +209,7 @@ void Core::on(const Message& message, const RequestVote& body) {
 void Core::become(BecomeCandidate wanted) {
   const bool is_pre_vote = wanted.phase == Candidate::Phase::pre_vote;
   if (auto* follower = std::get_if<Follower>(&role_)) refuse_reads(*follower);
-  role_ = Candidate{.phase = wanted.phase, .granted = {}, .refused = {}};
+  role_ = Candidate{.phase = wanted.phase, .granted = {}, .refused = {}, .incomplete = {}};
   arm_election();
   if (is_pre_vote) {
     tell(Event::Kind::asks_for_pre_votes, {}, log_.last());
@@ -205,21 +231,20 @@ void Core::become(BecomeCandidate wanted) {
   }
   // The candidate's own vote counts when it is durable, like any other. A pre-vote needs no write.
   if (is_pre_vote || !promises_.must_wait(Promises::Needs::term)) {
-    count_vote(std::get<Candidate>(role_), config_.self, true);
+    count_vote(std::get<Candidate>(role_), config_.self, {.granted = true});
   } else {
     promises_.keep(OwnVote{hard_.term}, Promises::Needs::term);
   }
 }
 
-void Core::count_vote(Candidate& role, NodeId voter, bool granted) {
-  auto& list = granted ? role.granted : role.refused;
-  auto& other = granted ? role.refused : role.granted;
-  if (std::ranges::find(list, voter) != list.end() || std::ranges::find(other, voter) != other.end()) return;
-  list.push_back(voter);
-  const auto has = [](const std::vector<NodeId>& ids) {
+void Core::count_vote(Candidate& role, NodeId voter, Vote vote) {
+  const auto in = [](const std::vector<NodeId>& ids) {
     return [&ids](NodeId id) { return std::ranges::find(ids, id) != ids.end(); };
   };
-  if (is_quorum(membership(), has(role.granted))) {
+  if (in(role.granted)(voter) || in(role.refused)(voter) || in(role.incomplete)(voter)) return;
+  (vote.granted ? role.granted : vote.is_incomplete ? role.incomplete : role.refused).push_back(voter);
+  const auto does_not_object = [&](NodeId id) { return in(role.granted)(id) || in(role.incomplete)(id); };
+  if (is_quorum(membership(), does_not_object, in(role.incomplete))) {
     if (role.phase == Candidate::Phase::pre_vote) {
       change_ = BecomeCandidate{Candidate::Phase::vote};
     } else {
@@ -228,18 +253,18 @@ void Core::count_vote(Candidate& role, NodeId voter, bool granted) {
     return;
   }
   // No quorum is possible any more. Wait for the next timeout as a follower, which can vote for others.
-  const bool can_win = is_quorum(membership(), [&](NodeId id) { return !has(role.refused)(id); });
+  const bool can_win = is_quorum(membership(), [&](NodeId id) { return !in(role.refused)(id); }, in(role.incomplete));
   if (!can_win) change_ = BecomeFollower{std::nullopt, "it cannot win this election"};
 }
 
 // P06: an answer counts only for the phase and the term that it was given for. `admit` has compared the term of a vote.
 void Core::on(Candidate& role, const Message& message, const PreVote& body) {
   if (role.phase != Candidate::Phase::pre_vote || body.proposed != next(hard_.term)) return;
-  count_vote(role, message.from, body.granted);
+  count_vote(role, message.from, {.granted = body.granted, .is_incomplete = body.is_incomplete});
 }
 void Core::on(Candidate& role, const Message& message, const Vote& body) {
   if (role.phase != Candidate::Phase::vote) return;
-  count_vote(role, message.from, body.granted);
+  count_vote(role, message.from, body);
 }
 
 }  // namespace zraft::raft

@@ -46,8 +46,8 @@ struct ReadBarrier {
 };
 // Change the members. Answered by Completed when the new membership is committed, or by Refused:
 //   not_leader            ask the leader
-//   not_stable            the leader has not committed an entry of its term, is handing over, or hears too few of the
-//                         new voters: retry
+//   not_stable            the leader has not committed an entry of its term, is handing over, hears too few of the new
+//                         voters, or one of them is a learner that has not caught up: retry
 //   process_prev_change   another change is in progress
 //   newer_exists          a membership after `expected` is in force: read it and decide again
 //   peers_changed         there is no membership at `expected`, or it was rolled back: read the one in force

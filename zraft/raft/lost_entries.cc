@@ -1,75 +1,65 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Recovery of a member that has lost acknowledged entries, because its disk dropped its newest writes or its directory
-// was restored from an older copy. Such a member would still count in the leader's quorum, and could elect a leader
-// that lacks a committed entry. The loss is detected at the start (HardState::is_incomplete), or by a heartbeat, which
-// names the last entry that the member has acknowledged.
+// was restored from an older copy. It may have lost votes too. The loss is detected at the start
+// (HardState::is_incomplete), or by a heartbeat, which names the last entry that the member has acknowledged.
 //
 // 1. The member makes is_incomplete durable. From then on, it neither votes nor campaigns.
-// 2. Together with the entries, it may have lost a vote for the leader of a later term. So it asks the other voters for
-//    their terms, with a pre-vote that nobody grants. Until they have answered, it confirms nothing to its leader. It
-//    does not wait longer than an election timeout, because a voter may have failed for good.
-// 3. It sends LostEntries. The leader forgets the acknowledgements, and sends the entries again.
-// 4. The leader answers with its commit index, as for a read. All entries that were committed with the help of the lost
-//    copies are at or before this index.
-// 5. When everything up to this index is committed and durable at the member, it votes again. In the current term, it
-//    can vote only for the leader.
+// 2. It sends LostEntries to its leader, and nothing else until the leader has answered.
+// 3. The leader appends a no-op, the fence, and answers with its index. It sends the lost entries again. Until the
+//    fence is committed, it counts the member for no quorum.
+// 4. When the fence is committed and durable at the member, it votes again. In the current term, it can vote only for
+//    the leader.
 //
-// Entries that it acknowledges after step 2 count, because an acknowledgement covers the whole log before it.
-#include "zraft/raft/core.h"
-
+// The fence is newer than all that the member has said before the loss, and a quorum of the others has it. So:
+// - An old acknowledgement is for an entry before the fence. It is true again when the member votes.
+// - An old vote elects nobody in a later term. Its candidate lacked the fence, and needs one of this quorum too. That
+//   one refuses the candidate if it has the fence, and would have refused the fence if it had voted.
+// No step depends on a clock, or on the order of messages.
+//
+// With two voters there is no quorum of the others, and none is needed: the other voter is in every majority, so it has
+// every committed entry and knows every elected leader. There, the member counts as usual (quorum.h).
 #include <algorithm>
-#include <utility>
+
+#include "zraft/raft/core.h"
 
 namespace zraft::raft {
 
 // --- the member ---
 
-// True if this log contains the last entry that it has acknowledged to the leader. No leader truncates it in this term.
-bool Core::holds(const Message& message, Position match) {
-  if (match.index <= log_.base().last.index || log_.term_at(match.index) == match.term) return true;
-  if (!hard_.is_incomplete) {
-    hard_.is_incomplete = true;
-    save_hard_state();
-    tell(Event::Kind::loses_entries, message.from, match);
-  }
-  // This loss may have happened after the leader's answer to an earlier one, so recovery begins again.
-  repair_ = {};
-  return false;
+// True if this log contains what the heartbeat says that it has acknowledged. No leader truncates that in this term.
+bool Core::holds(const Heartbeat& body) const {
+  if (log_.last().index < body.commit) return false;
+  return body.match.index <= log_.base().last.index || log_.term_at(body.match.index) == body.match.term;
 }
 
-// False while this member may have forgotten a vote in a term that it does not know.
-bool Core::may_confirm() const {
-  return !hard_.is_incomplete || (repair_.terms_by && (repair_.unheard.empty() || *repair_.terms_by <= now_));
+void Core::notice_loss(Follower& role, const Heartbeat& body) {
+  // An old acknowledgement may have misled the leader since its answer, so it is told again.
+  role.repair.is_known = false;
+  if (hard_.is_incomplete) return;
+  hard_.is_incomplete = true;
+  save_hard_state();
+  tell(Event::Kind::loses_entries, *role.leader, {body.match.term, std::max(body.match.index, body.commit)});
 }
 
-void Core::ask_for_terms() {
-  repair_.terms_by = now_ + config_.election_timeout;
-  for (const Member& member : membership().members) {
-    if (member.id == config_.self || !membership().is_voter(member.id)) continue;
-    repair_.unheard.push_back(member.id);
-    send(member.id, RequestPreVote{.proposed = hard_.term, .last = log_.last(), .membership = log_.membership_index()});
-  }
-}
+// False while the leader would take this member for a complete one.
+bool Core::may_confirm(const Follower& role) const { return !hard_.is_incomplete || role.repair.fence; }
 
-void Core::drive_repair(const Follower& role) {
+void Core::drive_repair(Follower& role) {
   if (!hard_.is_incomplete || !role.leader) return;
-  if (!repair_.terms_by) ask_for_terms();
-  if (!may_confirm()) return;
-  if (repair_.target) {
-    if (std::min(commit_, promises_.durable()) < *repair_.target) return;
+  Repair& repair = role.repair;
+  if (repair.fence && *repair.fence <= std::min(commit_, promises_.durable())) {
     hard_.is_incomplete = false;
     if (!hard_.vote) hard_.vote = role.leader;
     save_hard_state();
-    repair_ = {};
+    repair = {};
     return tell(Event::Kind::is_complete_again, {}, log_.last());
   }
   // A request without an answer for this long is lost.
-  const bool is_asked = repair_.attempt && now_ - repair_.asked_at < config_.election_timeout;
-  if (is_asked) return;
-  repair_.attempt = random_.next();
-  repair_.asked_at = now_;
-  send(*role.leader, LostEntries{.attempt = *repair_.attempt, .last = log_.last()});
+  if (repair.is_known || (repair.attempt && now_ - repair.asked_at < config_.election_timeout)) return;
+  if (!repair.attempt) repair.attempt = random_.next();
+  repair.asked_at = now_;
+  send(*role.leader, LostEntries{.attempt = *repair.attempt, .last = log_.last()});
 }
 
 // --- the leader ---
@@ -77,14 +67,15 @@ void Core::drive_repair(const Follower& role) {
 void Core::on(Leader& role, const Message& message, const LostEntries& body) {
   Progress* progress = role.progresses.find(message.from);
   if (progress == nullptr) return;
-  progress->on_heard(now_);
+  progress->on_answer(now_);
   const Position agreed = log_.last_with_term_at_most(body.last.term, body.last.index);
-  if (agreed.index < progress->match()) {
-    tell(Event::Kind::sends_again, message.from, agreed);
-    progress->on_lost_entries(agreed.index, role.reads.skip_round());
-    role.heartbeat_wanted = true;
+  if (agreed.index < progress->match()) tell(Event::Kind::sends_again, message.from, agreed);
+  if (progress->attempt() != body.attempt) {
+    append_own(EntryType::noop, {});
+    progress->set_fence(body.attempt, log_.last().index);
   }
-  if (role.reads.size() < config_.reads_max) role.reads.add({.follower = message.from, .number = body.attempt});
+  progress->on_lost_entries(std::min(agreed.index, progress->fence() - 1));
+  send(message.from, ReadIndex{.attempt = body.attempt, .index = progress->fence()});
 }
 
 }  // namespace zraft::raft

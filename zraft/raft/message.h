@@ -7,6 +7,7 @@
 
 #include <concepts>
 #include <cstdint>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -17,6 +18,7 @@
 namespace zraft::raft {
 
 // Asks whether the receiver would vote for the sender in term `proposed`. Changes no state on either side (thesis 9.6).
+// With the term 0, the sender cannot campaign and only looks for a leader (Core::look_for_leader).
 struct RequestPreVote {
   Term proposed;
   Position last;
@@ -25,6 +27,7 @@ struct RequestPreVote {
 struct PreVote {
   Term proposed;
   bool granted = false;
+  bool is_incomplete = false;  // the sender refuses only because it has lost entries
 };
 struct RequestVote {
   Position last;
@@ -32,6 +35,7 @@ struct RequestVote {
 };
 struct Vote {
   bool granted = false;
+  bool is_incomplete = false;  // as in PreVote
 };
 // Entries that follow `previous` in the log, without gaps.
 struct Append {
@@ -40,10 +44,11 @@ struct Append {
   std::vector<Record> entries;
 };
 // The sender has the leader's log up to `match` on disk. `round` is the newest round of heartbeats that it has received
-// from this leader. It shows whether the acknowledgement was sent before a LostEntries.
+// from this leader; only leaders before version 12 read it.
 struct Appended {
   Index match;
   Round round;
+  std::optional<Index> applied = {};  // by the state machine of the sender; empty before version 12
 };
 // The sender lacks the entry `previous` of an Append, at index `rejected`. `hint` is the last position at which its log
 // and the leader's can agree.
@@ -63,6 +68,8 @@ struct HeartbeatReply {
   Instant sent;           // copied from the heartbeat
   bool quiesces = false;  // the sender has stopped its election timer (quiesce.cc)
   bool is_full = false;   // the sender's log is nearly full, so it should not become the leader
+  std::optional<Index> applied = {};  // as in Appended
+  Duration promise = {};              // the sender elects no other leader for this long; 0: not to be relied on
 };
 // Informs the leader of an earlier term that this term is over. Message::term contains the current one (P12).
 struct StaleTerm {};
@@ -91,7 +98,7 @@ struct OfferSnapshot {
 
 // The sender has lost entries that it had acknowledged, and its log now ends at `last`. The leader forgets these
 // acknowledgements and sends the entries again. It answers with a ReadIndex: the log of the sender is complete when it
-// is committed and durable there up to that index (lost_entries.cc).
+// is committed and durable there up to that index (lost_entries.cc). A repetition has the same `attempt`.
 struct LostEntries {
   std::uint64_t attempt = 0;
   Position last;

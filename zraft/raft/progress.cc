@@ -16,9 +16,11 @@ bool Progress::can_send(const ReplicationLimits& limits) const {
   return inflight_.size() < limits.inflight_messages_max && inflight_bytes_ < limits.inflight_bytes_max;
 }
 
-void Progress::on_round(Round round, Instant sent) {
+void Progress::on_round(Round round, Instant sent, Duration lease) {
   acknowledged_ = std::max(acknowledged_, round);
-  lease_from_ = std::max(lease_from_, sent);
+  if (sent < lease_from_) return;
+  lease_from_ = sent;
+  lease_ = lease;
 }
 
 void Progress::on_sent(Index last, std::size_t bytes) {
@@ -77,12 +79,11 @@ bool Progress::on_rejected(Index rejected, Index agreed) {
   return true;
 }
 
-void Progress::on_lost_entries(Index agreed, Round from) {
+void Progress::on_lost_entries(Index agreed) {
   state_ = State::probe;
   probe_is_out_ = false;
   match_ = {};
   next_ = zraft::raft::next(agreed);
-  counts_from_ = from;
   inflight_.clear();
   inflight_bytes_ = 0;
 }

@@ -13,10 +13,13 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "zraft/base/queue.h"
 #include "zraft/base/time.h"
+#include "zraft/raft/pace.h"
 #include "zraft/raft/replication_limits.h"
 #include "zraft/raft/types.h"
 
@@ -32,17 +35,25 @@ class Progress {
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] Index match() const { return match_; }
   [[nodiscard]] Index next() const { return next_; }
+  // The last sign of life. The election of the leader is one, and so is a message of the member's process in another
+  // group. That is enough to go on leading, but not to rely on the member.
   [[nodiscard]] Instant heard() const { return heard_; }
+  // The last message of the member itself to this leader.
+  [[nodiscard]] std::optional<Instant> answered() const { return answered_; }
   [[nodiscard]] Round acknowledged() const { return acknowledged_; }
-  // When the newest heartbeat that this member has answered was sent.
-  [[nodiscard]] Instant lease_from() const { return lease_from_; }
+  // Until when the member elects no other leader, according to its answer to the newest heartbeat.
+  [[nodiscard]] Instant lease_end() const { return lease_from_ + lease_; }
+  [[nodiscard]] const Pace& pace() const { return pace_; }
+  [[nodiscard]] Pace& pace() { return pace_; }
   [[nodiscard]] std::size_t inflight_bytes() const { return inflight_bytes_; }
   [[nodiscard]] std::size_t inflight_messages() const { return inflight_.size(); }
 
   [[nodiscard]] bool can_send(const ReplicationLimits& limits) const;
 
   void on_heard(Instant now) { heard_ = now; }
-  void on_round(Round round, Instant sent);
+  void on_answer(Instant now) { answered_ = heard_ = now; }
+  // The member has answered a heartbeat of this round, and grants a lease from the time at which that was sent.
+  void on_round(Round round, Instant sent, Duration lease);
   // A message with the entries [next, last] was sent; without entries if `last` < next.
   void on_sent(Index last, std::size_t bytes);
   // Returns true if match rose.
@@ -58,10 +69,13 @@ class Progress {
   void end_catching_up() { catches_up_ = false; }
   // The member needs the entries after this index next.
   [[nodiscard]] Index wanted_after() const { return state_ == State::snapshot ? snapshot_.index : match_; }
-  // The member has lost acknowledged entries, and its log can agree up to `agreed` at most. Acknowledgements of rounds
-  // before `from` are void.
-  void on_lost_entries(Index agreed, Round from);
-  [[nodiscard]] Round counts_from() const { return counts_from_; }
+  // The member has lost acknowledged entries, and its log can agree up to `agreed` at most.
+  void on_lost_entries(Index agreed);
+  // The entry that the leader has appended for the last loss of the member, and the request that reported it
+  // (lost_entries.cc). 0: there was none.
+  [[nodiscard]] Index fence() const { return fence_; }
+  [[nodiscard]] std::optional<std::uint64_t> attempt() const { return attempt_; }
+  void set_fence(std::uint64_t attempt, Index fence) { attempt_ = attempt, fence_ = fence; }
   [[nodiscard]] bool is_full() const { return is_full_; }
   void set_full(bool is_full) { is_full_ = is_full; }
   // The logs can agree up to `agreed` at most. Returns false if the rejection is out of date (P32).
@@ -78,10 +92,14 @@ class Progress {
   bool probe_is_out_ = false;
   Index match_;
   Index next_;
+  Index fence_;
   Instant heard_;
+  std::optional<Instant> answered_;
   Round acknowledged_;
   Instant lease_from_;
-  Round counts_from_;
+  Duration lease_;
+  Pace pace_;
+  std::optional<std::uint64_t> attempt_;
   bool is_full_ = false;
   Position snapshot_;
   bool catches_up_ = false;

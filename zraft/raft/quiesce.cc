@@ -12,7 +12,7 @@
 // This is safe because the rules for votes and commits do not change. The worst case is an unnecessary or a late
 // election. A lease needs answered heartbeats, so an idle group has none. A member can remain idle by mistake, for
 // example because a message was lost. It wakes at the next request, and then asks its leader for a heartbeat or
-// campaigns.
+// campaigns. A member that was away wakes the group when its own timer expires (Core::look_for_leader).
 //
 // An alternative is one message between two hosts for the heartbeats of all groups. Each group would still cost some
 // work at every interval; ten thousand idle groups would need a whole core.
@@ -57,7 +57,7 @@ void Core::wake(const Input& input) {
   const auto* receive = std::get_if<Receive>(&input);
   if (receive != nullptr && receive->message.from == *follower->leader) return;
   // The leader may still be quiesced, so this message wakes it.
-  send(*follower->leader, HeartbeatReply{});
+  send(*follower->leader, reply_to({}));
 }
 
 void Core::on(const Wake&) {}
@@ -85,7 +85,7 @@ bool Core::may_quiesce(const Leader& role) const {
   const bool is_settled = !membership().is_joint() && membership().promoting.empty() &&
                           membership().is_voter(config_.self) && !role.change && !role.handover;
   if (!is_settled || role.reads.size() > 0) return false;
-  const auto best = best_successor(role);
+  const auto best = successor();
   if (best && membership().find(config_.self)->priority < membership().find(*best)->priority) return false;
   return std::ranges::all_of(role.progresses, [&](const Progress& progress) {
     return is_away(progress) || (progress.state() == Progress::State::replicate && progress.match() == last);
@@ -120,7 +120,7 @@ void Core::take_agreement(Leader& role, NodeId member, Instant sent) {
 bool Core::agrees_to_quiesce(const Follower& role, const Heartbeat& body) const {
   const Index last = log_.last().index;
   return body.may_quiesce && !is_removed_ && !hard_.is_incomplete && body.commit == last && commit_ == last &&
-         promises_.durable() == last && role.reads.empty() && role.asked.empty();
+         applied_ == last && promises_.durable() == last && role.reads.empty() && role.asked.empty();
 }
 
 }  // namespace zraft::raft

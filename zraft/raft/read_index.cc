@@ -7,25 +7,20 @@
 #include <utility>
 
 #include "zraft/raft/core.h"
-#include "zraft/raft/quorum.h"
 
 namespace zraft::raft {
 
 // --- the leader ---
 
-// When a member answers a heartbeat, it promises not to elect another leader for an election timeout. A lease needs
-// this promise from a quorum (P41). There is none before the first commit of the term (P36), or after a successor was
-// asked to campaign (P40). Nor for a leader that is leaving the voters: an only voter leads at once when it restarts.
+// When a member answers a heartbeat, it promises not to elect another leader for its own election timeout. A lease
+// needs this promise from a quorum (P41). There is none before the first commit of the term (P36), or after a successor
+// was asked to campaign (P40). Nor for a leader that is leaving the voters: an only voter leads at once when it
+// restarts.
 bool Core::has_lease(Instant now) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr || !config_.lease_reads || role->lease_is_void || commit_ < role->term_start) return false;
   if (!membership().is_voter(config_.self)) return false;
-  const Instant from = quorum_value(membership(), [&](NodeId id) {
-    if (id == config_.self) return now;
-    const Progress* progress = role->progresses.find(id);
-    return progress == nullptr ? Instant{} : progress->lease_from();
-  });
-  return now < from + config_.election_timeout * (100 - config_.lease_margin_percent) / 100;
+  return now < quorum_of(*role, Instant::never(), &Progress::lease_end);
 }
 
 void Core::on(Leader& role, const ReadBarrier& input) {
@@ -40,11 +35,7 @@ void Core::on(Leader& role, const ReadBarrier& input) {
 
 void Core::settle_reads(Leader& role) {
   if (role.reads.size() == 0) return;
-  const Round confirmed = quorum_value(membership(), [&](NodeId id) {
-    if (id == config_.self) return role.reads.newest();
-    const Progress* progress = role.progresses.find(id);
-    return progress == nullptr ? Round{} : progress->acknowledged();
-  });
+  const Round confirmed = quorum_of(role, role.reads.newest(), &Progress::acknowledged);
   for (const Reads::Batch& batch : role.reads.confirmed(confirmed)) {
     for (const Reads::Reader& reader : batch.readers) {
       if (reader.follower == NodeId{}) {
@@ -96,7 +87,10 @@ void Core::refuse_reads(Follower& role) {
 
 // The answer to an abandoned attempt does not answer the reads of a later one (P37).
 void Core::on(Follower& role, const Message&, const ReadIndex& body) {
-  if (repair_.attempt == body.attempt) repair_.target = body.index;
+  if (role.repair.attempt == body.attempt) {
+    role.repair.fence = body.index;
+    role.repair.is_known = true;
+  }
   if (role.attempt != body.attempt) return;
   for (const RequestId id : std::exchange(role.asked, {})) {
     out_.answers.emplace_back(ReadReady{.id = id, .index = body.index});

@@ -29,8 +29,6 @@ class Reads {
   [[nodiscard]] bool is_round_wanted() const { return !waiting_.empty(); }
   // Begins a round for all waiting reads.
   Round begin_round(Index commit);
-  // Begins a round without reads. Answers that carry an older round were sent before it.
-  Round skip_round() { return newest_ = next(newest_); }
   // The newest round. Heartbeats carry its number.
   [[nodiscard]] Round newest() const { return newest_; }
   [[nodiscard]] std::vector<Batch> confirmed(Round up_to);

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Changes of members (thesis 4.1, 4.3), promotion of learners (4.2.1), removal of the leader (4.2.2) and handover
-// (3.10).
+// Changes of members (thesis 4.1, 4.3), promotion of learners (4.2.1) and removal of the leader (4.2.2).
 //
 // A membership is in force as soon as it is in the log. Only one change is in progress at a time: it is committed or
 // rolled back before the next one begins. A change of voters goes through a joint membership. As soon as that is
 // committed, the current leader appends the final one, so no group stays in a joint membership (P49).
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -36,7 +34,7 @@ std::optional<Code> Core::reason_to_refuse(const Leader& role, const Reconfigure
   if (input.expected < log_.membership_index()) return Code::newer_exists;
   if (input.expected != log_.membership_index()) return Code::peers_changed;
   if (input.wanted.is_joint() || !input.wanted.valid() || names_removed(input.wanted)) return Code::bad_request;
-  if (!would_be_heard(role, input.wanted)) return Code::not_stable;
+  if (!would_work(role, input.wanted)) return Code::not_stable;
   return std::nullopt;
 }
 
@@ -53,11 +51,20 @@ bool Core::names_removed(const Membership& wanted) const {
 
 // If too few of the new voters answer, the change could be neither committed nor undone (P45). A server that is not a
 // member yet has not answered, so it must join as a learner first.
-bool Core::would_be_heard(const Leader& role, const Membership& wanted) const {
-  return is_quorum(wanted, [&](NodeId id) {
+bool Core::would_work(const Leader& role, const Membership& wanted) const {
+  const auto is_unfit = [&](const Progress& one) {
+    return wanted.is_voter(one.id()) && !membership().is_voter(one.id()) && !has_caught_up(one);
+  };
+  return std::ranges::none_of(role.progresses, is_unfit) && is_quorum(wanted, [&](NodeId id) {
     const Progress* progress = role.progresses.find(id);
-    return id == config_.self || (progress != nullptr && now_ - progress->heard() < config_.election_timeout);
+    return id == config_.self || (progress != nullptr && can_vote(*progress));
   });
+}
+
+// True if the member itself has answered recently, and has recovered from any loss of entries.
+bool Core::can_vote(const Progress& progress) const {
+  const auto answered = progress.answered();
+  return answered && now_ - *answered < config_.election_timeout && progress.fence() <= progress.pace().applied();
 }
 
 void Core::on(const Reconfigure& input) {
@@ -91,7 +98,6 @@ void Core::adopt(Leader& role, const Membership& membership) {
   out_.membership_changed = true;
   tell(Event::Kind::adopts_membership, {}, log_.last());
   role.progresses.follow(membership, config_.self, log_.last().index, {});
-  std::erase_if(role.catching_up, [&](const CatchUp& one) { return membership.find(one.learner) == nullptr; });
 }
 
 // Continues a change of members. Called whenever the commit index may have moved.
@@ -113,34 +119,25 @@ void Core::settle_membership(Leader& role) {
   // Thesis 4.2.2: a removed leader leads until its removal is committed, but does not count itself. It announces the
   // new commit index before it steps down (P51).
   heartbeat(role);
-  if (const auto successor = best_successor(role)) send(*successor, TimeoutNow{});
+  if (const auto best = successor()) send(*best, TimeoutNow{});
   change_ = BecomeFollower{std::nullopt, "it is no longer a voter"};
   if (membership().find(config_.self) == nullptr) be_removed({});
 }
 
 // --- promotion of learners ---
 
-// Thesis 4.2.1: a learner has caught up when a round of replication to it takes less than an election timeout.
-bool Core::has_caught_up(Leader& role, NodeId learner) {
-  const Progress* progress = role.progresses.find(learner);
-  if (progress == nullptr || progress->match() == Index{}) return false;
-  const auto known = std::ranges::find(role.catching_up, learner, &CatchUp::learner);
-  if (known == role.catching_up.end()) {
-    role.catching_up.push_back({.learner = learner, .target = log_.last().index, .began = now_});
-    return progress->match() == log_.last().index;
-  }
-  if (progress->match() < known->target) return false;
-  if (now_ - known->began < config_.election_timeout) return true;
-  known->target = log_.last().index;
-  known->began = now_;
-  return false;
+// Thesis 4.2.1: a learner has caught up when it keeps up. What counts is its state machine, because a program that is
+// too old stores entries that it cannot apply.
+bool Core::has_caught_up(const Progress& progress) const {
+  return progress.pace().keeps_up() && log_.membership_index() <= progress.pace().applied();
 }
 
 void Core::promote(Leader& role) {
   if (role.handover || membership().promoting.empty()) return;
   Membership wanted = membership();
   for (const NodeId learner : membership().promoting) {
-    if (!has_caught_up(role, learner)) continue;
+    const Progress* progress = role.progresses.find(learner);
+    if (!can_vote(*progress) || !has_caught_up(*progress)) continue;
     std::erase(wanted.promoting, learner);
     wanted.voters.insert(std::ranges::lower_bound(wanted.voters, learner), learner);
   }
@@ -184,103 +181,6 @@ bool Core::finds_itself_removed() {
   if (!told_removed_by_ || now_ - leader_heard_ < config_.election_timeout * long_silence) return false;
   be_removed(*told_removed_by_);
   return true;
-}
-
-// --- handover ---
-
-// Returns the most suitable voter that answers: one with room in its log, then the highest priority, then the longest
-// log.
-std::optional<NodeId> Core::best_successor(const Leader& role) const {
-  const Progress* best = nullptr;
-  const auto rank = [&](const Progress& one) {
-    return std::tuple(!one.is_full(), membership().find(one.id())->priority, one.match());
-  };
-  for (const Progress& progress : role.progresses) {
-    if (!std::ranges::binary_search(membership().voters, progress.id())) continue;
-    if (now_ - progress.heard() >= config_.election_timeout || progress.match() == Index{}) continue;
-    if (membership().find(progress.id())->priority == 0) continue;
-    if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
-  }
-  return best == nullptr ? std::nullopt : std::optional(best->id());
-}
-
-void Core::on(const Transfer& input) {
-  auto* role = std::get_if<Leader>(&role_);
-  const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
-  if (role == nullptr) return refuse(Code::not_leader);
-  if (role->handover) return refuse(Code::busy);
-  const auto target = input.target ? input.target : best_successor(*role);
-  // P70: the target must be able to lead.
-  const bool can_lead = target && *target != config_.self && std::ranges::binary_search(membership().voters, *target);
-  if (!can_lead) return refuse(input.target ? Code::bad_request : Code::timeout);
-  hand_over_to(*role, *target, input.id);
-}
-
-void Core::hand_over_to(Leader& role, NodeId target, std::optional<RequestId> id) {
-  role.handover = Handover{.target = target, .end = now_ + config_.election_timeout, .id = id};
-  tell(Event::Kind::hands_over, target);
-  drive_handover(role);
-}
-
-// Thesis 3.10: when the target has the whole log, the leader asks it to campaign at once. The message may be lost, so
-// it is repeated.
-void Core::drive_handover(Leader& role) {
-  if (!role.handover) return;
-  Handover& handover = *role.handover;
-  const Progress* target = role.progresses.find(handover.target);
-  const bool is_possible = target != nullptr && std::ranges::binary_search(membership().voters, handover.target);
-  if (!is_possible || handover.end <= now_) {
-    tell(Event::Kind::keeps_leading, handover.target);
-    if (handover.id) out_.answers.emplace_back(Refused{*handover.id, Code::timeout, config_.self});
-    role.handover.reset();
-    role.handover_pause = now_ + config_.election_timeout * 10;
-    return;
-  }
-  if (target->match() < log_.last().index) return;
-  handover.is_told = true;
-  role.lease_is_void = true;
-  send(handover.target, TimeoutNow{});
-}
-
-// Hands over to a member with a higher priority when it is up to date.
-void Core::prefer_by_priority(Leader& role) {
-  if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
-  if (commit_ < log_.membership_index() || membership().is_joint()) return;
-  const auto best = best_successor(role);
-  if (!best || membership().find(*best)->priority <= membership().find(config_.self)->priority) return;
-  const Progress* progress = role.progresses.find(*best);
-  const bool is_ready = progress->state() == Progress::State::replicate && commit_ <= progress->match();
-  if (is_ready && !progress->is_full()) hand_over_to(role, *best, {});
-}
-
-// A leader that cannot write snapshots cannot drop its log, and refuses all writes when it is full. Another member may
-// still have room.
-void Core::yield_when_full(Leader& role) {
-  if (!role.full_since || now_ - *role.full_since < config_.election_timeout * 4) return;
-  if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
-  const auto best = best_successor(role);
-  if (best && !role.progresses.find(*best)->is_full()) hand_over_to(role, *best, {});
-}
-
-bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - config_.log_bytes_max / 16; }
-
-// Answers the requests that are waiting when the leader steps down.
-void Core::leave_office(Leader& role) {
-  if (role.change) out_.answers.emplace_back(Refused{*role.change, Code::leader_changed, std::nullopt});
-  if (!role.handover || !role.handover->id) return;
-  if (role.handover->is_told) {
-    out_.answers.emplace_back(Completed{*role.handover->id});
-  } else {
-    out_.answers.emplace_back(Refused{*role.handover->id, Code::leader_changed, std::nullopt});
-  }
-}
-
-// P72: `admit` has checked the term, and only the leader that this member follows is obeyed. There is no pre-vote,
-// because the others still hear the leader and would refuse it (P73).
-void Core::on(Follower& role, const Message& message, const TimeoutNow&) {
-  const bool may_stand = !is_removed_ && !hard_.is_incomplete && membership().is_voter(config_.self) && disk_answers();
-  if (role.leader != message.from || !may_stand) return;
-  change_ = BecomeCandidate{.phase = Candidate::Phase::vote, .is_transfer = true};
 }
 
 }  // namespace zraft::raft

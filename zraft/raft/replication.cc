@@ -27,7 +27,8 @@ void Core::become(BecomeLeader) {
                  .settled_membership = {},
                  .change = std::nullopt,
                  .handover = std::nullopt,
-                 .catching_up = {},
+                 .front = {},
+                 .pace = {},
                  .handover_pause = now_ + config_.election_timeout * 4,
                  .disturbed = now_,
                  .agreed = {},
@@ -69,12 +70,7 @@ void Core::append_all(EntryType type, BytesView payloads, std::span<const std::u
 }
 
 bool Core::has_quorum_contact(const Leader& role) const {
-  const Instant heard = quorum_value(membership(), [&](NodeId id) {
-    if (id == config_.self) return now_;
-    const Progress* progress = role.progresses.find(id);
-    return progress == nullptr ? Instant{} : progress->heard();
-  });
-  return now_ - heard < config_.election_timeout;
+  return now_ - quorum_of(role, now_, &Progress::heard) < config_.election_timeout;
 }
 
 void Core::on(Leader& role, const Tick&) {
@@ -85,9 +81,10 @@ void Core::on(Leader& role, const Tick&) {
   }
   // P19: a leader with a stalled disk steps down, so that the others can elect another one. It waits for two election
   // timeouts: the others can commit without its disk, an election needs disks too, and a pause of this process must not
-  // look like a stalled disk.
+  // look like a stalled disk. It stays if no other member can be elected without its vote.
   const auto waiting = promises_.waiting_since();
-  if (waiting && now_ - *waiting >= config_.election_timeout * 2) {
+  if (waiting && now_ - *waiting >= config_.election_timeout * 2 &&
+      is_quorum(membership(), [this](NodeId id) { return id != config_.self; })) {
     change_ = BecomeFollower{std::nullopt, "its disk has stalled"};
     return;
   }
@@ -98,8 +95,7 @@ void Core::on(Leader& role, const Tick&) {
   }
   drive_membership(role);
   drive_handover(role);
-  prefer_by_priority(role);
-  yield_when_full(role);
+  give_way(role);
   try_to_quiesce(role);
 }
 
@@ -110,15 +106,20 @@ void Core::heartbeat(Leader& role) {
   const bool may_be_last = may_quiesce(role);
   for (Progress& progress : role.progresses) {
     if (progress.state() == Progress::State::snapshot) repeat_offer(progress);
-    const auto matched = log_.term_at(progress.match());
-    // A heartbeat verifies no entries, so its commit index is at most the last one that this member has acknowledged
-    // (P26).
-    send(progress.id(), Heartbeat{.commit = std::min(progress.match(), commit_),
-                                  .round = role.reads.newest(),
-                                  .sent = now_,
-                                  .may_quiesce = may_be_last,
-                                  .match = matched ? Position{*matched, progress.match()} : Position{}});
+    Heartbeat body = heartbeat_for(progress);
+    body.round = role.reads.newest();
+    body.may_quiesce = may_be_last;
+    send(progress.id(), body);
   }
+}
+
+// A heartbeat has no entries, so its commit index is at most the last one that this member has acknowledged (P26).
+Heartbeat Core::heartbeat_for(const Progress& progress) const {
+  const auto matched = log_.term_at(progress.match());
+  return {.commit = std::min(progress.match(), commit_),
+          .round = {},
+          .sent = now_,
+          .match = matched ? Position{*matched, progress.match()} : Position{}};
 }
 
 // New entries serve as heartbeats if all earlier ones are on all disks. So a lost message or a stalled disk ends the
@@ -169,25 +170,29 @@ void Core::send_entries(Progress& progress) {
 }
 
 void Core::advance_commit(Leader& role) {
-  const Index agreed = quorum_value(membership(), [&](NodeId id) {
-    // The leader's own copy counts like any other: when it is durable (P34).
-    if (id == config_.self) return promises_.durable();
-    const Progress* progress = role.progresses.find(id);
-    return progress == nullptr ? Index{} : progress->match();
-  });
+  // The leader's own copy counts like any other: when it is durable (P34).
+  const Index agreed = quorum_of(role, promises_.durable(), &Progress::match);
   // Thesis 3.6.2: only entries of the leader's own term are committed by counting. Earlier ones are committed with them
   // (P23, P24).
   if (role.term_start <= agreed) commit_to(agreed);
+}
+
+// A member of an earlier version does not say what it has applied, so its log stands for its state machine.
+void Core::note_pace(Leader& role, Progress& progress, std::optional<Index> applied) {
+  if (!applied) return progress.pace().note(progress.match(), commit_, now_, config_.election_timeout);
+  const Index reached = std::min(*applied, commit_);
+  role.front = std::max({role.front, applied_, membership().is_voter(progress.id()) ? reached : Index{}});
+  progress.pace().note(reached, role.front, now_, config_.election_timeout);
 }
 
 void Core::on(Leader& role, const Message& message, const Appended& body) {
   Progress* progress = role.progresses.find(message.from);
   // A match after the end of this log is invalid, because this leader never sent such entries.
   if (progress == nullptr || log_.last().index < body.match) return;
-  progress->on_heard(now_);
-  if (body.round < progress->counts_from()) return;  // sent before the member lost entries
+  progress->on_answer(now_);
   bool was_behind = progress->state() == Progress::State::probe;
   const bool rose = progress->on_appended(body.match);
+  note_pace(role, *progress, body.applied);
   const Index match = progress->match();
   if (progress->state() == Progress::State::snapshot && log_.base().last.index <= match) {
     progress->end_snapshot();
@@ -207,7 +212,7 @@ void Core::on(Leader& role, const Message& message, const Appended& body) {
 void Core::on(Leader& role, const Message& message, const AppendRejected& body) {
   Progress* progress = role.progresses.find(message.from);
   if (progress == nullptr) return;
-  progress->on_heard(now_);
+  progress->on_answer(now_);
   // Thesis 3.5: both sides skip whole terms.
   const Position agreed = log_.last_with_term_at_most(body.hint.term, body.hint.index);
   if (progress->on_rejected(body.rejected, agreed.index)) tell(Event::Kind::probes, message.from, agreed);
@@ -217,9 +222,12 @@ void Core::on(Leader& role, const Message& message, const HeartbeatReply& body) 
   Progress* progress = role.progresses.find(message.from);
   // This leader has not begun such a round, so the answer is invalid.
   if (progress == nullptr || role.reads.newest() < body.round) return;
-  progress->on_heard(now_);
-  progress->on_round(body.round, std::min(body.sent, now_));
+  progress->on_answer(now_);
+  const Duration promise = std::clamp(body.promise, Duration{}, config_.election_timeout);
+  progress->on_round(body.round, std::min(body.sent, now_), promise * (100 - config_.lease_margin_percent) / 100);
   progress->set_full(body.is_full);
+  note_pace(role, *progress, body.applied);
+  if (role.handover && !role.handover->is_told) drive_handover(role);
   if (body.quiesces) return take_agreement(role, message.from, body.sent);
   // P32: the member is alive, but has not acknowledged everything. If a message was lost, the member rejects this one,
   // and the leader sends the entries again. The message has no entries, so a member with a stalled disk never receives
@@ -243,8 +251,16 @@ void Core::follow(Follower& role, NodeId leader) {
 }
 
 void Core::acknowledge(const Follower& role, Index match) {
-  if (!may_confirm()) return;
-  send(*role.leader, Appended{.match = match, .round = role.round}, Promises::Needs::everything);
+  if (!may_confirm(role)) return;
+  send(*role.leader, Appended{.match = match, .round = role.round, .applied = applied_}, Promises::Needs::everything);
+}
+
+HeartbeatReply Core::reply_to(const Heartbeat& body) const {
+  return {.round = body.round,
+          .sent = body.sent,
+          .is_full = !has_room(),
+          .applied = applied_,
+          .promise = config_.lease_reads ? config_.election_timeout : Duration{}};
 }
 
 // P31: true if the entries are of this group and without gaps, and no term falls or exceeds that of the message.
@@ -294,6 +310,7 @@ void Core::take_entries(const Append& body) {
 }
 
 void Core::on(Follower& role, const Message& message, const Append& body) {
+  if (!may_confirm(role)) return;
   const auto term = log_.term_at(body.previous.index);
   if (body.previous.index <= commit_ && term && *term != body.previous.term) {
     return ignore(message, "its log conflicts with an entry committed here: one of the two logs is corrupt");
@@ -318,13 +335,17 @@ void Core::on(Follower& role, const Message& message, const Append& body) {
 
 void Core::on(Follower& role, const Message& message, const Heartbeat& body) {
   role.round = std::max(role.round, body.round);
-  // The leader sends no commit index above the last entry that this member has acknowledged.
-  if (holds(message, body.match) && body.commit <= log_.last().index) commit_to(body.commit);
-  if (!may_confirm()) return;
-  const bool quiesces = agrees_to_quiesce(role, body);
-  send(message.from,
-       HeartbeatReply{.round = body.round, .sent = body.sent, .quiesces = quiesces, .is_full = !has_room()});
-  if (quiesces) return quiesce();
+  if (holds(body)) {
+    // Only the match shows that this log is the leader's. There is none if the leader has dropped that entry.
+    commit_to(std::min(body.commit, body.match.index));
+  } else {
+    notice_loss(role, body);
+  }
+  if (!may_confirm(role)) return;
+  HeartbeatReply reply = reply_to(body);
+  reply.quiesces = agrees_to_quiesce(role, body);
+  send(message.from, reply);
+  if (reply.quiesces) return quiesce();
   // An attempt without an answer for this long is lost.
   if (role.attempt && now_ - role.asked_at >= config_.election_timeout / 2) {
     role.reads.insert(role.reads.begin(), role.asked.begin(), role.asked.end());

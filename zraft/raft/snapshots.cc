@@ -84,6 +84,7 @@ void Core::take_over(const SnapshotMeta& snapshot) {
   commit_ = std::max(commit_, last);
   handed_ = std::max(handed_, last);
   applied_ = last;
+  applying_since_ = now_;
   if (is_in_log) cut_log();
 }
 

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Handover (thesis 3.10): the leader takes no more proposals, brings the target up to date, and asks it to campaign.
+// It does so on request, for a member with a higher priority, and when it cannot serve itself. The target must be able
+// to serve: a long log is of no use to clients while the state machine replays it, or hangs.
+#include <algorithm>
+#include <tuple>
+
+#include "zraft/raft/core.h"
+
+namespace zraft::raft {
+
+bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
+
+// Prefers one that can serve, then room in the log, then a high priority, then a long log. After quiescence, none has
+// answered yet; drive_handover() waits for that.
+std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
+  const auto* role = std::get_if<Leader>(&role_);
+  if (role == nullptr) return std::nullopt;
+  const Progress* best = nullptr;
+  const auto rank = [&](const Progress& one) {
+    return std::tuple(can_serve(one), !one.is_full(), membership().find(one.id())->priority, one.match());
+  };
+  for (const Progress& progress : role->progresses) {
+    if (!std::ranges::binary_search(membership().voters, progress.id())) continue;
+    if (is_away(progress) || progress.match() == Index{}) continue;
+    if (membership().find(progress.id())->priority == 0 || (is_allowed && !is_allowed(progress.id()))) continue;
+    if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
+  }
+  return best == nullptr ? std::nullopt : std::optional(best->id());
+}
+
+void Core::on(const Transfer& input) {
+  auto* role = std::get_if<Leader>(&role_);
+  const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
+  if (role == nullptr) return refuse(Code::not_leader);
+  if (role->handover) return refuse(Code::busy);
+  const auto target = input.target ? input.target : successor();
+  // P70: the target must be able to lead.
+  const bool can_lead = target && *target != config_.self && std::ranges::binary_search(membership().voters, *target);
+  if (!can_lead) return refuse(input.target ? Code::bad_request : Code::timeout);
+  hand_over(*role, {.target = *target, .id = input.id, .is_named = input.target.has_value()});
+}
+
+void Core::hand_over(Leader& role, Handover handover) {
+  handover.end = now_ + config_.election_timeout;
+  role.handover = handover;
+  tell(Event::Kind::hands_over, handover.target);
+  drive_handover(role);
+}
+
+// Thesis 3.10: when the target has the whole log, the leader asks it to campaign at once. The message may be lost, so
+// it is repeated.
+void Core::drive_handover(Leader& role) {
+  if (!role.handover) return;
+  Handover& handover = *role.handover;
+  const Progress* target = role.progresses.find(handover.target);
+  const bool is_possible = target != nullptr && std::ranges::binary_search(membership().voters, handover.target);
+  if (!is_possible || handover.end <= now_) {
+    tell(Event::Kind::keeps_leading, handover.target);
+    if (handover.id) out_.answers.emplace_back(Refused{*handover.id, Code::timeout, config_.self});
+    role.handover.reset();
+    role.handover_pause = now_ + config_.election_timeout * 10;
+    return;
+  }
+  if (!can_serve(*target)) {
+    const auto other = handover.is_named || handover.is_told ? std::nullopt : successor();
+    if (!other || !can_serve(*role.progresses.find(*other))) return;
+    handover.target = *other;
+    target = role.progresses.find(*other);
+    tell(Event::Kind::hands_over, *other);
+  }
+  if (target->match() < log_.last().index) return;
+  handover.is_told = true;
+  role.lease_is_void = true;
+  send(handover.target, TimeoutNow{});
+}
+
+// Hands over without a request:
+// - if the log has been full for four election timeouts. A leader that cannot write snapshots cannot drop its log.
+// - if the state machine is that much later than that of another voter. It hangs, or replays a long log.
+// - to a member with a higher priority, when it is up to date.
+void Core::give_way(Leader& role) {
+  role.pace.note(applied_, role.front, now_, config_.election_timeout);
+  if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
+  const auto best = successor();
+  if (!best) return;
+  const Progress& progress = *role.progresses.find(*best);
+  if (!can_serve(progress) || progress.is_full()) return;
+  const Duration patience = config_.election_timeout * 4;
+  const bool is_full = role.full_since && patience <= now_ - *role.full_since;
+  const bool is_late = patience <= role.pace.lag(now_);
+  const bool is_preferred = membership().find(config_.self)->priority < membership().find(*best)->priority &&
+                            log_.membership_index() <= commit_ && !membership().is_joint() &&
+                            progress.state() == Progress::State::replicate && commit_ <= progress.match();
+  if (is_full || is_late || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
+}
+
+bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - config_.log_bytes_max / 16; }
+
+// Answers the requests that are waiting when the leader steps down.
+void Core::leave_office(Leader& role) {
+  if (role.change) out_.answers.emplace_back(Refused{*role.change, Code::leader_changed, std::nullopt});
+  if (!role.handover || !role.handover->id) return;
+  if (role.handover->is_told) {
+    out_.answers.emplace_back(Completed{*role.handover->id});
+  } else {
+    out_.answers.emplace_back(Refused{*role.handover->id, Code::leader_changed, std::nullopt});
+  }
+}
+
+// P72: `admit` has checked the term, and only the leader that this member follows is obeyed. There is no pre-vote,
+// because the others still hear the leader and would refuse it (P73).
+void Core::on(Follower& role, const Message& message, const TimeoutNow&) {
+  const bool may_stand = !is_removed_ && !hard_.is_incomplete && membership().is_voter(config_.self) && disk_answers();
+  if (role.leader != message.from || !may_stand) return;
+  change_ = BecomeCandidate{.phase = Candidate::Phase::vote, .is_transfer = true};
+}
+
+}  // namespace zraft::raft
