@@ -121,6 +121,21 @@ TEST_F(PeerMeshTest, AHostBeforeVersion11GetsAFrameForEachMessage) {
   EXPECT_TRUE(b().sent[1].kind == FrameKind::peer && b().sent[2].kind == FrameKind::peer);
 }
 
+TEST_F(PeerMeshTest, AnAcknowledgementWaitsForTheVersionOfTheOtherHost) {
+  for (const std::uint16_t version : {versions::v11, versions::v12}) {
+    start({.name = "me"});
+    connect_to_b();
+    transport_->send({self, NodeId{2}, Term{3}, raft::Appended{.match = {9}, .round = {}, .applied = raft::Index{8}}});
+    b().open();
+    EXPECT_EQ(b().sent.size(), 1u);
+    b().bring(FrameKind::hello, encode(Hello{.version = version, .role = Hello::Role::host, .name = "b"}));
+    const auto frame = decode_peer_frame(std::make_shared<const Bytes>(b().sent.at(1).body));
+    ASSERT_TRUE(frame.has_value());
+    EXPECT_EQ(std::get<raft::Appended>(frame->message.body).match.value, 9u);
+    EXPECT_EQ(std::get<raft::Appended>(frame->message.body).applied.has_value(), version == versions::v12);
+  }
+}
+
 TEST_F(PeerMeshTest, DropsAMessageToAnUnknownMember) {
   connect_to_b();
   transport_->send(heartbeat(NodeId{5}));

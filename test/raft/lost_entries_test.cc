@@ -9,20 +9,10 @@
 namespace zraft::raft {
 namespace {
 
-// The other voters answer with their terms.
-void answer_terms(OneCore& bench, std::uint64_t term) {
-  for (const std::uint64_t id : {2, 3}) bench.receive(id, term, PreVote{.proposed = {term}, .granted = false});
-}
-
 // Has 1^1 and 1^2, but had also acknowledged 1^3 and 1^4 to leader 2.
 OneCore with_a_loss() {
   OneCore bench({.log = {1, 1}, .hard_state = {{1}, {}}});
   bench.receive(2, 1, Heartbeat{.commit = {2}, .round = {}, .sent = {}, .match = at(1, 4)});
-  return bench;
-}
-OneCore incomplete() {
-  OneCore bench = with_a_loss();
-  answer_terms(bench, 1);
   return bench;
 }
 
@@ -31,7 +21,6 @@ TEST(LostEntries, AreDetectedByTheHeartbeatsOfTheLeader) {
   EXPECT_TRUE(bench->hard_state().is_incomplete);
   ASSERT_EQ(bench.writes().size(), 1U);
   EXPECT_TRUE(bench.writes()[0].hard_state->is_incomplete) << "it must survive another restart";
-  answer_terms(bench, 1);
   EXPECT_EQ(bench.sent_to<LostEntries>(2)->last, at(1, 2));
 }
 
@@ -46,7 +35,6 @@ TEST(LostEntries, AreDetectedIfAnotherEntryIsAtTheirIndex) {
 TEST(LostEntries, AreReportedOnlyWhenTheIncompleteStateIsDurable) {
   OneCore bench({.hard_state = {{1}, {}}, .auto_write = false});
   bench.receive(2, 1, Heartbeat{.commit = {1}, .round = {}, .sent = {}, .match = at(1, 4)});
-  answer_terms(bench, 1);
   EXPECT_TRUE(bench.sent<LostEntries>().empty());
   bench.complete_write();
   EXPECT_EQ(bench.sent<LostEntries>().size(), 1U);
@@ -54,35 +42,37 @@ TEST(LostEntries, AreReportedOnlyWhenTheIncompleteStateIsDurable) {
 
 // 1. This member voted for 3 at term 5, and then lost the vote and its newest entries.
 // 2. Leader 2 of term 1 is still active. With this member it would have a majority, and so has leader 3.
-TEST(LostEntries, AMemberConfirmsNothingBeforeItKnowsTheTermsOfTheOthers) {
+TEST(LostEntries, AMemberConfirmsNothingBeforeTheLeaderKnows) {
   OneCore bench = with_a_loss();
+  const auto asked = bench.sent_to<LostEntries>(2);
   bench.append(2, 1, at(1, 2), {entry(1, 3)}, 2);
-  bench.receive(2, 1, PreVote{.proposed = {1}, .granted = false});
+  bench.append(2, 1, at(1, 4), {}, 2);
   bench.receive(2, 1, Heartbeat{.commit = {2}, .round = {}});
-  EXPECT_TRUE(bench.sent<Appended>().empty());
-  EXPECT_TRUE(bench.sent<HeartbeatReply>().empty());
-  EXPECT_TRUE(bench.sent<LostEntries>().empty());
-  EXPECT_EQ(bench.sent<RequestPreVote>().size(), 2U);
-  bench.receive(3, 5, PreVote{.proposed = {1}, .granted = false});
-  EXPECT_EQ(bench->term(), Term{5});
-  bench.receive(2, 1, Heartbeat{.commit = {2}, .round = {}});
-  EXPECT_TRUE(bench.sent_to<StaleTerm>(2));
+  EXPECT_TRUE(bench.everything_sent().empty());
+  bench.receive(2, 1, ReadIndex{asked->attempt, {5}});
+  bench.append(2, 1, at(1, 2), {entry(1, 3)}, 2);
+  EXPECT_EQ(bench.sent_to<Appended>(2)->match, Index{3});
+  bench.append(3, 2, at(1, 3), {}, 2);
+  EXPECT_TRUE(bench.sent<Appended>().empty()) << "the next leader does not know";
+  EXPECT_NE(bench.sent_to<LostEntries>(3)->attempt, asked->attempt);
 }
 
-TEST(LostEntries, AMemberDoesNotWaitLongForTheTermOfAVoterThatHasFailed) {
-  OneCore bench = with_a_loss();
-  bench.pass(bench->config().election_timeout);
-  bench.receive(2, 1, Heartbeat{.commit = {2}, .round = {}});
-  EXPECT_TRUE(bench.sent_to<HeartbeatReply>(2));
-  EXPECT_TRUE(bench.sent_to<LostEntries>(2));
+// The leader has dropped the entry that this member has acknowledged last, and cannot name its term.
+TEST(LostEntries, AHeartbeatWithoutAMatchCommitsNothing) {
+  OneCore bench({.log = {1, 1, 1}, .hard_state = {{2}, {}}});
+  bench.receive(2, 2, Heartbeat{.commit = {3}, .round = {}});
+  EXPECT_EQ(bench->commit(), Index{});
+  EXPECT_FALSE(bench->hard_state().is_incomplete);
+  bench.receive(2, 2, Heartbeat{.commit = {4}, .round = {}});
+  EXPECT_TRUE(bench->hard_state().is_incomplete) << "it has acknowledged entry 4";
 }
 
 // It may have voted for the leader of this term, and lost that vote.
 TEST(LostEntries, InTheTermOfItsRecoveryAMemberVotesOnlyForTheLeader) {
-  OneCore bench = incomplete();
+  OneCore bench = with_a_loss();
   const auto asked = bench.sent_to<LostEntries>(2);
-  bench.receive(2, 1, ReadIndex{asked->attempt, {2}});
-  bench.receive(2, 1, Heartbeat{.commit = {2}, .round = {}});
+  bench.receive(2, 1, ReadIndex{asked->attempt, {3}});
+  bench.append(2, 1, at(1, 2), {entry(1, 3)}, 3);
   ASSERT_FALSE(bench->hard_state().is_incomplete);
   bench.tick();
   bench.pass(bench->config().election_timeout);
@@ -115,7 +105,7 @@ TEST(LostEntries, AMemberThatLacksThemLeavesASilentLeader) {
 }
 
 TEST(LostEntries, AMemberIsCompleteWhenAllCommittedEntriesAreDurableAgain) {
-  OneCore bench = incomplete();
+  OneCore bench = with_a_loss();
   const auto asked = bench.sent_to<LostEntries>(2);
   bench.receive(2, 1, ReadIndex{asked->attempt + 1, {1}});
   EXPECT_TRUE(bench->hard_state().is_incomplete) << "the answer belongs to another request";
@@ -132,7 +122,7 @@ TEST(LostEntries, AMemberIsCompleteWhenAllCommittedEntriesAreDurableAgain) {
 }
 
 TEST(LostEntries, AReportWithoutAnAnswerIsRepeated) {
-  OneCore bench = incomplete();
+  OneCore bench = with_a_loss();
   const auto first = bench.sent_to<LostEntries>(2);
   bench.receive(2, 1, Heartbeat{{2}, {}});
   EXPECT_TRUE(bench.sent<LostEntries>().empty());
@@ -140,7 +130,7 @@ TEST(LostEntries, AReportWithoutAnAnswerIsRepeated) {
   bench.receive(2, 1, Heartbeat{{2}, {}});
   const auto second = bench.sent_to<LostEntries>(2);
   ASSERT_TRUE(second);
-  EXPECT_NE(second->attempt, first->attempt);
+  EXPECT_EQ(second->attempt, first->attempt) << "so the leader appends only one fence";
 }
 
 // --- the leader ---
@@ -174,14 +164,28 @@ TEST(LostEntries, TheLeaderDropsTheAcknowledgementsAndSendsTheEntriesAgain) {
   const auto append = bench.sent_to<Append>(2);
   ASSERT_TRUE(append);
   EXPECT_EQ(append->previous, at(2, 2));
-  EXPECT_EQ(append->entries.size(), 2U);
-  const auto heartbeat = bench.sent_to<Heartbeat>(3);
-  ASSERT_TRUE(heartbeat) << "a round of heartbeats for the answer";
-  bench.receive(3, 2, HeartbeatReply{heartbeat->round, {}});
+  EXPECT_EQ(append->entries.size(), 3U);
+  EXPECT_EQ(append->entries.back().type(), EntryType::noop);
   const auto told = bench.sent_to<ReadIndex>(2);
   ASSERT_TRUE(told);
   EXPECT_EQ(told->attempt, 77U);
-  EXPECT_EQ(told->index, Index{4});
+  EXPECT_EQ(told->index, Index{5});
+}
+
+// Together with the entries, member 2 may have lost its vote for 3 in a later term.
+TEST(LostEntries, AMemberCountsForNoQuorumUntilTheOthersHaveCommittedTheFence) {
+  OneCore bench = leading_with_two_commands();
+  bench.receive(2, 2, LostEntries{77, at(2, 2)});
+  bench.receive(2, 2, Appended{{5}});
+  bench.give(ReadBarrier{{9}});
+  bench.receive(2, 2, HeartbeatReply{bench.sent_to<Heartbeat>(2)->round, {}});
+  EXPECT_EQ(bench->commit(), Index{4});
+  EXPECT_TRUE(bench.answered<ReadReady>().empty());
+  bench.receive(3, 2, Appended{{5}});
+  EXPECT_EQ(bench->commit(), Index{5});
+  bench.give(Propose{{1}, "c"});
+  bench.receive(2, 2, Appended{{6}});
+  EXPECT_EQ(bench->commit(), Index{6});
 }
 
 // 1. An acknowledgement of entry 5 is delayed.
@@ -191,22 +195,34 @@ TEST(LostEntries, AnAcknowledgementFromBeforeTheLossDoesNotCount) {
   OneCore bench = leading_with_two_commands();
   bench.give(Propose{{1}, "c"});
   bench.receive(2, 2, LostEntries{77, at(2, 4)});
-  const Round round = bench.sent_to<Heartbeat>(2)->round;
-  bench.receive(2, 2, LostEntries{78, at(2, 3)});
-  const Round newest = bench.sent_to<Heartbeat>(2)->round;
-  EXPECT_LT(round, newest);
-  bench.receive(2, 2, Appended{.match = {5}, .round = round});
-  EXPECT_EQ(progress(bench, 2).match(), Index{});
+  EXPECT_EQ(bench.sent_to<ReadIndex>(2)->index, Index{6}) << "it votes again only with entry 5";
+  bench.receive(2, 2, Appended{{5}});
   EXPECT_EQ(bench->commit(), Index{4});
-  bench.receive(2, 2, Appended{.match = {5}, .round = newest});
-  EXPECT_EQ(bench->commit(), Index{5});
 }
 
-// The message was duplicated.
-TEST(LostEntries, ARepeatedReportChangesNothingIfTheMemberHasRecovered) {
+TEST(LostEntries, OnlyAnotherLossGetsAnotherFence) {
   OneCore bench = leading_with_two_commands();
-  bench.receive(2, 2, LostEntries{77, at(2, 4)});
-  EXPECT_EQ(progress(bench, 2).match(), Index{4});
+  for (const std::uint64_t attempt : {77, 77, 78}) {
+    bench.receive(2, 2, LostEntries{attempt, at(2, 4)});
+    EXPECT_EQ(bench.sent_to<ReadIndex>(2)->index, Index{attempt - 72});
+  }
+}
+
+TEST(LostEntries, OneOfTwoVotersElectsTheOtherOneWhichRepairsIt) {
+  for (const std::uint64_t loser : {1, 2}) {
+    CoreCluster cluster(cluster_of(2));
+    cluster.advance(ms(600));
+    cluster.propose({1}, {"a"});
+    cluster.advance(ms(100));
+    cluster.crash({loser});
+    cluster.lose_entries({loser}, 1, true);
+    cluster.advance(ms(1000));
+    cluster.restart({loser});
+    cluster.advance(ms(2000));
+    EXPECT_EQ(cluster.leader(), NodeId{3 - loser});
+    EXPECT_FALSE(cluster.core({loser}).hard_state().is_incomplete);
+    EXPECT_EQ(cluster.applied({loser}), std::vector<std::string>{"a"});
+  }
 }
 
 TEST(LostEntries, AcknowledgementsContainTheNewestRoundOfTheMember) {

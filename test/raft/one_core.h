@@ -40,6 +40,11 @@ inline void PrintTo(Position position, std::ostream* out) { *out << describe(pos
 
 [[nodiscard]] constexpr Position at(std::uint64_t term, std::uint64_t index) { return {{term}, {index}}; }
 
+// The answer to a heartbeat that was sent at this time, from a member that grants leases.
+[[nodiscard]] inline HeartbeatReply promising(Instant sent, Duration promise = Config().election_timeout) {
+  return {.round = {}, .sent = sent, .promise = promise};
+}
+
 // Voters 1 to 3, and the learner 4.
 [[nodiscard]] inline Membership with_learner(bool is_to_be_promoted) {
   Membership membership = voters_up_to(4);
@@ -132,6 +137,7 @@ class OneCore {
     give(Written{id});
     return true;
   }
+  void auto_apply(bool on) { auto_apply_ = on; }
   void auto_write(bool on) {
     auto_write_ = on;
     while (on && complete_write()) continue;
@@ -216,7 +222,7 @@ class OneCore {
         pending_.push_back(output.write->id);
         writes_.push_back(std::move(*output.write));
       }
-      if (!output.apply.empty()) core_->step(now_, Applied{output.apply.back().index()});
+      if (auto_apply_ && !output.apply.empty()) core_->step(now_, Applied{output.apply.back().index()});
       if (!auto_write_) continue;
       for (const WriteId id : std::exchange(pending_, {})) core_->step(now_, Written{id});
     }
@@ -224,6 +230,7 @@ class OneCore {
 
   Instant now_ = Instant{} + Duration::seconds(1);
   bool auto_write_;
+  bool auto_apply_ = true;
   std::optional<Core> core_;
   std::vector<WriteId> pending_;
   std::vector<Message> sent_;

@@ -289,7 +289,8 @@ TEST(Pitfall, P22_AMemberWithoutAVoteDoesNotCampaign) {
   OneCore learner({.membership = membership});
   for (int i = 0; i < 5; ++i) learner.tick();
   EXPECT_TRUE(learner.is_follower());
-  EXPECT_TRUE(learner.everything_sent().empty());
+  for (const auto& [to, request] : learner.sent<RequestPreVote>()) EXPECT_EQ(request.proposed, Term{});
+  EXPECT_TRUE(learner.everything_sent().empty()) << "it only looks for a leader";
 }
 
 TEST(Pitfall, P22_TheNewestMembershipInTheLogDecidesWhoCanCampaign) {
@@ -299,7 +300,7 @@ TEST(Pitfall, P22_TheNewestMembershipInTheLogDecidesWhoCanCampaign) {
   bench.append(2, 2, at(1, 1), {membership_entry(2, 2, without)});
   for (int i = 0; i < 5; ++i) bench.tick();
   EXPECT_TRUE(bench.is_follower());
-  EXPECT_TRUE(bench.sent<RequestPreVote>().empty());
+  EXPECT_EQ(bench.sent_to<RequestPreVote>(2)->proposed, Term{}) << "it only looks for a leader";
 }
 
 }  // namespace

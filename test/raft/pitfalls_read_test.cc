@@ -89,7 +89,7 @@ TEST(Pitfall, P38_TheReadIndexIsTheCommitIndexAtTheStartOfTheRound) {
 // members.
 TEST(Pitfall, P39_WithoutLeasesNoReadDependsOnTheClock) {
   OneCore bench = leading();
-  for (const std::uint64_t id : {2, 3}) bench.receive(id, 2, HeartbeatReply{{0}, bench.now()});
+  for (const std::uint64_t id : {2, 3}) bench.receive(id, 2, promising(bench.now()));
   bench.give(ReadBarrier{{1}, ReadFrom::lease});
   EXPECT_TRUE(bench.answered<ReadReady>().empty());
   EXPECT_FALSE(bench->has_lease(bench.now()));
@@ -102,15 +102,38 @@ TEST(Pitfall, P39_WithoutLeasesNoReadDependsOnTheClock) {
 TEST(Pitfall, P39_ALeaseIsShorterThanAnElectionTimeoutByTheSafetyMargin) {
   OneCore bench = leading({.config = {.lease_reads = true, .lease_margin_percent = 40}});
   const Instant sent = bench.now();
-  bench.receive(2, 2, HeartbeatReply{{0}, sent});
+  bench.receive(2, 2, promising(sent));
   EXPECT_TRUE(bench->has_lease(sent + Duration::milliseconds(179)));
   EXPECT_FALSE(bench->has_lease(sent + Duration::milliseconds(180)));
+}
+
+// The election timeout is being changed, one host at a time.
+TEST(Pitfall, P39_ALeaseLastsOnlyAsLongAsTheFollowersHavePromised) {
+  OneCore bench = leading({.config = {.election_timeout = ms(1000), .lease_reads = true}});
+  bench.receive(2, 2, HeartbeatReply{{0}, bench.now()});
+  EXPECT_FALSE(bench->has_lease(bench.now())) << "a member of an earlier version promises nothing";
+  bench.receive(2, 2, promising(bench.now(), ms(300)));
+  EXPECT_TRUE(bench->has_lease(bench.now() + ms(269)));
+  EXPECT_FALSE(bench->has_lease(bench.now() + ms(270)));
+}
+
+TEST(Pitfall, P39_AMemberKeepsThePromiseOfARunWithALongerTimeout) {
+  const Instant until = OneCore().now() + ms(1000);
+  OneCore bench({.config = {.promised_until = until}, .is_restarted = true});
+  bench.tick();
+  EXPECT_TRUE(bench.is_follower());
+  bench.pass(until - bench.now() - ms(1));
+  bench.receive(2, 5, RequestVote{at(4, 9)});
+  EXPECT_EQ(bench->term(), Term{1});
+  bench.pass(ms(1));
+  bench.receive(2, 5, RequestVote{at(4, 9)});
+  EXPECT_EQ(bench->hard_state(), (HardState{{5}, NodeId{2}}));
 }
 
 // An answer with a timestamp in the future does not extend the lease.
 TEST(Pitfall, P39_AnAnswerWithAFutureTimeDoesNotExtendTheLease) {
   OneCore bench = leading({.config = {.lease_reads = true}});
-  bench.receive(2, 2, HeartbeatReply{{0}, bench.now() + Duration::seconds(9)});
+  bench.receive(2, 2, promising(bench.now() + Duration::seconds(9)));
   EXPECT_FALSE(bench->has_lease(bench.now() + Duration::milliseconds(270)));
 }
 
@@ -118,7 +141,7 @@ TEST(Pitfall, P36_ALeaseAllowsNoReadBeforeTheFirstCommitOfTheTerm) {
   OneCore bench({.log = {1, 1, 1}, .hard_state = {{1}, {}}, .config = {.lease_reads = true}});
   bench.lead();
   ASSERT_TRUE(bench->is_leader());
-  bench.receive(2, 2, HeartbeatReply{{0}, bench.now()});
+  bench.receive(2, 2, promising(bench.now()));
   bench.give(ReadBarrier{{1}, ReadFrom::lease});
   EXPECT_TRUE(bench.answered<ReadReady>().empty());
   bench.receive(2, 2, Appended{{4}});
@@ -131,7 +154,7 @@ TEST(Pitfall, P36_ALeaseAllowsNoReadBeforeTheFirstCommitOfTheTerm) {
 TEST(Pitfall, P40_ATransferEndsTheLease) {
   OneCore bench = leading({.config = {.lease_reads = true}});
   const auto hear = [&bench] {
-    for (const std::uint64_t id : {2, 3}) bench.receive(id, 2, HeartbeatReply{{0}, bench.now()});
+    for (const std::uint64_t id : {2, 3}) bench.receive(id, 2, promising(bench.now()));
   };
   hear();
   ASSERT_TRUE(bench->has_lease(bench.now()));
@@ -154,7 +177,7 @@ OneCore leading_while_joint(Config config = {}) {
   wanted.voters = {{1}, {4}, {5}};
   OneCore bench({.membership = before, .config = config});
   bench.lead();
-  bench.receive(2, 2, Appended{{2}});
+  for (const std::uint64_t id : {2, 4, 5}) bench.receive(id, 2, Appended{{2}});
   bench.give(Reconfigure{{1}, {1}, wanted});
   EXPECT_TRUE(bench->membership().is_joint());
   bench.forget();
@@ -165,9 +188,9 @@ OneCore leading_while_joint(Config config = {}) {
 TEST(Pitfall, P41_InAJointMembershipALeaseNeedsBothMajorities) {
   for (const std::vector<std::uint64_t>& majority : {std::vector<std::uint64_t>{2, 3}, {4, 5}}) {
     OneCore bench = leading_while_joint({.lease_reads = true});
-    for (const std::uint64_t id : majority) bench.receive(id, 2, HeartbeatReply{{0}, bench.now()});
+    for (const std::uint64_t id : majority) bench.receive(id, 2, promising(bench.now()));
     EXPECT_FALSE(bench->has_lease(bench.now())) << "of " << majority[0] << " and " << majority[1] << " alone";
-    for (const std::uint64_t id : {2, 4}) bench.receive(id, 2, HeartbeatReply{{0}, bench.now()});
+    for (const std::uint64_t id : {2, 4}) bench.receive(id, 2, promising(bench.now()));
     EXPECT_TRUE(bench->has_lease(bench.now()));
   }
 }
@@ -221,7 +244,7 @@ TEST(Pitfall, P39_ALeaseBeginsWhenTheHeartbeatWasSent) {
   OneCore bench = leading({.config = {.lease_reads = true}});
   const Instant sent = bench.now();
   bench.pass(Duration::milliseconds(100));
-  bench.receive(2, 2, HeartbeatReply{{0}, sent});
+  bench.receive(2, 2, promising(sent));
   EXPECT_FALSE(bench->has_lease(sent + Duration::milliseconds(270)));
 }
 

@@ -129,8 +129,8 @@ TEST(Progress, AnOldRejectionIsIgnored) {
 
 TEST(Progress, RoundsNeverDecrease) {
   Progress progress({2}, {7}, Instant{});
-  progress.on_round({5}, {50});
-  progress.on_round({3}, {30});
+  progress.on_round({5}, {50}, Duration::nanoseconds(7));
+  progress.on_round({3}, {30}, Duration::nanoseconds(70));
   EXPECT_EQ(progress.acknowledged(), Round{5});
 }
 

@@ -41,7 +41,7 @@ OneCore quiet_leader() {
 OneCore following() {
   OneCore bench(quiescing());
   bench.append(2, 2, at(1, 1), {entry(2, 2)});
-  bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {1}});
+  bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {1}, .match = at(2, 2)});
   bench.forget();
   return bench;
 }

@@ -60,7 +60,7 @@ TEST(Thesis_6_4_1, OnceAMajorityHasAcknowledgedHeartbeatsNoMessagesAreNeededForA
   const Instant sent = bench.now();
   bench.forget();
   bench.pass(ms(5));
-  bench.receive(2, 2, HeartbeatReply{{0}, sent});
+  bench.receive(2, 2, promising(sent));
   bench.give(ReadBarrier{{1}, ReadFrom::lease});
   const auto ready = bench.answered<ReadReady>();
   ASSERT_EQ(ready.size(), 1U);
@@ -76,7 +76,7 @@ TEST(Thesis_6_4_1, ALeaseEndsBeforeAnotherLeaderCanBeElectedDespiteClockDrift) {
   bench.tick();
   const Instant sent = bench.now();
   bench.pass(ms(50));
-  bench.receive(2, 2, HeartbeatReply{{0}, sent});
+  bench.receive(2, 2, promising(sent));
   EXPECT_TRUE(bench->has_lease(sent + ms(269)));
   EXPECT_FALSE(bench->has_lease(sent + ms(270))) << "300 ms minus ten percent";
 }
@@ -112,14 +112,14 @@ TEST(Thesis_6_4_1, ALeaderThatIsLeavingTheVotersHasNoLease) {
   bench.receive(2, 2, Appended{bench->log().last().index});
   ASSERT_TRUE(bench->is_leader() && !bench->membership().is_voter({1}));
   bench.tick();
-  bench.receive(2, 2, HeartbeatReply{{0}, bench.now()});
+  bench.receive(2, 2, promising(bench.now()));
   EXPECT_FALSE(bench->has_lease(bench.now()));
 }
 
 TEST(Thesis_6_4_1, LeadershipTransferEndsTheLease) {
   OneCore bench = leading(with_leases());
   bench.tick();
-  bench.receive(2, 2, HeartbeatReply{{0}, bench.now()});
+  bench.receive(2, 2, promising(bench.now()));
   ASSERT_TRUE(bench->has_lease(bench.now()));
   bench.give(Transfer{{1}, NodeId{2}});
   EXPECT_FALSE(bench->has_lease(bench.now()));

@@ -133,7 +133,7 @@ TEST(Thesis_3_5, TheLeaderSendsTheHighestCommittedIndex) {
 TEST(Thesis_3_5, AFollowerAppliesCommittedEntriesInLogOrder) {
   OneCore bench;
   bench.append(2, 2, at(1, 1), {entry(2, 2, "a"), entry(2, 3, "b"), entry(2, 4, "c")}, 2);
-  bench.receive(2, 2, Heartbeat{{4}, {}});
+  bench.receive(2, 2, Heartbeat{.commit = {4}, .round = {}, .match = at(2, 4)});
   ASSERT_EQ(bench.applied().size(), 4U);
   for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(bench.applied()[i].index(), Index{i + 1});
 }

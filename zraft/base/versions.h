@@ -29,7 +29,8 @@ constexpr std::uint16_t v10 = 10;
 // for a change of a member's status, and send several writes in one request. Raft messages can share a frame.
 constexpr std::uint16_t v11 = 11;
 
-// Members tell their leader what they have applied, and for how long they elect no other.
+// Members tell their leader what they have applied, and for how long they elect no other. Ids of sessions have an
+// offset for each life of the group. A host answers the first writes of a request early, and says when it is busy.
 constexpr std::uint16_t v12 = 12;
 
 constexpr std::uint16_t newest = v12;

@@ -9,22 +9,28 @@
 #include "zraft/raft/core.h"
 
 namespace zraft::raft {
+namespace {
+
+constexpr std::int64_t timeouts_without_service = 4;  // after which a leader gives way
+
+}  // namespace
 
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
 // Prefers one that can serve, then room in the log, then a high priority, then a long log. After quiescence, none has
-// answered yet; drive_handover() waits for that.
+// answered yet; drive_handover() waits for that. Priority 0 is better only than a leader that cannot serve.
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
+  const bool is_late = config_.election_timeout * timeouts_without_service <= role->pace.lag(now_);
   const Progress* best = nullptr;
   const auto rank = [&](const Progress& one) {
     return std::tuple(can_serve(one), !one.is_full(), membership().find(one.id())->priority, one.match());
   };
   for (const Progress& progress : role->progresses) {
     if (!std::ranges::binary_search(membership().voters, progress.id())) continue;
-    if (is_away(progress) || progress.match() == Index{}) continue;
-    if (membership().find(progress.id())->priority == 0 || (is_allowed && !is_allowed(progress.id()))) continue;
+    if (is_away(progress) || progress.match() == Index{} || (is_allowed && !is_allowed(progress.id()))) continue;
+    if (membership().find(progress.id())->priority == 0 && !is_late) continue;
     if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
   }
   return best == nullptr ? std::nullopt : std::optional(best->id());
@@ -87,7 +93,7 @@ void Core::give_way(Leader& role) {
   if (!best) return;
   const Progress& progress = *role.progresses.find(*best);
   if (!can_serve(progress) || progress.is_full()) return;
-  const Duration patience = config_.election_timeout * 4;
+  const Duration patience = config_.election_timeout * timeouts_without_service;
   const bool is_full = role.full_since && patience <= now_ - *role.full_since;
   const bool is_late = patience <= role.pace.lag(now_);
   const bool is_preferred = membership().find(config_.self)->priority < membership().find(*best)->priority &&

@@ -94,7 +94,8 @@ struct FreeLog {
 };
 
 // Wake a quiesced group (quiesce.cc), because the process of a member was lost, has returned or was replaced. A caller
-// that sets Config::quiesce_after must monitor the processes of all members and give this input at each such change.
+// that sets Config::quiesce_after must monitor the processes of all members and give this input at each such change. A
+// process is lost if no message gets through to it for an election timeout.
 struct Wake {};
 // The times at which the processes of these members were last heard, in any group. None is in the future. A quiesced
 // group receives no heartbeats, so it needs this input before any input that wakes it.

@@ -108,7 +108,8 @@ void Core::heartbeat(Leader& role) {
     if (progress.state() == Progress::State::snapshot) repeat_offer(progress);
     Heartbeat body = heartbeat_for(progress);
     body.round = role.reads.newest();
-    body.may_quiesce = may_be_last;
+    // A member that was away takes its own log for the whole one.
+    body.may_quiesce = may_be_last && progress.match() == log_.last().index;
     send(progress.id(), body);
   }
 }
@@ -174,7 +175,11 @@ void Core::advance_commit(Leader& role) {
   const Index agreed = quorum_of(role, promises_.durable(), &Progress::match);
   // Thesis 3.6.2: only entries of the leader's own term are committed by counting. Earlier ones are committed with them
   // (P23, P24).
-  if (role.term_start <= agreed) commit_to(agreed);
+  if (agreed < role.term_start || agreed <= commit_) return;
+  const auto is_fenced = [this](const Progress& progress) { return commit_ < progress.fence(); };
+  const bool has_fence = std::ranges::any_of(role.progresses, is_fenced);
+  commit_to(agreed);
+  if (has_fence) advance_commit(role);  // its member may count again now
 }
 
 // A member of an earlier version does not say what it has applied, so its log stands for its state machine.
