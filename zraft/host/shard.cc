@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/directories/log_check.h"
+#include "zraft/directories/lease_file.h"
 #include "zraft/directories/places.h"
 #include "zraft/host/creations.h"
 #include "zraft/net/peer_mesh.h"
@@ -18,6 +19,8 @@ namespace {
 
 constexpr std::size_t starts_at_once = 64;
 constexpr Duration closing_pause = Duration::milliseconds(100);
+
+Duration promise_of(const Options& options) { return options.lease_reads ? options.election_timeout : Duration{}; }
 
 }  // namespace
 
@@ -70,7 +73,20 @@ Result<std::unique_ptr<Shard>> Shard::open(Seams seams, Surroundings around, Ran
   shard->catalogue_changes_ = directories::CatalogueChanges(claimed->catalogue);
   shard->catalogue_ = std::move(claimed->catalogue);
   shard->directory_id_ = claimed->id;
+  if (Result<> noted = shard->note_leases(); !noted) return fail(noted);
   return shard;
+}
+
+// See directories/lease_file.h.
+Result<> Shard::note_leases() {
+  const Duration promise = promise_of(options_);
+  Result<Duration> before = directories::read_lease_file(seams_.files);
+  if (!before && before.error().code != Code::corrupt) return fail(before);
+  if (!before) say(LogLevel::warning, before.error().text + "; assuming that the election timeout has not changed");
+  if (before == promise) return {};
+  if (before.value_or(Duration{}) <= promise) return directories::write_lease_file(seams_.files, promise);
+  promised_until_ = seams_.loop.now() + *before;
+  return {};
 }
 
 storage::Wal::Options Shard::log_options() {
@@ -92,6 +108,16 @@ storage::Wal::Options Shard::log_options() {
 
 void Shard::load(net::Hello hello, Loaded loaded) {
   hello_ = std::move(hello);
+  if (promised_until_ != Instant{}) {
+    // After an error, the next start only waits longer than it must.
+    seams_.loop.wake_at(promised_until_, [this, life = lifetime_.watch()] {
+      if (life.is_over()) return;
+      const auto write = [&files = seams_.files, promise = promise_of(options_)] {
+        static_cast<void>(directories::write_lease_file(files, promise));
+      };
+      seams_.worker.run(write, [] {});
+    });
+  }
   loaded_ = std::move(loaded);
   auto contents = std::make_shared<Result<storage::Wal::Contents>>();
   const auto work = [&log_files = seams_.log_files, options = log_options(), contents]() mutable {

@@ -167,6 +167,7 @@ class Shard {
   [[nodiscard]] storage::Wal::Options log_options();
   [[nodiscard]] Result<> begin(Result<storage::Wal::Contents> contents);
   [[nodiscard]] Result<> run_catalogue(std::map<raft::GroupId, raft::Recovered> logs);
+  [[nodiscard]] Result<> note_leases();
   void clear_up();
   void prepare_some();
   using Prepared = std::move_only_function<void(PreparedPeer)>;
@@ -252,6 +253,7 @@ class Shard {
   directories::Catalogue catalogue_;
   directories::CatalogueChanges catalogue_changes_;
   std::uint64_t directory_id_ = 0;  // the same for data, log and snapshots
+  Instant promised_until_;  // see raft::Config
   net::Hello hello_;
   Loaded loaded_;
   std::vector<Waiting> to_start_;  // newest first

@@ -50,6 +50,7 @@ node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry
     options.core.seed = Random(Random(options.core.seed).next() + mixed_in).next();
   }
   options.core.lease_reads = options_.lease_reads;
+  options.core.promised_until = promised_until_;
   options.core.check_laws = options_.check_laws;
   return options;
 }
