@@ -13,7 +13,7 @@ RUN ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library check-model
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -28,6 +28,7 @@ help:
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
 	@echo "make test-aarch64  cross-compile the tests of base and storage, and run them under qemu-user"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
+	@echo "make check-model   search all states of the core within large bounds, in 8 GB: MINUTES=30"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
@@ -120,6 +121,12 @@ test-aarch64:
 
 sim: build
 	@build/release/bin/zraft-sim --minutes $(MINUTES)
+
+check-model:
+	@tools/install_deps.sh build test
+	@cmake --preset release -DZRAFT_TESTS=ON >/dev/null
+	@cmake --build --preset release -j $(JOBS) --target zraft-model
+	@build/release/bin/zraft-model --minutes $(if $(filter file,$(origin MINUTES)),30,$(MINUTES)) large
 
 chaos: build
 	@tools/install_deps.sh chaos

@@ -47,6 +47,8 @@ WORDS = [
 DEAD_REFERENCE = re.compile(r"RELIABILITY|\bDESIGN\b|ZRAFT_BEHAVIOUR|(?<!\[)\b[Dd]ecisions? \d")
 # A test may be a friend, and may throw, as a user's state machine may.
 ALLOWED_IN_TESTS = re.compile("we throw|`friend`")
+# The model checker looks up millions of states and never lists them, and its keys need the private fields of the core.
+ALLOWED_IN_MODEL = re.compile("its order depends|macros are")
 SHOWS_COROUTINES = "test/embed/local_member_test.cc"  # as a user's program may have them
 
 
@@ -264,6 +266,7 @@ class Writing(unittest.TestCase):
                 for pattern, why in WORDS:
                     allowed = name.startswith("test/") and ALLOWED_IN_TESTS.match(why)
                     allowed = allowed or (name == SHOWS_COROUTINES and why.startswith("a coroutine"))
+                    allowed = allowed or (name.startswith("test/model/") and ALLOWED_IN_MODEL.match(why))
                     if pattern.search(line) and not allowed:
                         offences.append(f"{name}:{number}: {line.strip()}: {why}")
         self.expect_none(offences)

@@ -8,6 +8,7 @@
 #   test/mutants/run.py                     all mutants; only unit tests where these find the bug
 #   test/mutants/run.py P25 P28             mutants whose names begin with these words
 #   test/mutants/run.py --simulator 60      also run the simulator on each, for at most 60 seconds
+#   test/mutants/run.py --model             only the mutants of the core, and only the model checker
 #   test/mutants/run.py --write             write the results into the table in README.md
 #   test/mutants/run.py --check             only check that every patch applies; a test of the tree runs this
 #
@@ -123,6 +124,22 @@ def simulator(mode, seconds):
     return f"simulator: {law.group(1)}" if law else "simulator"
 
 
+def model_checker(patch, source):
+    """The profile that finds the mutant, and the law that it breaks; "" if none does."""
+    if apply(patch, source).returncode != 0:
+        return "does not apply"
+    try:
+        if (built := build(["zraft-model"])).returncode != 0:
+            return "does not compile: " + built.stdout[-600:]
+        run = subprocess.run([str(SCRATCH / "out" / "bin" / "zraft-model"), "--minutes", "5", "quick"],
+                             capture_output=True, text=True, errors="replace")
+    finally:
+        apply(patch, source, "-R")
+    (SCRATCH / f"{patch.stem}.txt").write_text(run.stdout)
+    failed = re.findall(r"^(\w+)[^:\n]*: FAILED \((.*)\)", run.stdout, re.M)
+    return "`{}`: {}".format(*failed[-1]) if run.returncode == 1 else ""
+
+
 def try_one(patch, source, options):
     """The test that finds the mutant, and the seconds until then; "" if none does."""
     applied = apply(patch, source)
@@ -151,16 +168,19 @@ def try_one(patch, source, options):
 
 
 # Keeps the rows of mutants that were not run, unless their patches no longer exist.
-def write_table(rows):
+def write_table(rows, column):
     page = HERE / "README.md"
     text = page.read_text()
     before, rest = text.split(BEGIN)
     present, after = rest.split(END)
     known = {patch.stem for patch in mutants([])}
-    lines = {line.split()[1]: line for line in present.splitlines() if line.startswith("| ")}
-    lines |= {name: f"| {name} | {what} | {found or 'nobody'} |" for name, what, found in rows}
-    table = ["| mutant | the bug | found by |", "|---|---|---|"]
-    table += [line for name, line in sorted(lines.items()) if name in known]
+    cells = {line.split()[1]: [cell.strip() for cell in line.split("|")[1:-1]] + [""]
+             for line in present.splitlines() if line.startswith("| ")}
+    for name, what, found in rows:
+        row = cells.setdefault(name, [name, "", "", ""])
+        row[1], row[column] = what, found or "nobody"
+    table = ["| mutant | the bug | found by | profile of the model checker |", "|---|---|---|---|"]
+    table += ["| " + " | ".join(row[:4]) + " |" for name, row in sorted(cells.items()) if name in known]
     page.write_text(before + BEGIN + "\n\n" + "\n".join(table) + "\n\n" + END + after)
 
 
@@ -170,6 +190,7 @@ def main():
     parser.add_argument("--check", action="store_true", help="only check that every patch applies")
     parser.add_argument("--seconds", type=int, default=120, help="time limit of a test program")
     parser.add_argument("--simulator", type=int, default=0, metavar="SECONDS", help="also run the simulator")
+    parser.add_argument("--model", action="store_true", help="only the mutants of the core, in the model checker")
     parser.add_argument("--write", action="store_true", help="write the table in README.md")
     options = parser.parse_args()
     patches = mutants(options.names)
@@ -178,11 +199,15 @@ def main():
     source = prepare()
     rows = []
     for patch in patches:
-        found, seconds = try_one(patch, source, options)
+        if options.model and "+++ b/zraft/raft/" not in patch.read_text():
+            continue
+        began = time.monotonic()
+        found, seconds = (model_checker(patch, source), 0) if options.model else try_one(patch, source, options)
+        seconds = seconds or time.monotonic() - began
         rows.append((patch.stem, what_it_does(patch), found))
         print(f"{patch.stem}: {found or 'SURVIVES'} ({seconds:.1f} s)", flush=True)
     if options.write:
-        write_table(rows)
+        write_table(rows, 3 if options.model else 2)
     survivors = [name for name, _, found in rows if not found or found.startswith("does not")]
     print(f"{len(rows) - len(survivors)} passed, {len(survivors)} failed")
     return 1 if survivors else 0

@@ -11,6 +11,7 @@
 #include <set>
 #include <sstream>
 
+#include "test/model/script.h"
 #include "test/raft/core_cluster.h"
 #include "zraft/raft/describe.h"
 
@@ -107,7 +108,11 @@ class Player {
   std::vector<std::string> run(const std::vector<std::string>& commands) {
     for (const std::string& command : commands) {
       if (command.empty() || command.starts_with('#')) continue;
-      if (!play(words_of(command))) story_.push_back("cannot understand: " + command);
+      if (script_ != nullptr) {
+        if (std::string said = script_->play(command); !said.empty()) story_.push_back(std::move(said));
+      } else if (command.starts_with("model ") ? !build_model(command.substr(6)) : !play(words_of(command))) {
+        story_.push_back("cannot understand: " + command);
+      }
     }
     return std::exchange(story_, {});
   }
@@ -121,6 +126,15 @@ class Player {
     if (cluster_ == nullptr) return false;
     return play_time(verb, words) || play_member(verb, words, options) || play_network(verb, words, options) ||
            play_show(verb, words);
+  }
+
+  bool build_model(const std::string& text) {
+    Result<model::Bounds> bounds = model::parse_bounds(text);
+    if (!bounds) return false;
+    steps_ =
+        std::make_unique<model::Steps>(std::move(*bounds), [this](NodeId id, const Output& out) { hear(id, out); });
+    script_ = std::make_unique<model::Script>(*steps_);
+    return true;
   }
 
   bool build(const Words& words, std::map<std::string, std::string>& options) {
@@ -316,6 +330,7 @@ class Player {
   }
 
   void say(const std::string& what) {
+    if (steps_ != nullptr) return story_.push_back(what);  // its members have no common time
     std::string time = std::to_string((cluster_ ? cluster_->now() : Instant{}).ns / 1'000'000);
     time.insert(0, time.size() < 4 ? 4 - time.size() : 0, ' ');
     story_.push_back("[" + time + "ms] " + what);
@@ -324,6 +339,8 @@ class Player {
   std::vector<std::string> story_;
   std::set<std::string> traced_;
   std::unique_ptr<CoreCluster> cluster_;
+  std::unique_ptr<model::Steps> steps_;
+  std::unique_ptr<model::Script> script_;
 };
 
 }  // namespace

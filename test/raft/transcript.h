@@ -12,6 +12,8 @@
 //   partition 1 | 2 3     cut 1->2     heal
 //   drop append 1->* [times=2 | always]    delay vote 2->1 by=50ms    duplicate append *->2 by=30ms
 //   trace messages | writes | commits | applies | off      state     logs     applied
+//
+// The model checker prints transcripts that begin with `model` instead of `cluster`. See test/model/script.h.
 #pragma once
 
 #include <string>

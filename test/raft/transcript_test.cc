@@ -38,6 +38,7 @@ TEST_P(Transcript, MatchesTheFile) {
   const std::string before = contents_of(GetParam());
   ASSERT_TRUE(before.starts_with("# ")) << "a script begins with a description";
   const std::string after = text_of(run_blocks(parse_blocks(before)));
+  EXPECT_FALSE(after.contains("\nBROKEN: ")) << after;
   if (std::getenv("REWRITE") != nullptr) {
     std::ofstream(GetParam()) << after;
   } else {

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See group.h.
+#include "test/model/group.h"
+
+#include <bit>
+
+namespace zraft::model {
+namespace {
+
+bool agrees(std::uint8_t term, std::uint8_t committed) { return term == committed || term == Facts::covered; }
+
+Set set_of(const std::vector<raft::NodeId>& ids) {
+  Set set = 0;
+  for (const raft::NodeId id : ids) set |= only(id.value - 1);
+  return set;
+}
+
+std::string_view note_commit(const Steps& steps, Group& group, Id member) {
+  const Facts& facts = steps.facts(member);
+  const std::uint8_t commit = std::min<std::uint8_t>(facts.commit, length_max);
+  for (std::size_t index = 1; index <= std::min(commit, group.commit); ++index) {
+    if (!agrees(facts.log[index], group.committed[index])) return "two members have committed different entries";
+  }
+  if (commit <= group.commit) return {};
+  while (group.commit < commit) ++group.commit, group.committed[group.commit] = facts.log[group.commit];
+  group.commit_term = facts.term;
+  const raft::LogWindow::Placed& placed = steps.member(member).core->log().membership_at({commit});
+  group.membership = static_cast<std::uint8_t>(placed.index.value);
+  group.voters = set_of(placed.membership.voters);
+  return {};
+}
+
+// Remembers whom a member has elected in each term, in three bits. Otherwise a search that joins networks would give a
+// member the votes of two different pasts.
+void note_vote(const Steps& steps, Group& group, std::size_t member) {
+  const Facts& facts = steps.facts(group.members[member]);
+  if (facts.stored_term <= terms_max && (group.votes[facts.stored_term] >> 3 * member & 7) == 0) {
+    group.votes[facts.stored_term] |= static_cast<std::uint16_t>(facts.stored_vote << 3 * member);
+  }
+}
+
+std::string_view check_leaders(const Steps& steps, Group& group) {
+  for (std::size_t member = 0; member < steps.bounds().members; ++member) {
+    const Facts& facts = steps.facts(group.members[member]);
+    if (!facts.is_leader || facts.term > terms_max) continue;
+    std::uint8_t& leader = group.leaders[facts.term];
+    if (leader != 0 && leader != member + 1) return "a term has two leaders";
+    leader = static_cast<std::uint8_t>(member + 1);
+    if (group.commit_term <= facts.term && !agrees(facts.log[group.commit], group.committed[group.commit])) {
+      return "a leader lacks a committed entry";
+    }
+  }
+  for (std::size_t member = 0; member < steps.bounds().members; ++member) {
+    const Facts& facts = steps.facts(group.members[member]);
+    for (std::size_t term = facts.term + 1U; facts.has_lease && term <= terms_max; ++term) {
+      if (group.leaders[term] != 0) return "a leader has a lease although a later term has a leader";
+    }
+  }
+  return {};
+}
+
+std::string_view check_disks(const Steps& steps, const Group& group) {
+  Set safe = group.outdated;
+  for (std::size_t member = 0; member < steps.bounds().members; ++member) {
+    const Facts& facts = steps.facts(group.members[member]);
+    if (facts.is_incomplete || agrees(facts.disk[group.commit], group.committed[group.commit])) safe |= only(member);
+  }
+  const bool is_majority = std::popcount<unsigned>(safe & group.voters) * 2 > std::popcount(group.voters);
+  return is_majority ? "" : "a committed entry is not on the disks of a majority";
+}
+
+std::string_view check(const Steps& steps, Group& group, Id changed, const Step& step) {
+  if (!step.broken.empty()) return step.broken;
+  for (const raft::ReadReady& read : step.reads) {
+    if (read.index.value < group.reads[read.id.value - 1]) return "a read misses a committed entry";
+  }
+  if (const std::string_view broken = note_commit(steps, group, changed); !broken.empty()) return broken;
+  if (const std::string_view broken = check_leaders(steps, group); !broken.empty()) return broken;
+  return check_disks(steps, group);
+}
+
+// See Clocks::lapsed.
+Id lapse(Steps& steps, Id member) {
+  const bool lapses = steps.bounds().clocks == Clocks::lapsed && !steps.facts(member).is_leader;
+  return lapses ? steps.step(member, Kind::wait).to : member;
+}
+
+}  // namespace
+
+Group first_group(Steps& steps) {
+  Group group{.left = steps.bounds().budget, .voters = set_of(steps.bounds().first.voters)};
+  for (std::size_t member = 0; member < steps.bounds().members; ++member) {
+    group.members[member] = lapse(steps, steps.first(member));
+  }
+  return group;
+}
+
+void add_actions(const Steps& steps, const Group& group, std::uint8_t member, std::vector<Action>& actions) {
+  const Bounds& bounds = steps.bounds();
+  const Facts& facts = steps.facts(group.members[member]);
+  const auto add = [&](Kind kind, std::size_t argument = 0) {
+    const auto number = static_cast<std::size_t>(kind);
+    if (number >= budgets || group.left[number] > 0) actions.push_back({kind, member, static_cast<Id>(argument)});
+  };
+  for (const Kind kind :
+       {Kind::snapshot, Kind::crash, Kind::shorten, Kind::lose, Kind::restore, Kind::hang, Kind::wake}) {
+    add(kind);
+  }
+  add(Kind::read, group.left[static_cast<std::size_t>(Kind::read)] - 1U);
+  if (bounds.has_slow_disks) add(Kind::written);
+  if (bounds.clocks != Clocks::common) add(Kind::timeout);
+  if (bounds.clocks == Clocks::common || facts.is_leader) add(Kind::tick);
+  if (bounds.clocks == Clocks::own && !facts.is_leader) actions.push_back({Kind::wait, member});
+  if (facts.fetches_from != 0) {
+    const Id snapshot = steps.facts(group.members[facts.fetches_from - 1U]).snapshot;
+    if (snapshot != none) add(Kind::install, snapshot);
+  }
+  if (!facts.is_leader) return;
+  add(Kind::propose);
+  add(Kind::wait);
+  for (std::size_t change = 0; change < bounds.changes.size(); ++change) add(Kind::change, change);
+  for (std::size_t target = 0; target <= bounds.members; ++target) add(Kind::transfer, target);
+}
+
+Outcome take(Steps& steps, Group& group, Action action) {
+  const Bounds& bounds = steps.bounds();
+  Id& member = group.members[action.member];
+  const bool is_free = action.kind == Kind::wait && !steps.facts(member).is_leader;
+  const Step* step = nullptr;
+  if (action.kind == Kind::pass) {
+    for (std::size_t each = 0; each < bounds.members; ++each) {
+      step = &steps.step(group.members[each], Kind::pass, static_cast<Id>(bounds.speeds[each]));
+      group.members[each] = step->to;
+    }
+  } else {
+    step = &steps.step(member, action.kind, action.argument);
+    if (step->to == none) return {};
+    member = lapse(steps, step->to);
+  }
+  const auto number = static_cast<std::size_t>(action.kind);
+  if (number < budgets && !is_free && group.left[number] > 0) --group.left[number];
+  note_vote(steps, group, action.member);
+  if (action.kind == Kind::read) group.reads[action.argument] = group.commit;
+  if (action.kind == Kind::restore && bounds.is_loss_unnoticed) group.outdated |= only(action.member);
+  return {step, check(steps, group, member, *step)};
+}
+
+}  // namespace zraft::model

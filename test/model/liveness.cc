@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See liveness.h. The run is the same each time, so it ends as soon as it meets one that went well.
+#include "test/model/liveness.h"
+
+#include <span>
+
+namespace zraft::model {
+namespace {
+
+constexpr int moments_max = 80;  // the longest wait of the core is ten election timeouts
+constexpr std::size_t messages_max = 2'000;
+
+bool has_waiting_reads(const raft::Core& core) {
+  if (const auto* leader = std::get_if<raft::Leader>(&core.role())) return leader->reads.size() > 0;
+  const auto* follower = std::get_if<raft::Follower>(&core.role());
+  return follower != nullptr && !(follower->reads.empty() && follower->asked.empty());
+}
+
+}  // namespace
+
+// The last committed membership must have one, and each later one that a member may act on.
+bool Liveness::has_majority(const Group& group, Set failed) const {
+  const auto facts = [&](raft::NodeId id) { return steps_.facts(group.members[id.value - 1]); };
+  const auto lives = [&](raft::NodeId id) { return !has(failed, id.value - 1) && !facts(id).is_removed; };
+  const auto serves = [&](raft::NodeId id) { return lives(id) && !steps_.member(group.members[id.value - 1]).hangs; };
+  const auto is_incomplete = [&](raft::NodeId id) {
+    return facts(id).is_incomplete || has(group.outdated, id.value - 1);
+  };
+  for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    for (const auto& [index, membership] : steps_.member(group.members[member]).core->log().memberships()) {
+      if (index.value < group.membership || membership.voters.empty()) continue;
+      const auto can_lead = [&](raft::NodeId id) { return serves(id) && !is_incomplete(id); };
+      if (!is_quorum(membership, lives, is_incomplete) || std::ranges::none_of(membership.voters, can_lead))
+        return false;
+    }
+  }
+  return true;
+}
+
+std::vector<Failure> Liveness::failures(const Group& group) const {
+  std::vector<Failure> all = {{.dead = group.stopped}};
+  for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    const auto failed = static_cast<Set>(group.stopped | only(member));
+    if (!model::runs(steps_, group, member) || !has_majority(group, failed)) continue;
+    all.push_back({.dead = failed});
+    if (steps_.bounds().has_slow_disks) all.push_back({.dead = group.stopped, .stalled = only(member)});
+  }
+  return all;
+}
+
+// True if the others have gone on while a member sleeps. Its host has then lost that of the leader, and wakes it.
+bool Liveness::has_missed_all_messages(const Group& group) const {
+  if (!steps_.bounds().has_quiescence) return false;
+  const auto all = std::span(group.members).first(steps_.bounds().members);
+  return std::ranges::any_of(all, [&](Id one) {
+    const raft::Core& core = *steps_.member(one).core;
+    const auto is_ahead = [&](Id other) { return core.log().last() < steps_.member(other).core->log().last(); };
+    return core.is_quiesced() && std::ranges::any_of(all, is_ahead);
+  });
+}
+
+bool Liveness::runs(const Run& run, std::size_t member) const {
+  return !has(static_cast<Set>(run.dead), member) && !steps_.facts(run.members[member]).is_removed;
+}
+
+bool Liveness::give(Run& run, std::size_t member, Kind kind, Id argument) {
+  if (!runs(run, member)) return false;
+  const Step& step = steps_.step(run.members[member], kind, argument);
+  if (step.to == none) return false;
+  run.members[member] = step.to;
+  in_flight_.insert(in_flight_.end(), step.sent.begin(), step.sent.end());
+  if (!step.broken.empty()) broken_ = step.broken;
+  if (steps_.bounds().has_slow_disks && !has(static_cast<Set>(run.stalled), member)) give(run, member, Kind::written);
+  return true;
+}
+
+void Liveness::deliver_all(Run& run) {
+  for (std::size_t at = 0; at < in_flight_.size() && at < messages_max; ++at) {
+    give(run, steps_.envelope(in_flight_[at]).to, Kind::deliver, in_flight_[at]);
+  }
+  if (in_flight_.size() > messages_max) broken_ = "the members send each other messages without end";
+  in_flight_.clear();
+}
+
+// The leaders act first, and then one timer after the other, so no two members campaign at the same time.
+void Liveness::pass_moment(Run& run) {
+  const std::size_t members = steps_.bounds().members;
+  for (std::size_t member = 0; member < members; ++member) give(run, member, Kind::pass, 1);
+  for (const bool leads : {true, false}) {
+    for (std::size_t member = 0; member < members; ++member) {
+      const Facts facts = steps_.facts(run.members[member]);
+      if (facts.is_leader != leads) continue;
+      if (facts.fetches_from != 0 && runs(run, facts.fetches_from - 1U)) {
+        const Id snapshot = steps_.facts(run.members[facts.fetches_from - 1U]).snapshot;
+        if (snapshot != none) give(run, member, Kind::install, snapshot);
+      }
+      give(run, member, Kind::tick);
+      deliver_all(run);
+    }
+  }
+}
+
+std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) const {
+  const auto member_at = [&](std::size_t member) -> const Member& { return steps_.member(run.members[member]); };
+  const raft::Core* leading = nullptr;
+  for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    const raft::Core& core = *member_at(member).core;
+    if (!runs(run, member) || !core.is_leader() || (leading != nullptr && core.term() < leading->term())) continue;
+    leading = &core;
+    leader = member;
+  }
+  if (leading == nullptr) return "the group finds no leader";
+  const raft::Index last = leading->log().last().index;
+  if (leading->applied() < last) return "the leader does not apply its log";
+  if (std::get<raft::Leader>(leading->role()).handover) return "a handover does not end";
+  if (leading->membership().is_joint()) return "a joint membership does not end";
+  for (const raft::Member& one : leading->membership().members) {
+    const std::size_t member = one.id.value - 1;
+    if (steps_.facts(run.members[member]).is_removed) return "a member has stopped although it was not removed";
+    if (!runs(run, member) || has(static_cast<Set>(run.stalled), member) || member_at(member).hangs) continue;
+    const raft::Core& core = *member_at(member).core;
+    if (core.hard_state().is_incomplete) return "a member is not repaired";
+    if (core.applied() < last) return "a member does not catch up";
+    if (has_waiting_reads(core)) return "a read gets no answer";
+    if (std::ranges::binary_search(leading->membership().promoting, one.id)) return "a learner is not promoted";
+  }
+  return {};
+}
+
+std::string_view Liveness::check(const Group& group, Failure failure) {
+  Run run{.members = group.members, .dead = failure.dead, .stalled = failure.stalled, .awaited = 0};
+  for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    if (has(failure.dead, member)) run.members[member] = 0;  // its state does not matter
+  }
+  path_.clear();
+  in_flight_.clear();
+  broken_ = {};
+  const bool is_woken = failure.dead != group.stopped || has_missed_all_messages(group);
+  for (std::size_t member = 0; member < steps_.bounds().members && is_woken; ++member) give(run, member, Kind::wake);
+  std::string_view reason = "the group does not apply a new command";
+  for (int count = 0; count < moments_max && broken_.empty(); ++count) {
+    if (in_flight_.empty() && good_.contains(run)) reason = {};
+    if (reason.empty()) break;
+    if (in_flight_.empty()) path_.push_back(run);
+    pass_moment(run);
+    std::size_t leader = 0;
+    reason = reason_to_wait(run, leader);
+    if (!reason.empty()) continue;
+    const raft::LogWindow& log = steps_.member(run.members[leader]).core->log();
+    if (run.awaited != 0 && run.awaited <= log.last().index.value) break;
+    reason = "the group does not apply a new command";
+    run.awaited = static_cast<Id>(log.last().index.value + 1);
+    give(run, leader, Kind::propose);
+    deliver_all(run);
+  }
+  if (!broken_.empty()) return broken_;
+  if (reason.empty()) good_.insert(path_.begin(), path_.end());
+  return reason;
+}
+
+}  // namespace zraft::model

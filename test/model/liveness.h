@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks that a group can go on from a state. All messages in flight are lost, and some members may fail. From then on
+// nothing else fails: time passes evenly, and each message arrives. The bounds of the search do not hold any more.
+//
+// Without any request, the group must settle: it has a leader, no change or read is in progress, and all members that
+// run are complete and have applied the leader's log. Then it must apply a new command.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "test/model/group.h"
+
+namespace zraft::model {
+
+struct Failure {
+  Set dead = 0;
+  Set stalled = 0;  // their disks complete no write
+};
+
+// Hashes a value by its bytes.
+struct HashOfBytes {
+  template <class Value>
+  std::size_t operator()(const Value& value) const {
+    return std::hash<std::string_view>()({reinterpret_cast<const char*>(&value), sizeof value});
+  }
+};
+
+class Liveness {
+ public:
+  explicit Liveness(Steps& steps) : steps_(steps) {}
+
+  // No failure, and each failure of one more member after which a majority lives.
+  [[nodiscard]] std::vector<Failure> failures(const Group& group) const;
+  // Returns what the group does not achieve. Empty: it goes on.
+  [[nodiscard]] std::string_view check(const Group& group, Failure failure);
+
+ private:
+  struct Run {
+    Members members;
+    Id dead;
+    Id stalled;
+    Id awaited;  // the index of the new command; 0: it is not proposed yet
+    friend bool operator==(const Run&, const Run&) = default;
+  };
+
+  [[nodiscard]] bool has_majority(const Group& group, Set failed) const;
+  [[nodiscard]] bool has_missed_all_messages(const Group& group) const;
+  [[nodiscard]] bool runs(const Run& run, std::size_t member) const;
+  bool give(Run& run, std::size_t member, Kind kind, Id argument = 0);
+  void deliver_all(Run& run);
+  void pass_moment(Run& run);
+  [[nodiscard]] std::string_view reason_to_wait(const Run& run, std::size_t& leader) const;
+
+  Steps& steps_;
+  std::unordered_set<Run, HashOfBytes> good_;
+  std::vector<Run> path_;
+  std::vector<Id> in_flight_;
+  std::string_view broken_;
+};
+
+}  // namespace zraft::model

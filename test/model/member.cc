@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The actions of bounds.h, as inputs of a core.
+#include "test/model/member.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "test/model/key.h"
+
+namespace zraft::model {
+namespace {
+
+constexpr raft::GroupId group{77};
+constexpr std::int64_t lease_margin_percent = 50;  // so that one clock may be twice as fast as another
+
+void start(Member& member, const raft::Config& config) {
+  member.core.emplace(config, member.disk, member.now);
+  make_timeouts_shortest(*member.core);
+  member.disk.is_restarted = true;
+  member.writes.clear();
+  member.fetch.reset();
+  member.hangs = false;
+}
+
+// One action of one member.
+class Turn {
+ public:
+  Turn(Member& member, const Bounds& bounds, const OnOutput& on_output)
+      : member_(member), bounds_(bounds), on_output_(on_output) {}
+
+  bool take(Kind kind, const Details& details) {
+    const bool needs_leader = kind == Kind::propose || kind == Kind::change || kind == Kind::transfer;
+    if (needs_leader && !core().is_leader()) return false;
+    const raft::RequestId id{details.number + 1};
+    switch (kind) {
+      case Kind::propose: return request(raft::Propose{id, "x"});
+      case Kind::read: return request(raft::ReadBarrier{id, raft::ReadFrom::anywhere});
+      case Kind::change: return change(id, details.number);
+      case Kind::transfer:
+        return request(raft::Transfer{id, details.number == 0 ? std::nullopt : std::optional(member_id(details))});
+      case Kind::snapshot: return save(core().log().meta_at(core().applied()));
+      case Kind::install: return install(*details.snapshot);
+      case Kind::crash:
+      case Kind::shorten:
+      case Kind::lose:
+      case Kind::restore: return restart(kind);
+      case Kind::copy: member_.copy = member_.disk; return true;
+      case Kind::hang: return !std::exchange(member_.hangs, true);
+      case Kind::pass: member_.now = member_.now + moment * details.number; return true;
+      case Kind::wait: member_.now = member_.now + core().config().election_timeout; return true;
+      case Kind::wake: return core().is_quiesced() && give(raft::Wake{});
+      case Kind::deliver: return give(raft::Receive{*details.message});
+      case Kind::tick: return core().deadline() <= member_.now && give(raft::Tick{});
+      case Kind::timeout: return time_out();
+      case Kind::written: return complete_write();
+    }
+    return false;
+  }
+
+  Effects effects;
+
+ private:
+  raft::Core& core() { return *member_.core; }
+  static raft::NodeId member_id(const Details& details) { return {details.number}; }
+  void expect(bool holds, const char* what) {
+    if (!holds && effects.broken.empty()) effects.broken = what;
+  }
+
+  // The hosts of all members are always heard, which is the worst case for the rules that must not rely on that.
+  void step(raft::Input input) {
+    make_timeouts_shortest(core());
+    if (core().is_quiesced()) {
+      raft::Heard heard;
+      for (std::uint64_t id = 1; id <= bounds_.members; ++id) heard.members.emplace_back(raft::NodeId{id}, member_.now);
+      core().step(member_.now, std::move(heard));
+    }
+    core().step(member_.now, std::move(input));
+  }
+
+  bool give(raft::Input input) {
+    step(std::move(input));
+    drain();
+    return true;
+  }
+
+  // A refused request counts as possible only if it has woken the member.
+  bool request(raft::Input input) {
+    const bool was_quiesced = core().is_quiesced();
+    give(std::move(input));
+    return was_quiesced || !is_refused_;
+  }
+
+  bool change(raft::RequestId id, std::size_t number) {
+    const raft::Index before = core().log().membership_index();
+    const bool was_quiesced = core().is_quiesced();
+    give(raft::Reconfigure{id, before, bounds_.changes[number]});
+    return was_quiesced || before < core().log().membership_index();
+  }
+
+  void drain() {
+    for (raft::Output output; !(output = take_output(core(), member_.attempts)).is_empty();) {
+      if (on_output_) on_output_(core().config().self, output);
+      for (raft::Message& message : output.send) send(std::move(message));
+      for (const raft::Answer& answer : output.answers) {
+        if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) effects.reads.push_back(*ready);
+        is_refused_ = is_refused_ || std::holds_alternative<raft::Refused>(answer);
+      }
+      for (const raft::Record& record : output.apply) {
+        expect(is_durable(record.position()), "an entry is applied before it is durable here");
+      }
+      if (output.fetch) member_.fetch = output.fetch;
+      if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().index()});
+      if (output.write) member_.writes.push_back(std::move(*output.write));
+      if (output.write && !bounds_.has_slow_disks) write_oldest();
+    }
+  }
+
+  bool is_durable(raft::Position position) {
+    return position.index <= member_.disk.snapshot.last.index || term_on(member_.disk, position.index) == position.term;
+  }
+
+  void send(raft::Message message) {
+    const raft::HardState& stored = member_.disk.hard_state;
+    expect(message.term <= stored.term, "a message is sent before its term is durable");
+    const auto* vote = std::get_if<raft::Vote>(&message.body);
+    if (vote != nullptr && vote->granted) expect(stored.vote == message.to, "a vote is sent before it is durable");
+    if (std::holds_alternative<raft::RequestVote>(message.body)) {
+      expect(stored.vote == message.from, "a candidate's own vote is not durable");
+      const auto votes = [&](const raft::LogWindow::Placed& one) { return one.membership.is_voter(message.from); };
+      expect(std::ranges::any_of(core().log().memberships(), votes), "a learner campaigns");
+    }
+    if (const auto* body = std::get_if<raft::Appended>(&message.body)) {
+      const raft::Term term = core().log().term_at(body->match).value_or(raft::Term{});
+      expect(is_durable({term, body->match}), "an entry is acknowledged before it is durable");
+    }
+    effects.sent.push_back(std::move(message));
+  }
+
+  void write_oldest() {
+    const raft::Write write = std::move(member_.writes.front());
+    member_.writes.erase(member_.writes.begin());
+    raft::Recovered& disk = member_.disk;
+    if (write.hard_state) disk.hard_state = *write.hard_state;
+    if (write.base) disk.base = *write.base;
+    std::erase_if(disk.entries, [&](const raft::Record& record) {
+      return record.index() <= disk.base.last.index || (write.truncate_from && *write.truncate_from <= record.index());
+    });
+    for (const raft::Record& record : write.entries) {
+      expect(record.index() == disk.base.last.index + disk.entries.size() + 1, "a write leaves a gap, or overwrites");
+      disk.entries.push_back(record);
+    }
+    step(raft::Written{write.id});
+  }
+
+  bool complete_write() {
+    if (member_.writes.empty()) return false;
+    write_oldest();
+    drain();
+    return true;
+  }
+
+  bool time_out() {
+    const bool led = core().is_leader();
+    const bool is_alone = core().membership().voters.size() == 1 && !core().membership().is_joint();
+    member_.now = led ? member_.now + core().config().election_timeout : std::max(member_.now, core().deadline());
+    give(raft::Tick{});
+    expect(!led || is_alone || !core().is_leader(), "a leader that hears nobody goes on leading");
+    if (bounds_.clocks != Clocks::lapsed) return true;
+    for (std::uint64_t id = 1; id <= bounds_.members; ++id) {
+      const auto* role = std::get_if<raft::Candidate>(&core().role());
+      if (role == nullptr || role->phase != raft::Candidate::Phase::pre_vote) break;
+      give(raft::Receive{{{id}, core().config().self, core().term(), raft::PreVote{next(core().term()), true}}});
+    }
+    std::erase_if(effects.sent,
+                  [](const raft::Message& one) { return std::holds_alternative<raft::RequestPreVote>(one.body); });
+    return true;
+  }
+
+  bool save(const raft::SnapshotMeta& meta) {
+    if (meta.last.index <= member_.disk.snapshot.last.index) return false;
+    expect(meta.membership_index <= meta.last.index, "a snapshot has a membership that it does not cover");
+    member_.disk.snapshot = meta;
+    return meta.last.index <= core().applied() ? give(raft::SnapshotSaved{meta}) : give(raft::SnapshotInstalled{meta});
+  }
+
+  bool install(const raft::SnapshotMeta& meta) {
+    const std::optional<raft::Fetch> wanted = std::exchange(member_.fetch, std::nullopt);
+    if (!wanted || member_.hangs || meta.last.index < wanted->last.index || wanted->term < meta.last.term) return false;
+    static_cast<void>(save(meta));
+    return true;
+  }
+
+  bool restart(Kind kind) {
+    raft::Config config = core().config();
+    raft::Recovered& disk = member_.disk;
+    if (kind == Kind::shorten) {
+      if (config.election_timeout <= base_timeout) return false;
+      config.promised_until = member_.now + config.election_timeout;
+      config.election_timeout = config.election_timeout / 2;
+    } else if (kind == Kind::lose) {
+      const raft::Index kept = std::max(disk.snapshot.last.index, raft::Index{1});
+      if (disk.entries.empty() || disk.entries.back().index() <= kept) return false;
+      disk.entries.pop_back();
+      disk.hard_state.is_incomplete = true;
+    } else if (kind == Kind::restore) {
+      if (!member_.copy) return false;
+      disk = *std::exchange(member_.copy, std::nullopt);
+      disk.hard_state.is_incomplete = !bounds_.is_loss_unnoticed;
+    }
+    expect(check(disk).has_value(), "the member refuses to start from its disk");
+    if (!effects.broken.empty()) return true;
+    start(member_, config);
+    drain();
+    return true;
+  }
+
+  Member& member_;
+  const Bounds& bounds_;
+  const OnOutput& on_output_;
+  bool is_refused_ = false;
+};
+
+}  // namespace
+
+Member::Member(raft::NodeId id, const Bounds& bounds) : now(Instant{} + Duration::seconds(100)) {
+  if (bounds.first.find(id) == nullptr) {
+    disk.base.membership = bounds.first;
+  } else {
+    Bytes payload;
+    encode(bounds.first, payload);
+    disk.hard_state.term = {1};
+    disk.entries = {raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload)};
+  }
+  start(*this, {.group = group,
+                .self = id,
+                .election_timeout = base_timeout * bounds.timeouts[id.value - 1],
+                .heartbeat_interval = bounds.has_heartbeat_interval ? moment : Duration{},
+                .log_bytes_retained = 0,
+                .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U},
+                .lease_reads = bounds.has_leases,
+                .lease_margin_percent = lease_margin_percent,
+                .quiesce_after = bounds.has_quiescence ? moment : Duration{},
+                .check_laws = true});
+  static_cast<void>(core->take_output());
+}
+
+std::optional<Effects> Member::take(Kind kind, const Details& details, const Bounds& bounds,
+                                    const OnOutput& on_output) {
+  Turn turn(*this, bounds, on_output);
+  if (!turn.take(kind, details)) return std::nullopt;
+  return std::move(turn.effects);
+}
+
+std::optional<raft::Term> term_on(const raft::Recovered& disk, raft::Index index) {
+  if (index <= disk.base.last.index || index - disk.base.last.index > disk.entries.size()) return std::nullopt;
+  return disk.entries[index - disk.base.last.index - 1].term();
+}
+
+}  // namespace zraft::model

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Each further term or entry multiplies the states by ten or more. So a profile spends its states on one part of the
+// protocol, and many begin where a known kind of fault is near.
+#include "test/model/profiles.h"
+
+#include <array>
+
+namespace zraft::model {
+namespace {
+
+// Member 1 leads term 2.
+constexpr std::string_view led = "timeout 1,settle";
+// Member 1 leads term 2 and has an entry of its own. Member 3 leads term 3, and nobody else has its first entry.
+constexpr std::string_view diverged =
+    "timeout 1,settle,propose 1,timeout 3,deliver 3->2 at term 3: asks for a vote with 2^2,"
+    "deliver 2->3 at term 3: grants its vote";
+// Member 1 leads term 2. The others have gone on to term 3, after a copy of the disk of member 2 was made.
+constexpr std::string_view deposed = "timeout 1,settle,copy 2,timeout 3,settle 2 3";
+// The copy of the disk of member 1 has an entry that was overwritten since.
+constexpr std::string_view overwritten = "timeout 1,settle,propose 1,copy 1,timeout 2,settle 2 3,settle";
+constexpr std::string_view without_3 = "stop 3,timeout 1,settle";
+constexpr std::string_view without_5 = "stop 5,timeout 1,settle";
+// Members 1 to 3 are in term 2. Member 4 is a candidate of term 3, and has the vote of 5, whose copy lacks that vote.
+constexpr std::string_view half_elected =
+    "timeout 1,settle,copy 5,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
+    "deliver 5->4 at term 3: grants its vote,restore 5";
+// The group has quiesced while member 3 was away.
+constexpr std::string_view idle = "timeout 1,settle,pass,settle 1 2,pass,settle 1 2";
+
+constexpr auto all = std::to_array<Profile>({
+    {"elections", "terms=2 clocks=own length=1 crash=1 depth=8", ""},
+    {"old_messages", "terms=4 old_messages depth=9", led},
+    {"replication", "terms=3 propose=1", led},
+    {"figure_3_7", "terms=4 singly depth=12", diverged},
+    {"crashes", "terms=2 propose=2 crash=2", led},
+    {"slow_disks", "terms=3 slow_disks depth=12", led},
+    {"slow_writes", "terms=2 slow_disks propose=1 crash=1", led},
+    {"lost_entry", "terms=2 propose=1 lose=1 length=4 attempts=1", led},
+    {"lost_vote", "terms=3 restore=1 length=4 depth=13", deposed},
+    {"old_copy", "terms=3 restore=1 unnoticed propose=1 snapshot=1 length=4", overwritten},
+    {"two_voters", "members=12 terms=3 lose=1 length=4 attempts=1", led},
+    {"five_voters", "members=12345 terms=2 lose=1 length=3", without_5},
+    {"lost_vote_of_five", "members=12345 terms=3 length=4 depth=9", half_elected},
+    {"joint", "terms=3 change=1 to=23 to=1 depth=9", led},
+    {"learners", "members=12 terms=2 change=1 to=12>3 depth=14", led},
+    {"dead_voter", "terms=3 change=1 to=23 transfer=1", without_3},
+    {"handover", "terms=3 transfer=1 depth=11", led},
+    {"priorities", "terms=2 priorities=1,2,0 propose=1 hang=1", led},
+    {"hung_machine", "terms=2 propose=1 hang=1", led},
+    {"snapshots", "terms=2 propose=2 snapshot=2 crash=1", led},
+    {"reads", "terms=2 propose=1 read=2 depth=8", led},
+    {"deposed_reads", "terms=3 read=1", deposed},
+    {"quiescence", "terms=2 clocks=common quiescence pass=2 propose=1 heartbeats", led},
+    {"idle", "terms=2 clocks=common quiescence pass=1 lose=1 length=3", idle},
+    {"idle_dead_voter", "terms=2 clocks=common quiescence change=2 to=23",
+     "timeout 1,settle,stop 3,pass,settle,pass,settle"},
+    {"leases", "terms=3 clocks=common leases timeouts=2,1,1 speeds=1,2,1 pass=2 crash=1", led},
+    {"shorter_leases", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=1 shorten=1", led},
+    {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
+});
+
+}  // namespace
+
+std::span<const Profile> profiles() { return all; }
+
+}  // namespace zraft::model

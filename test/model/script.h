@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Actions as text. A transcript in test/scripts that begins with `model` and the bounds has these commands:
+//
+//   timeout 1    crash 2    pass    ...   an action of bounds.h, and its member
+//   change 1 0   transfer 1 2             with the number of the membership, or the target
+//   deliver 1->2 at term 2: ...           a message that was sent before; `deliver#2`: the second one with this text
+//   settle [1 2]                          delivers messages, also heartbeats, between these members until none is new
+//   stop 3                                for good
+//   heal [dead=3 | stalled=3]             checks that the group goes on (liveness.h)
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "test/model/liveness.h"
+
+namespace zraft::model {
+
+class Script {
+ public:
+  explicit Script(Steps& steps) : steps_(steps), group_(first_group(steps)) {}
+
+  // Returns the law that the command has broken, or why it cannot run. Empty: neither.
+  std::string play(const std::string& command);
+  // Returns the command for an action, which must come next.
+  [[nodiscard]] std::string command_for(Action action) const;
+  [[nodiscard]] static std::string command_for(Failure failure, const Group& group);
+  [[nodiscard]] const Group& group() const { return group_; }
+
+ private:
+  std::string play(Action action);
+  std::string settle(Set among);
+  std::string heal(const std::vector<std::string>& words);
+  [[nodiscard]] std::vector<Id> sent_as(const std::string& text) const;
+
+  Steps& steps_;
+  Group group_;
+  std::vector<Id> sent_;     // each message once, oldest first
+  std::vector<Id> pending_;  // since the last `settle`
+};
+
+}  // namespace zraft::model

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Visits every state that a group can reach within its bounds, nearest first, and checks the laws of group.h and
+// liveness.h in each. The reductions, and why they hide nothing:
+//
+// - A message stays in the network for ever. To lose it is never to deliver it, and it may arrive late, often, and in
+//   any order.
+// - So a state with fewer messages allows nothing that the same state with more does not. It is skipped.
+// - With Networks::joined, all states that differ only in their messages become one that has all these messages. It
+//   allows all that each of them does, and perhaps more. So a failure must be found again with Networks::exact.
+// - For the first reason too, a step that only sends messages is taken at once, and does not count for the depth.
+// - A message of an earlier term than its receiver has stored is dropped, if it does not change the receiver now. The
+//   core ignores it from then on. That is an assumption about the code under test, so some searches keep these messages
+//   (`old_messages`), and so does each search while a member can still forget its term.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "test/model/liveness.h"
+
+namespace zraft::model {
+
+class Search {
+ public:
+  enum class End : std::uint8_t { complete, stopped, failed };
+  enum class Networks : std::uint8_t { joined, exact };
+
+  // `start`: commands that lead to the first state (script.h). Their messages are then lost, and use no budget.
+  Search(Bounds bounds, std::vector<std::string> start, Networks networks);
+
+  // Asks `must_stop` from time to time.
+  End run(const std::function<bool()>& must_stop);
+  // The shortest sequence that leads to the step in progress, as a file for test/scripts. After a failure, that step
+  // has broken a law. It may have been left by a failed CHECK. Requires: Networks::exact.
+  [[nodiscard]] std::string transcript();
+
+  [[nodiscard]] std::string broken() const { return broken_.empty() ? "a CHECK fails" : broken_; }
+  [[nodiscard]] std::size_t states() const { return states_.size(); }
+  // All states that are this many steps away were checked.
+  [[nodiscard]] std::size_t depth() const { return depth_; }
+  [[nodiscard]] const Steps& steps() const { return steps_; }
+
+ private:
+  using Network = std::vector<Id>;                            // sorted
+  using Groups = std::unordered_map<Group, Id, HashOfBytes>;  // with their newest state
+  struct State {
+    const Group* group;
+    Network network;
+    Id parent;
+    Id older;  // another state of the same group, whose network is no part of a later one
+    Action action;
+    std::uint16_t depth;
+    bool is_due;  // it is in the queue, and still worth a visit
+  };
+  // A step that was taken, and the messages that it has sent.
+  using Taken = std::pair<Action, const Step*>;
+
+  bool expand(Id number);
+  bool follow(const Group& group, const Network& network, Action action, std::uint16_t depth);
+  bool saturate(const Group& group, Network& network, Set changed, const std::vector<Id>& sent,
+                std::vector<Taken>* taken);
+  void drop_old_messages(const Group& group, Network& network);
+  bool add(const Group& group, const Network& network, Action action, std::uint16_t depth);
+  void join(Id number, const Network& network, std::uint16_t depth);
+  bool is_covered(Id& newest, const Network& network, std::uint16_t depth);
+  [[nodiscard]] std::vector<Action> path();
+
+  Steps steps_;
+  Liveness liveness_;
+  const std::vector<std::string> start_;
+  const Networks networks_;
+  Groups groups_;
+  std::deque<State> states_;
+  std::deque<Id> queue_;
+  std::size_t depth_ = 0;
+  std::string broken_;
+  // The step in progress: an action in this state, then one that only sends, or then a check of liveness.
+  Id parent_ = none;
+  std::optional<Action> action_;
+  std::optional<Action> sending_;
+  std::optional<Failure> failure_;
+  // Kept to save allocations.
+  Network network_;
+  Network joined_;
+  std::vector<Action> todo_;
+};
+
+}  // namespace zraft::model
