@@ -157,15 +157,12 @@ class Key {
     const auto& [first, second] = both;
     put(first, second);
   }
-  template <OneOf<Removed, RequestReadIndex, OfferSnapshot, OwnVote> One>
+  template <OneOf<Removed, TimeoutNow, RequestReadIndex, OfferSnapshot, OwnVote> One>
   void add(const One& one) {
     const auto& [only] = one;
     add(only);
   }
-  template <OneOf<StaleTerm, TimeoutNow> Empty>
-  void add(const Empty& /*body*/) {
-    static_assert(std::is_empty_v<Empty>);
-  }
+  void add(const StaleTerm& /*body*/) { static_assert(std::is_empty_v<StaleTerm>); }
 
   // --- roles ---
 

@@ -101,6 +101,7 @@ std::vector<Sample> messages() {
       {"heartbeat_reply_with_promise",
        message(5, raft::HeartbeatReply{.round = {}, .applied = Index{8}, .promise = Duration::milliseconds(300)})},
       {"pre_vote_of_incomplete", message(4, raft::PreVote{.proposed = Term{5}, .is_incomplete = true})},
+      {"timeout_now_with_applied", message(5, raft::TimeoutNow{Index{8}})},
       {"vote_of_incomplete", message(5, raft::Vote{.is_incomplete = true})},
       {"appended", message(5, raft::Appended{.match = Index{9}, .round = Round{12}})},
       {"append_rejected", message(5, raft::AppendRejected{.rejected = Index{9}, .hint = at(3, 6)})},

@@ -61,6 +61,19 @@ TEST(Serving, ANamedTargetIsToldWhenItHasAppliedEnough) {
   EXPECT_TRUE(bench.sent_to<TimeoutNow>(2));
 }
 
+TEST(Serving, ATargetThatHasRestartedSinceItsReportDoesNotCampaign) {
+  OneCore leader = with_two_commands();
+  leader.give(Transfer{{1}, NodeId{2}});
+  const TimeoutNow told = *leader.sent_to<TimeoutNow>(2);
+  OneCore target({.log = {1, 2, 2, 2}, .hard_state = {{2}, {}}});
+  target.append(2, 2, at(2, 4), {}, 3);
+  target.receive(2, 2, told);
+  EXPECT_TRUE(target.is_follower());
+  target.append(2, 2, at(2, 4), {}, 4);
+  target.receive(2, 2, told);
+  EXPECT_TRUE(target.is_candidate());
+}
+
 TEST(Serving, APriorityCountsOnlyWhileItsMemberApplies) {
   Membership membership = voters_up_to(3);
   membership.members[1].priority = 2;

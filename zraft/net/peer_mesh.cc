@@ -51,6 +51,9 @@ std::optional<raft::Body> before_v12(const raft::Body& body) {
   if (const auto* it = std::get_if<raft::Vote>(&body); it != nullptr && it->is_incomplete) {
     return raft::Vote{it->granted};
   }
+  if (const auto* it = std::get_if<raft::TimeoutNow>(&body); it != nullptr && it->applied != raft::Index{}) {
+    return raft::TimeoutNow{};
+  }
   return std::nullopt;
 }
 }

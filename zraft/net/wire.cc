@@ -68,7 +68,10 @@ struct PeerFields {
     fields.ending(self.applied, [](const auto& applied) { return applied.has_value(); });
     if (self.applied) fields.ending(self.promise, [](Duration promise) { return promise != Duration{}; });
   }
-  static void list(Is<raft::StaleTerm, raft::TimeoutNow> auto&, auto&) {}
+  static void list(Is<raft::StaleTerm> auto&, auto&) {}
+  static void list(Is<raft::TimeoutNow> auto& self, auto& fields) {
+    fields.ending(self.applied, [](raft::Index applied) { return applied != raft::Index{}; });
+  }
   static void list(Is<raft::Removed> auto& self, auto& fields) { fields(self.membership); }
   static void list(Is<raft::RequestReadIndex> auto& self, auto& fields) { fields(self.attempt); }
   static void list(Is<raft::ReadIndex> auto& self, auto& fields) { fields(self.attempt, self.index); }

@@ -70,7 +70,7 @@ void Core::drive_handover(Leader& role) {
     return;
   }
   if (!can_serve(*target)) {
-    const auto other = handover.is_named || handover.is_told ? std::nullopt : successor();
+    const auto other = handover.is_named ? std::nullopt : successor();
     if (!other || !can_serve(*role.progresses.find(*other))) return;
     handover.target = *other;
     target = role.progresses.find(*other);
@@ -79,7 +79,7 @@ void Core::drive_handover(Leader& role) {
   if (target->match() < log_.last().index) return;
   handover.is_told = true;
   role.lease_is_void = true;
-  send(handover.target, TimeoutNow{});
+  send(handover.target, TimeoutNow{target->pace().applied()});
 }
 
 // Hands over without a request:
@@ -117,9 +117,9 @@ void Core::leave_office(Leader& role) {
 
 // P72: `admit` has checked the term, and only the leader that this member follows is obeyed. There is no pre-vote,
 // because the others still hear the leader and would refuse it (P73).
-void Core::on(Follower& role, const Message& message, const TimeoutNow&) {
+void Core::on(Follower& role, const Message& message, const TimeoutNow& body) {
   const bool may_stand = !is_removed_ && !hard_.is_incomplete && membership().is_voter(config_.self) && disk_answers();
-  if (role.leader != message.from || !may_stand) return;
+  if (role.leader != message.from || !may_stand || applied_ < body.applied) return;
   change_ = BecomeCandidate{.phase = Candidate::Phase::vote, .is_transfer = true};
 }
 

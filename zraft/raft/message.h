@@ -74,7 +74,9 @@ struct HeartbeatReply {
 // Informs the leader of an earlier term that this term is over. Message::term contains the current one (P12).
 struct StaleTerm {};
 // Asks the receiver to campaign at once, because the leader hands over to it (thesis 3.10).
-struct TimeoutNow {};
+struct TimeoutNow {
+  Index applied = {};  // what the receiver has reported; if it has applied less now, it has restarted since
+};
 // Informs the receiver that it was removed from the group. `membership` is the index of the committed membership that
 // does not contain it. Ids are never reused, so this message is also valid in later terms.
 struct Removed {
