@@ -106,6 +106,7 @@ void SessionChecker::on_installed(raft::NodeId member, raft::Index index, const 
 void SessionChecker::step(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome) {
   const std::uint64_t index = record.index().value;
   const std::string where = "member " + std::to_string(member.value) + " at index " + std::to_string(index);
+  opened_ = outcome.opened.session;
   Done done = carry_out(record);
   if (outcome.ended != done.ended) {
     broken("I29: " + where + ": " +
@@ -220,7 +221,8 @@ SessionChecker::Done SessionChecker::on(const session::Open& open, const raft::R
     return {};
   }
   ++counts_["sessions opened"];
-  alive_[{record.index().value}] = {
+  if (alive_.contains(opened_) || is_over(opened_)) broken("P80: " + name_of(opened_) + " was opened twice");
+  alive_[opened_] = {
       .nonce = open.nonce, .timeout = Duration::milliseconds(open.timeout_ms), .seen = record.time(), .answers = {}};
   return {};
 }

@@ -136,6 +136,7 @@ class SessionChecker {
   KvModel keys_;
   std::map<node::SessionId, Session> alive_;
   std::set<node::SessionId> over_;
+  node::SessionId opened_;  // by the present entry, as the member says
   std::map<std::pair<node::SessionId, std::uint64_t>, Effect> effects_;
   bool expects_order_ = false;
   ByIndex<Step> steps_;

@@ -60,6 +60,15 @@ TEST_F(WatchTest, ReportsTheAnswerToTheQueryAndThenTheChanges) {
   EXPECT_EQ(events_, (Words{"set 7 1", "changed 9", "changed 12"}));
 }
 
+TEST_F(WatchTest, ResumesOnlyInTheGroupInWhichItWasSet) {
+  const WatchNumber number = watch(true);
+  const Ask ask = only();
+  reply(ask, net::Watching{.data = "1", .index = {7}, .watchable = {{"x", false}}, .life = {77}});
+  EXPECT_EQ(watches_->position(number)->group_id, raft::GroupId{77});
+  end(ask, What::leader_changed, link_text);
+  EXPECT_EQ(next_within(100).body<net::Watch>().life, raft::GroupId{77});
+}
+
 TEST_F(WatchTest, IsSetAtTheLeader) {
   watch(true);
   reply(only(), {Code::not_leader, "no"}, "n@z:9");

@@ -206,6 +206,24 @@ TEST(Recover, MakesOneMemberTheWholeGroupAndTheOthersStayOut) {
   EXPECT_EQ(world.write("g", {2, 4}), "a,b,c,d,e,f,g,");
 }
 
+TEST(Recover, EndsTheSessionsAndWatchesOfTheFormerGroup) {
+  RecoverWorld world(1);
+  world.create({1});
+  world.write("a");
+  ASSERT_EQ(world.told(1, net::UpgradeGroup{"kv"}).error, Error{});
+  const net::Reply opened = world.told(1, net::OpenSession{"kv", {1, 2}, 60'000});
+  const net::KeepAlive keep_alive{"kv", std::get<net::SessionOpened>(opened.body).session};
+  EXPECT_EQ(world.told(1, keep_alive).error, Error{});
+  const net::Watch watch{
+      .group = "kv", .after = world.status(1).applied, .watchable = {{"x", false}}, .life = RecoverWorld::group_id};
+  world.end(1);
+  ASSERT_TRUE(Offline(world, {1}).recover());
+  world.start(1);
+  world.write("b");
+  EXPECT_EQ(world.told(1, keep_alive).error.code, Code::session_expired);
+  EXPECT_EQ(world.told(1, watch).error.code, Code::compacted);
+}
+
 TEST(Recover, AnyLaterMemberStopsThoseThatWereLeftOutForGood) {
   RecoverWorld world(3);
   world.create({1, 2, 3});

@@ -31,7 +31,7 @@ class ExactlyOnce {
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
-  // Later writes use a new session. For a group that was created again, where the id may be that of another session.
+  // Later writes use a new session. For a group that was created again: before version 12, its ids repeat.
   void forget_session();
   // Closes the session, so that it needs no keep-alives, unless a write is in progress, or could still take effect
   // out of its order. The next write opens another one.

@@ -29,6 +29,8 @@ namespace zraft::client {
 struct WatchPosition {
   raft::Index after = {};
   std::vector<node::Watchable> watchable = {};
+  // In a group that was created again, restored or recovered since, the watch ends with `compacted`. 0: unknown.
+  raft::GroupId group_id = {};
 };
 
 // Options of Client::watch() and ClientSession::watch().

@@ -119,6 +119,7 @@ void Watches::ask(WatchNumber number) {
   if (const auto& from = is_first ? watch.options.from : watch.position; from) {
     body.after = from->after;
     body.watchable = from->watchable;
+    body.life = from->group_id;
   } else {
     body.query = watch.options.query;
   }
@@ -144,12 +145,14 @@ void Watches::on_answer(WatchNumber number, Repeated answer) {
   watch.set_at = loop_.now();
   by_id_[watch.id] = number;
   arm_probe();
-  if (watch.position) return;  // resumed
-  if (watch.options.from) {
+  const bool is_resumed = watch.position.has_value();
+  if (!is_resumed && watch.options.from) {
     watch.position = watch.options.from;
-  } else {
+  } else if (!is_resumed) {
     watch.position = {watching->index, std::move(watching->watchable)};
   }
+  if (watching->life != raft::GroupId{}) watch.position->group_id = watching->life;
+  if (is_resumed) return;
   tell(number, {.what = Event::What::set,
                 .index = watch.position->after,
                 .data = std::move(watching->data),

@@ -12,6 +12,7 @@
 #include "zraft/base/random.h"
 #include "zraft/directories/log_check.h"
 #include "zraft/directories/places.h"
+#include "zraft/node/new_life.h"
 #include "zraft/raft/lineage.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
@@ -236,7 +237,7 @@ class Recovering {
   void write_log() {
     const raft::HardState state{.term = next(chosen_.log.hard_state.term), .vote = std::nullopt};
     std::vector<raft::Record> entries;
-    entries.reserve(chosen_.log.entries.size() + 1);
+    entries.reserve(chosen_.log.entries.size() + 2);
     ClusterTime time = chosen_.log.base.time;
     for (const raft::Record& record : chosen_.log.entries) {
       entries.push_back(
@@ -253,7 +254,10 @@ class Recovering {
     if (membership.removed.size() == raft::removed_max) membership.removed.erase(membership.removed.begin());
     membership.removed.push_back(raft::mark_of(chosen_.entry.group_id));
     raft::encode(membership, alone);
-    made_.last = {state.term, next(chosen_.last().index)};
+    const raft::Position first{state.term, next(chosen_.last().index)};
+    entries.push_back(
+        raft::Record::make(made_.id, first, raft::EntryType::session, time, node::encode_new_life(draw())));
+    made_.last = {state.term, next(first.index)};
     entries.push_back(raft::Record::make(made_.id, made_.last, raft::EntryType::membership, time, alone));
 
     wal_->start_group(new_log_, chosen_.log.base, {}, state, [](const Result<>&) {});

@@ -2,8 +2,8 @@
 //
 // Recovers a group that has lost its majority from one of the remaining copies, in the data directories of stopped
 // hosts. survey() only reads. recover() gives the chosen member a new log: the same entries under a new group id,
-// followed by a membership with this member alone. Because of the new id, the lost members cannot rejoin if they come
-// back. They stop when they reach a member of the new group (raft/lineage.h).
+// followed by the end of their sessions (node/new_life.h) and a membership with this member alone. Because of the new
+// id, the lost members cannot rejoin if they come back. They stop when they reach a new member (raft/lineage.h).
 //
 //   snapshot copied for the new log, durable --> new log: all entries after its base, durable
 //     --> catalogue names it, durable --> the other copies are marked as removed

@@ -465,6 +465,13 @@ void Group::answer_waiting() {
 // Only the leader accepts watches. A member that is cut off from the others would report no changes and no error.
 void Group::watch(session::WatchId watch, net::Watch wanted, node::ReadMode mode, Instant deadline, Watched answer) {
   session::Wanted wants{.is_persistent = wanted.is_persistent, .session = wanted.session, .after = {}, .watchable = {}};
+  // Only a leader says so: this member may be left over from the former group.
+  const bool is_of_other_life = wanted.life != raft::GroupId{} && wanted.life != entry_.group_id;
+  if (is_of_other_life && node_.core().is_leader()) {
+    return answer({.error = {Code::compacted, "the group was created again, restored or recovered since"},
+                   .data = {},
+                   .leader = {}});
+  }
   if (wanted.after) {
     wants.after = *wanted.after;
     wants.watchable = wanted.watchable;

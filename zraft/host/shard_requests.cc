@@ -515,8 +515,10 @@ void Shard::watch(net::Watch&& body, session::WatchId id, Instant deadline, Answ
                  const auto found = peers_.find(key);
                  net::Reply reply = reply_of(std::move(from.error));
                  if (reply.error.code == Code::ok) {
-                   reply.body = net::Watching{
-                       .data = std::move(from.data), .index = from.index, .watchable = std::move(from.watchable)};
+                   reply.body = net::Watching{.data = std::move(from.data),
+                                              .index = from.index,
+                                              .watchable = std::move(from.watchable),
+                                              .life = key.first};
                  } else if (found != peers_.end()) {
                    reply.leader = found->second->hint_of(from.leader);
                  }

@@ -253,6 +253,7 @@ struct Watch {
   std::optional<raft::Index> after;           // instead of `query`
   std::vector<node::Watchable> watchable;     // with `after`
   std::string client = {};
+  raft::GroupId life = {};  // with `after`, from Watching: another group answers `compacted`. 0: any
 };
 // Ends the watch that the request `watch` has set over the same link. Answered by Nothing; no event follows the answer.
 struct CancelWatch {
@@ -296,6 +297,7 @@ struct Watching {
   Bytes data;         // the answer to the query
   raft::Index index;  // later changes are reported
   std::vector<node::Watchable> watchable;
+  raft::GroupId life = {};  // the id of the group; since version 12
 };
 // Of the first writes of a SessionWrites. The request has not applied the others. To learn why a write was not applied,
 // the client sends it alone.

@@ -125,7 +125,18 @@ struct ServiceFields {
     } else {
       fields(self.query);
     }
-    list_client(self, fields);
+    list_end(self, fields);
+    fields.check(self.life == raft::GroupId{} || self.after);
+  }
+  // The client may be empty only if the life follows.
+  static void list_end(const Watch& self, auto& fields) {
+    self.life == raft::GroupId{} ? list_client(self, fields) : fields(self.client, self.life);
+  }
+  static void list_end(Watch& self, auto& fields) {
+    bool has_client = false;
+    fields.ending(self.client, [&has_client](const std::string& /*client*/) { return has_client = true; });
+    fields.ending(self.life, [](raft::GroupId life) { return life != raft::GroupId{}; });
+    fields.check(!has_client || !self.client.empty() || self.life != raft::GroupId{});
   }
 
   // --- replies ---
@@ -159,6 +170,9 @@ struct ServiceFields {
   static void list_added(Is<Data> auto& self, auto& fields, std::uint16_t version) {
     if (version >= versions::v5) fields(self.index);
     if (version >= versions::v10) fields(self.term, self.time);
+  }
+  static void list_added(Is<Watching> auto& self, auto& fields, std::uint16_t version) {
+    if (version >= versions::v12) fields(self.life);
   }
   static void list_added(Is<Status> auto& status, auto& fields, std::uint16_t version) {
     for (auto& peer : status.peers) {
@@ -197,6 +211,12 @@ Bytes encode(const Request& request, std::uint16_t version) {
     StartPeer instead = *start;  // which an earlier host can read, and refuses because of its version
     instead.membership.notes.clear();
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = instead}, version);
+  }
+  const auto* watch = std::get_if<Watch>(&request.body);
+  if (version < versions::v12 && watch != nullptr && watch->life != raft::GroupId{}) {
+    Watch instead = *watch;
+    instead.life = {};
+    return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = std::move(instead)}, version);
   }
   return encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
 }

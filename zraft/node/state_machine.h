@@ -22,7 +22,8 @@ namespace zraft::node {
 class DiskStateMachine;
 class LargeState;
 
-// A client's session. The id is the index of the entry that opened it, so it is never reused.
+// A client's session. A later one has a larger id, below 2^53. The id is the index of the entry that opened it, plus a
+// random number since version 12 of the group, so that another group with the same name has other ids.
 struct SessionId {
   std::uint64_t value = 0;  // 0: none
   friend constexpr auto operator<=>(SessionId, SessionId) = default;

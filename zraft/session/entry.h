@@ -13,6 +13,7 @@
 //            of a client 7, bytes name, then one of the others: the client that sent it, by the name in its
 //            certificate.
 //                        Only in groups of version 4 and later
+//            new life    8, see node/new_life.h
 //   result   of open: u64 session; of keep_alive: n times boolean alive; of write: the state machine's
 //
 // A refused entry has no effect. All members refuse it with the same code: session_expired (the session has ended or

@@ -10,6 +10,7 @@
 #include "zraft/base/codec.h"
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
+#include "zraft/node/new_life.h"
 #include "zraft/session/session_records.h"
 
 namespace zraft::session {
@@ -199,17 +200,21 @@ Result<> SessionMachine::apply_session(const raft::Record& record, node::Outcome
   if (Write write; decode_write(sent.entry, write)) return on(write, sent.client, record, outcome);
   const auto entry = decode_entry(sent.entry);
   if (entry) return std::visit([&](const auto& any) { return on(any, sent.client, record, outcome); }, *entry);
+  if (const auto random = node::decode_new_life(record.payload()); random && table_.version() >= versions::v12) {
+    table_.begin_life(*random);
+    return {};
+  }
   // admit() keeps invalid entries out of the log. If the log contains one anyway, all members refuse it.
   outcome.refusal = entry.error();
   return {};
 }
 
 Result<> SessionMachine::on(const Open& open, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+  const std::size_t before = table_.size();
   const auto session = table_.open(open, client, record.index(), record.time());
   if (session) {
     Encoder(outcome.result).u64(session->value);
-    const bool is_new = session->value == record.index().value;
-    if (is_new) outcome.opened = {*session, Duration::milliseconds(open.timeout_ms)};
+    if (table_.size() > before) outcome.opened = {*session, Duration::milliseconds(open.timeout_ms)};
   } else {
     outcome.refusal = session.error();
   }

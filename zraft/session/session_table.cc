@@ -7,10 +7,15 @@
 #include <string>
 
 #include "zraft/base/check.h"
+#include "zraft/base/digest.h"
 #include "zraft/node/settled.h"
 
 namespace zraft::session {
 namespace {
+
+// Ids stay below 2^53 (kv/revisions.h), also with the indexes of a restored group.
+constexpr std::uint64_t id_offset_step_max = std::uint64_t{1} << 40;
+constexpr std::uint64_t id_offset_max = std::uint64_t{1} << 52;
 
 ClusterTime operator+(ClusterTime time, Duration duration) { return {time.ns + duration.ns}; }
 
@@ -38,6 +43,9 @@ bool SessionTable::may_use(SessionId session, BytesView client) const {
 
 Result<SessionId> SessionTable::open(const Open& open, BytesView owner, raft::Index index, ClusterTime now) {
   if (const auto known = by_nonce_.find(open.nonce); known != by_nonce_.end()) {
+    if (known->second <= last_former_) {
+      return fail(Code::session_expired, "the session has ended with the recovery of the group; open a new session");
+    }
     see(known->second, sessions_.at(known->second), now);
     return known->second;
   }
@@ -45,7 +53,10 @@ Result<SessionId> SessionTable::open(const Open& open, BytesView owner, raft::In
     return fail(Code::busy, "cannot open a session: the group already has " + std::to_string(sessions_max) +
                                 " sessions; close some of them");
   }
-  const SessionId session{index.value};
+  if (id_offset_ == 0 && version_ >= versions::v12) {
+    raise_id_offset(mix(mix(mix(0, open.nonce[0]), open.nonce[1]), static_cast<std::uint64_t>(now.ns)));
+  }
+  const SessionId session{id_offset_ + index.value};
   const Duration timeout = Duration::milliseconds(open.timeout_ms);
   insert(session, {.nonce = open.nonce,
                    .owner = std::string(owner),
@@ -55,6 +66,17 @@ Result<SessionId> SessionTable::open(const Open& open, BytesView owner, raft::In
                    .replies = {}});
   changed(session);
   return session;
+}
+
+void SessionTable::raise_id_offset(std::uint64_t random) {
+  id_offset_ = std::min(id_offset_ + 1 + (random % id_offset_step_max), id_offset_max);
+  if (changes_ != nullptr) changes_->has_life = true;
+}
+
+// The lost entries may have opened sessions, whose indexes are used again.
+void SessionTable::begin_life(std::uint64_t random) {
+  if (!sessions_.empty()) last_former_ = sessions_.rbegin()->first;
+  raise_id_offset(random);
 }
 
 void SessionTable::insert(SessionId session, SessionState state) {
@@ -92,7 +114,7 @@ void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint
 
 bool SessionTable::keep_alive(const Alive& alive, ClusterTime now) {
   const auto found = sessions_.find(alive.session);
-  if (found == sessions_.end()) return false;
+  if (found == sessions_.end() || alive.session <= last_former_) return false;
   see(alive.session, found->second, now);
   acknowledge(alive.session, found->second, alive.acknowledged);
   found->second.replies.shrink();
@@ -128,7 +150,7 @@ void SessionTable::begin_term(ClusterTime now) {
 
 SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime now) {
   const auto found = sessions_.find(write.session);
-  if (found == sessions_.end()) {
+  if (found == sessions_.end() || write.session <= last_former_) {
     return {.apply = false,
             .reply = refuse(Code::session_expired,
                             "unknown session " + std::to_string(write.session.value) +

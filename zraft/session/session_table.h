@@ -5,6 +5,8 @@
 // - A session ends only by an entry, never by the passing of time alone.
 // - A reply is kept until its client acknowledges it. If there are too many, further writes are refused (P79).
 // - A new leader gives each session its whole timeout again, once until the session is seen again (P77).
+// - Since version 12, a session belongs to one life of a group. Each life adds a random offset to its ids, and after a
+//   recovery, earlier sessions can only end.
 //
 // Not thread-safe.
 #pragma once
@@ -73,15 +75,18 @@ class SessionTable {
   // True if the client may use the session, or the session does not exist. `client`: see Sent.
   [[nodiscard]] bool may_use(SessionId session, BytesView client) const;
 
-  // Returns the open session with this nonce, or opens a new one whose id is the index of the entry. Errors: busy.
+  // Returns the open session with this nonce, or opens a new one. Errors: busy, session_expired.
   [[nodiscard]] Result<SessionId> open(const Open& open, BytesView owner, raft::Index index, ClusterTime now);
-  // Returns false if the session does not exist.
+  // Returns false if the session does not exist, or is of a former life.
   bool keep_alive(const Alive& alive, ClusterTime now);
   // Removes the session. Returns false if it does not exist. If true, the caller must also end it in the state machine.
   bool close(SessionId session);
   // The same, but only if the deadline has passed and the session was not seen after `expire.seen`.
   bool expire(const Expire& expire, ClusterTime now);
   void begin_term(ClusterTime now);
+  // The group was recovered. Its sessions may have lost acknowledged writes, so they take no more. They keep their
+  // ephemeral data until their deadline, because their clients count on that.
+  void begin_life(std::uint64_t random);
 
   // Decides about a write before it is applied. If `apply` is true, the caller applies the write and then calls
   // told(). Otherwise `reply` is the answer.
@@ -110,8 +115,10 @@ class SessionTable {
     std::set<SessionId> sessions;
     std::set<std::pair<SessionId, std::uint64_t>> replies;
     bool has_version = false;
+    bool has_life = false;
   };
 
+  void raise_id_offset(std::uint64_t random);
   void see(SessionId session, SessionState& state, ClusterTime now);
   void set_deadline(SessionId session, SessionState& state, ClusterTime deadline);
   void acknowledge(SessionId session, SessionState& state, std::uint64_t acknowledged);
@@ -122,6 +129,8 @@ class SessionTable {
 
   raft::Version version_ = versions::v3;
   std::uint32_t program_version_ = 0;
+  std::uint64_t id_offset_ = 0;  // an id is an index plus this; 0: not drawn yet
+  SessionId last_former_;        // the sessions up to this one are of a former life
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;
   std::set<std::pair<ClusterTime, SessionId>> by_deadline_;

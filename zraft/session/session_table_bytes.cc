@@ -4,7 +4,8 @@
 // A record is the header of a session or one of its replies, so a write changes only two small records. In the order of
 // their keys, all headers come before the replies, which are sorted by session and sequence. Owners and the version of
 // the group are written only since version 4 of the group, so that older builds can read everything before it. For
-// the same reason, the version of the program and the indexes of replies are written only if there are any.
+// the same reason, the version of the program, the indexes of replies and the offset of the ids are written only if
+// there are any.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -19,6 +20,8 @@ namespace {
 constexpr std::uint16_t format_version = 1;
 constexpr std::uint16_t format_with_owners = 2;
 constexpr std::uint16_t format_with_indexes = 3;  // and with the version of the program
+constexpr std::uint16_t format_with_life = 4;     // and with all of format 3
+constexpr char life_key = 'l';
 constexpr char header_prefix = 'h';
 constexpr char reply_prefix = 'r';
 constexpr char version_key = 'v';
@@ -72,6 +75,7 @@ std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table
 
 std::uint16_t SessionTable::format() const {
   if (version_ < versions::v4) return format_version;
+  if (id_offset_ != 0) return format_with_life;
   for (const auto& [session, state] : sessions_) {
     for (const auto& [sequence, reply] : state.replies) {
       if (reply.index != raft::Index{}) return format_with_indexes;
@@ -88,7 +92,8 @@ Bytes SessionTable::encode() const {
   const bool has_owners = written >= format_with_owners;
   to.u16(written);
   if (has_owners) to.u16(version_);
-  if (written == format_with_indexes) to.u32(program_version_);
+  if (written >= format_with_indexes) to.u32(program_version_);
+  if (written >= format_with_life) fields(id_offset_, last_former_);
   to.u32(static_cast<std::uint32_t>(sessions_.size()));
   for (const auto& [session, state] : sessions_) {
     fields(session, state);
@@ -96,7 +101,7 @@ Bytes SessionTable::encode() const {
     to.u32(static_cast<std::uint32_t>(state.replies.size()));
     for (const auto& [sequence, reply] : state.replies) {
       fields(sequence, reply);
-      if (written == format_with_indexes) fields(reply.index);
+      if (written >= format_with_indexes) fields(reply.index);
     }
   }
   return bytes;
@@ -107,17 +112,18 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
   Decoder from(bytes);
   FieldReader<TableFields> fields(from);
   const std::uint16_t format = from.u16();
-  const bool has_owners = format == format_with_owners || format == format_with_indexes;
+  const bool has_owners = format >= format_with_owners && format <= format_with_life;
   if (!from.failed() && format != format_version && !has_owners) {
     return fail(Code::unsupported, "the session table has version " + std::to_string(format) +
-                                       "; this build reads versions 1 to 3: run a newer build");
+                                       "; this build reads versions 1 to 4: run a newer build");
   }
   SessionTable table(keeps_session_records);
   if (has_owners) {
     table.version_ = from.u16();
     if (table.version_ < versions::v4) return damaged();  // has the other format
   }
-  if (format == format_with_indexes) table.program_version_ = from.u32();
+  if (format >= format_with_indexes) table.program_version_ = from.u32();
+  if (format >= format_with_life) fields(table.id_offset_, table.last_former_);
   const std::size_t sessions = from.count(session_size_min);
   SessionId last_session;
   for (std::size_t i = 0; i < sessions && !from.failed(); ++i) {
@@ -131,7 +137,7 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
       std::uint64_t sequence = 0;
       StoredReply reply;
       fields(sequence, reply);
-      if (format == format_with_indexes) fields(reply.index);
+      if (format >= format_with_indexes) fields(reply.index);
       if (sequence <= std::exchange(last, sequence)) return damaged();
       add_reply(state, sequence, std::move(reply));
     }
@@ -173,6 +179,9 @@ std::vector<node::SessionRecord> SessionTable::take_session_records() {
     }
     records.push_back(std::move(aside));
   }
+  if (changes.has_life) {
+    records.push_back({.key = Bytes(1, life_key), .value = encode_fields<TableFields>(id_offset_, last_former_)});
+  }
   if (changes.has_version) {
     records.push_back({.key = Bytes(1, version_key), .value = raft::encode_version(version_, program_version_)});
   }
@@ -184,6 +193,9 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
     version_ = raft::decode_version(value);
     program_version_ = raft::decode_program_version(value);
     return version_ == 0 ? damaged() : Result<>();
+  }
+  if (key == BytesView(&life_key, 1)) {
+    return decode_fields<TableFields>(value, id_offset_, last_former_) ? Result<>() : damaged();
   }
   const bool is_header = key.size() == 1 + number_size && key[0] == header_prefix;
   const bool is_reply = key.size() == 1 + 2 * number_size && key[0] == reply_prefix;
