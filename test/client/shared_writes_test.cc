@@ -54,6 +54,32 @@ TEST_F(SharedWrites, GetTheirOwnResults) {
   EXPECT_EQ(next.body<net::SessionWrites>().acknowledged, 2U);
 }
 
+TEST_F(SharedWrites, GetEarlyResultsOnce) {
+  begin();
+  write_all("abc");
+  const Ask ask = only();
+  reply(ask, net::EarlyResults{0, {{{"A", {7}}}}});
+  reply(ask, net::EarlyResults{2, {{{"C", {9}}, {"of no write", {10}}}}});
+  EXPECT_EQ(all_told(), "a: A");
+  EXPECT_TRUE(fresh().empty());
+  reply(ask, net::Results{{{"A", {7}}, {"B", {8}}, {"C", {9}}}});
+  EXPECT_EQ(all_told(), "a: A, b: B, c: C");
+}
+
+TEST_F(SharedWrites, AreRepeatedAfterEarlyResults) {
+  begin(/*keeps_order=*/true);
+  write_all("abc");
+  const Ask ask = only();
+  reply(ask, net::EarlyResults{0, {{{"A", {7}}}}});
+  reply(ask, Error{Code::timeout_unknown_outcome, "the leader has stepped down"});
+  const Ask again = next_within(100);
+  EXPECT_EQ(again.body<net::SessionWrites>().acknowledged, 0U);
+  EXPECT_EQ(again.body<net::SessionWrites>().skipped, 0U);
+  reply(again, net::Results{{{}, {"B", {8}}}});
+  EXPECT_EQ(shown(fresh()), "c");
+  EXPECT_EQ(all_told(), "a: A, b: B");
+}
+
 TEST_F(SharedWrites, AreSmallConsecutiveAndOfOneKind) {
   begin();
   write_all("ab");

@@ -206,6 +206,7 @@ std::vector<Sample> replies() {
       {"status", reply({}, "", Status{.host = "n1", .version = "0.1.0", .peers = {status_of_leader(), stopped}})},
       {"results", reply({}, "", Results{.each = {{"41", Index{7}}, {}}, .term = Term{2}, .window = 8})},
       {"session_opened", reply({}, "", SessionOpened{.session = {9}})},
+      {"early_results", reply({}, "", EarlyResults{.from = 3, .results = {.each = {{"41", Index{7}}}}})},
       {"watching",
        reply({}, "", Watching{.data = "41", .index = {7}, .watchable = {{"x", false}, {"y/", true}}})},
   };

@@ -46,6 +46,24 @@ TEST_F(SeveralEntries, HaveAnIndexAndAResultEach) {
   EXPECT_EQ(observer.ended.front().count, 4U) << "metrics count each write";
 }
 
+TEST_F(SeveralEntries, DoNotWaitLongForLaterOnes) {
+  make();
+  lead();
+  propose_all("all", {"a", "b", "c", "d"});
+  for (const std::uint64_t index : {4U, 5U}) {
+    bring(2, 2, raft::Appended{{index}});
+    loop.advance(Duration::milliseconds(10));
+  }
+  ASSERT_EQ(told.size(), 2U);
+  EXPECT_EQ(told[0].reply.early_from, 0U);
+  EXPECT_EQ(told[1].reply.early_from, 2U);
+  told.erase(told.begin());
+  EXPECT_EQ(results_of("all"), "3@5 ");
+  told.clear();
+  acknowledge(2);
+  EXPECT_EQ(results_of("all"), "1@3 2@4 3@5 4@6 ");
+}
+
 TEST_F(SeveralEntries, EndBeforeOneThatIsNotAdmitted) {
   options.core.command_bytes_max = 10;
   make();

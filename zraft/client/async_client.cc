@@ -83,6 +83,7 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
   request.attempt_timeout = repeat.attempt_timeout;
   request.refresh = std::move(repeat.refresh);
   request.done = std::move(repeat.done);
+  request.on_early = std::move(repeat.on_early);
   request.is_repeatable = true;
   request.is_in_doubt = repeat.is_in_doubt;
   return std::holds_alternative<net::Watch>(request.body) ? RequestNumber{} : RequestNumber{last_id_};
@@ -250,6 +251,7 @@ void AsyncClient::on_up(Connection& connection) {
 }
 
 void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
+  if (reply.is_early()) return on_early_reply(host, std::move(reply));
   if (const auto* data = std::get_if<net::Data>(&reply.body)) term_ = std::max(term_, data->term);
   if (const auto* results = std::get_if<net::Results>(&reply.body)) term_ = std::max(term_, results->term);
   if (!reply.leader.empty() || std::holds_alternative<net::Status>(reply.body)) look_for_wrong_nodes(reply);
@@ -273,6 +275,16 @@ void AsyncClient::on_reply(const std::string& host, net::Reply&& reply) {
   if (reply.error.code != Code::ok) return on_refusal(id, request, std::move(reply));
   on_served(host);
   end(id, std::move(reply));
+}
+
+// The callback is copied, because it may end the request.
+void AsyncClient::on_early_reply(const std::string& host, net::Reply&& reply) {
+  term_ = std::max(term_, std::get<net::EarlyResults>(reply.body).results.term);
+  const auto found = requests_.find(reply.id);
+  if (found == requests_.end() || found->second.on_early == nullptr) return;
+  if (found->second.host == host) found->second.vouched = loop_.now();
+  const auto on_early = found->second.on_early;
+  on_early({.reply = std::move(reply), .sent = found->second.first_sent, .host = host});
 }
 
 void AsyncClient::on_served(const std::string& leader) {

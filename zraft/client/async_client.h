@@ -101,6 +101,7 @@ class AsyncClient {
     std::move_only_function<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
     std::move_only_function<void(Repeated)> done;
     bool is_in_doubt = false;  // it was part of an earlier request that may have taken effect
+    std::function<void(Repeated)> on_early = nullptr;  // gets net::EarlyResults
   };
   // Returns 0 for a Watch, which cannot be cancelled this way, because each attempt has its own id.
   RequestNumber repeat(Repeat&& repeat);
@@ -135,6 +136,7 @@ class AsyncClient {
     Instant deadline;
     std::move_only_function<void(Repeated)> done;
     std::move_only_function<void(net::RequestBody&)> refresh = nullptr;
+    std::function<void(Repeated)> on_early = nullptr;
     Duration attempt_timeout{};  // see Repeat
     bool is_write = false;
     bool is_repeatable = false;
@@ -149,7 +151,7 @@ class AsyncClient {
     node::SessionId line;  // `session`, while the request is in its Line
     std::string host;
     Instant sent;
-    Instant vouched;                // of a query: when a status last showed that `host` can be working on it
+    Instant vouched;                // when a status or an early reply last showed that `host` can be working on it
     bool is_stuck = false;          // of a query: the newest status shows that it cannot
     Instant first_sent;             // the first attempt in doubt; otherwise equal to `sent`
     std::size_t refusals = 0;       // in a row
@@ -179,6 +181,7 @@ class AsyncClient {
   void end(std::uint64_t id, Code code, std::string text);
   static void tell(Request& request, net::Reply&& reply);
   void on_reply(const std::string& host, net::Reply&& reply);
+  void on_early_reply(const std::string& host, net::Reply&& reply);
   void on_served(const std::string& leader);
   void learn_members(const std::string& host);
   void on_event(const std::string& host, net::WatchEvent event);

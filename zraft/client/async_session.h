@@ -107,6 +107,7 @@ class Session {
   [[nodiscard]] std::move_only_function<void(net::RequestBody&)> refresher();
   void watch_deadline(Instant deadline);
   void end_late();
+  void on_early_results(const Run& run, Repeated&& answer);
   void on_results(const Run& run, Repeated&& answer);
   void on_written(std::uint64_t sequence, Repeated&& answer);
   void tell(std::uint64_t sequence, Outcome&& outcome);

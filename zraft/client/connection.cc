@@ -166,7 +166,7 @@ void AsyncClient::Connection::on_object(std::any& object) {
 }
 
 void AsyncClient::Connection::on_reply(net::Reply&& reply) {
-  if (owed_.extract(reply.id)) owes_since_ = session_.loop_.now();
+  if (reply.is_early() ? owed_.contains(reply.id) : owed_.erase(reply.id) > 0) owes_since_ = session_.loop_.now();
   reply.newest = newest_;
   pause_ = {};  // the host answers requests, and not only accepts connections
   usable_from_ = {};

@@ -4,7 +4,8 @@
 // writes are never repeated, so the group can forget their answers.
 //
 // Small writes of one turn of the loop share a request. It only brings successes: a write that gets no result there is
-// sent again alone, and so learns its own error. The first deadline or cancellation ends the shared request.
+// sent again alone, and so learns its own error. The first deadline or cancellation ends the shared request. With a
+// slow state machine, the first results come early, and the request goes on for the others.
 #include <algorithm>
 #include <utility>
 
@@ -191,6 +192,10 @@ void Session::send(const Run& run) {
     memory += write.command.bytes.copy(memory, write.command.bytes.size());
     deadline = std::min(deadline, write.deadline);
   }
+  const auto on_answer = [this, life = lifetime_.watch(), run](Repeated&& answer) {
+    if (life.is_over()) return;
+    answer.reply.is_early() ? on_early_results(run, std::move(answer)) : on_results(run, std::move(answer));
+  };
   const RequestNumber request = light_.repeat({.body = net::SessionWrites{.group = light_.group(),
                                                                           .session = id_,
                                                                           .sequence = run.first,
@@ -199,9 +204,8 @@ void Session::send(const Run& run) {
                                                                           .commands = std::move(commands)},
                                                .deadline = deadline,
                                                .refresh = refresher(),
-                                               .done = [this, life = lifetime_.watch(), run](Repeated&& answer) {
-                                                 if (!life.is_over()) on_results(run, std::move(answer));
-                                               }});
+                                               .done = on_answer,
+                                               .on_early = on_answer});
   auto next = writes_.from(run.first);
   for (std::size_t left = run.count; left > 0; --left, ++next) (*next).second.request = request;
 }
@@ -226,6 +230,7 @@ void Session::send_alone(std::uint64_t sequence, Write& write, bool is_in_doubt)
 // Otherwise each write that has timed out or was refused would hold up the later ones until it is acknowledged. They
 // would then time out too, and the writes would never catch up.
 std::uint16_t Session::ended_before(std::uint64_t sequence) const {
+  if (sequence <= acknowledged()) return 0;
   const std::uint64_t most = std::min<std::uint64_t>(sequence - 1 - acknowledged(), UINT16_MAX);
   std::uint16_t count = 0;
   while (count < most && !writes_.contains(sequence - 1 - count)) ++count;
@@ -238,6 +243,8 @@ std::move_only_function<void(net::RequestBody&)> Session::refresher() {
     if (life.is_over()) return;
     const auto refresh = [this](auto& any) {
       if constexpr (requires { any.acknowledged; }) any.acknowledged = acknowledged();
+      // After early results. A leader admits no write that acknowledges itself.
+      if constexpr (requires { any.commands; }) any.acknowledged = std::min(any.acknowledged, any.sequence - 1);
       if constexpr (requires { any.skipped; }) any.skipped = any.is_ordered ? ended_before(any.sequence) : 0;
     };
     std::visit(refresh, static_cast<net::AnyRequest&>(body));
@@ -245,6 +252,19 @@ std::move_only_function<void(net::RequestBody&)> Session::refresher() {
 }
 
 // --- answers ---
+
+void Session::on_early_results(const Run& run, Repeated&& answer) {
+  auto& [from, results] = std::get<net::EarlyResults>(answer.reply.body);
+  if (from + results.each.size() > run.count) return;
+  const auto life = lifetime_.watch();
+  for (std::size_t at = 0; at < results.each.size() && !life.is_over(); ++at) {
+    node::Settled& one = results.each[at];
+    if (one.index == raft::Index{}) continue;
+    if (at == 0) on_renewed(answer.sent);
+    if (life.is_over()) return;
+    tell(run.first + from + at, {.error = {}, .data = std::move(one.result), .index = one.index.value});
+  }
+}
 
 // A success without results, or an error with Data, says that the results could not be sent.
 void Session::on_results(const Run& run, Repeated&& answer) {
@@ -259,7 +279,7 @@ void Session::on_results(const Run& run, Repeated&& answer) {
   const Instant now = loop_.now();
   std::vector<std::pair<std::uint64_t, Error>> failed;
   for (std::size_t at = 0; at < run.count; ++at) {
-    if (is_applied(at)) continue;
+    if (is_applied(at) || !writes_.contains(run.first + at)) continue;
     Write& write = *writes_.find(run.first + at);
     const std::string unchanged = is_in_doubt ? "" : "; nothing was changed";
     if (write.is_cancelled) {

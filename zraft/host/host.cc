@@ -463,8 +463,10 @@ void Host::serve_at(std::size_t number, net::Request request, Answer answer) {
 // Wraps `answer`, so that it is called on the host's loop.
 Host::Answer Host::to_here(std::size_t from, Answer answer) {
   if (from == 0) return answer;
-  return [this, from, life = lifetime_.watch(), answer = std::move(answer)](net::Reply reply) mutable {
-    at_home(from, life, [answer = std::move(answer), reply = std::move(reply)]() mutable { answer(std::move(reply)); });
+  auto shared = std::make_shared<Answer>(std::move(answer));
+  return [this, from, life = lifetime_.watch(), shared = std::move(shared)](net::Reply reply) mutable {
+    auto to = reply.is_early() ? shared : std::move(shared);
+    at_home(from, life, [to = std::move(to), reply = std::move(reply)]() mutable { (*to)(std::move(reply)); });
   };
 }
 

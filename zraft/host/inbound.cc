@@ -354,7 +354,7 @@ void Host::Inbound::send(node::FrameKind kind, Pieces body) {
 }
 
 void Host::Inbound::end_request(net::Reply&& reply) {
-  --load_->requests;
+  if (!reply.is_early()) --load_->requests;
   answer(std::move(reply));
 }
 

@@ -70,10 +70,12 @@ bool is_for_member(const net::RequestBody& request) {
 }
 
 void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects) {
+  if (reply.is_early() && version < versions::v12) return;
   const auto size = takes_objects && link.carries_objects() ? net::size_as_object(reply) : std::nullopt;
   if (size) return link.send_object(std::move(reply), *size);
   Bytes body = net::encode(reply, version);
   if (body.size() > net::frame_body_max) {
+    if (reply.is_early()) return;
     // A reply with this error and an empty Data body tells the client not to retry.
     const Error why{Code::too_large,
                     "the answer has " + std::to_string(body.size()) + " bytes, and a message can have at most " +

@@ -76,10 +76,13 @@ struct MemberLinks::Trunk final : node::LinkHandler, std::enable_shared_from_thi
     if (kind != node::FrameKind::reply || body->size() < request_id_bytes) {
       return on_closed({Code::corrupt, link->remote() + " sent a frame that is no reply"});
     }
-    const auto request = asked.extract(Decoder(*body).u64());
-    const auto user = request.empty() ? users.end() : users.find(request.mapped().user);
+    const auto found = asked.find(Decoder(*body).u64());
+    if (found == asked.end()) return;
+    const Asked request = found->second;
+    if (!net::is_early_reply(*body)) asked.erase(found);
+    const auto user = users.find(request.user);
     if (user == users.end()) return;
-    Bytes reply = encoded_id(request.mapped().id);
+    Bytes reply = encoded_id(request.id);
     reply.append(*body, request_id_bytes);
     user->second->on_frame(kind, std::make_shared<const Bytes>(std::move(reply)));
   }

@@ -186,7 +186,7 @@ void Host::MovedLink::pass_on(node::FrameKind kind, const SharedBytes& body) {
 }
 
 void Host::MovedLink::end_request(net::Reply&& reply) {
-  --known_.load->requests;
+  if (!reply.is_early()) --known_.load->requests;
   if (link_ == nullptr) return;
   if (link_->queued_bytes() > host_.options_.link_queue_bytes_max) return refuse(reads_too_slowly);
   send_reply(*link_, std::move(reply), known_.version, takes_objects_);

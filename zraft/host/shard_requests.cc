@@ -27,7 +27,10 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 // unknown.
 net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
-  if (from.each) {
+  if (from.early_from) {
+    reply.body = net::EarlyResults{.from = static_cast<std::uint32_t>(*from.early_from),
+                                   .results = {.each = std::move(*from.each), .term = from.term}};
+  } else if (from.each) {
     reply.body = net::Results{.each = std::move(*from.each), .term = from.term};
   } else if (reply.error.code == Code::ok) {
     reply.body.emplace<net::Data>(std::move(from.data), from.index, from.term, from.time);

@@ -306,8 +306,14 @@ struct Results {
   raft::Term term = {};      // of the member that answers
   std::uint32_t window = 0;  // how many such writes the session may have in flight, from the oldest unanswered one
 };
+// Of some writes of a SessionWrites, while others wait for the state machine. The request goes on, and its last reply
+// repeats them. So a link before version 12 just leaves them out.
+struct EarlyResults {
+  std::uint32_t from = 0;  // the number of the first write, counted from 0
+  Results results;
+};
 
-using ReplyBody = std::variant<Nothing, Data, Status, SessionOpened, Watching, Results>;
+using ReplyBody = std::variant<Nothing, Data, Status, SessionOpened, Watching, Results, EarlyResults>;
 
 // An event of a watch: the body of a frame of the kind watch_event.
 struct WatchEvent {
@@ -336,6 +342,9 @@ struct Reply {
   std::string leader;  // with not_leader: the leader, name@host:port, if known
   ReplyBody body;
   raft::Version newest = 0;  // that the host supports; not encoded: the client knows it from the hello
+
+  // True if another reply to the same request follows.
+  [[nodiscard]] bool is_early() const { return std::holds_alternative<EarlyResults>(body); }
 };
 
 [[nodiscard]] Bytes encode(const Hello& hello);
@@ -383,6 +392,8 @@ void append_message(Bytes& body, const PeerFrame& frame, std::size_t size);  // 
 // `version`: the one that both sides use.
 [[nodiscard]] Bytes encode(const Reply& reply, std::uint16_t version = wire_version);
 [[nodiscard]] Result<Reply> decode_reply(BytesView bytes, std::uint16_t version = wire_version);
+// Reply::is_early() of an encoded reply.
+[[nodiscard]] bool is_early_reply(BytesView bytes);
 
 // Parses "name@host:port"; `address` is "host:port". Errors: bad_request; the text says what is wrong.
 struct PeerName {

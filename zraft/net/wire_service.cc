@@ -28,7 +28,8 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
-              std::variant_size_v<ReplyBody> == 6);
+              is_alternative<7, ReplyBody, EarlyResults> && std::variant_size_v<ReplyBody> == 7);
+constexpr std::uint8_t early_results_number = 7;
 
 constexpr std::size_t shared_client_max = 256;  // the name is copied into the entry of each write
 
@@ -150,6 +151,7 @@ struct ServiceFields {
     fields(self.term, self.window);
     fields.limited(self.each, SessionWrites::count_max);
   }
+  static void list(Is<EarlyResults> auto& self, auto& fields) { fields(self.from, self.results); }
   static void list(Is<Status> auto& self, auto& fields) { fields(self.host, self.version, self.peers); }
   static void list(Is<SnapshotProgress> auto& self, auto& fields) {
     fields(self.index, self.bytes, self.bytes_total, self.bytes_per_second);
@@ -298,6 +300,13 @@ Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {
     }
   }
   return reply;
+}
+
+bool is_early_reply(BytesView bytes) {
+  Decoder from(bytes);
+  Reply head;
+  FieldReader<ServiceFields>{from}(head.id, head.error, head.leader);
+  return from.u8() == early_results_number && !from.failed();
 }
 
 }  // namespace zraft::net

@@ -23,6 +23,8 @@ constexpr std::size_t small_log = std::size_t{1} << 20;  // is not worth a secon
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
+// How long a result waits for later entries of its request. A fast machine needs no early reply.
+constexpr Duration pause_before_early_reply = Duration::milliseconds(5);
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
 bool is_the_same_elsewhere(Code error) { return error != Code::loading; }
@@ -300,6 +302,7 @@ void Node::turn() {
   if (stopped_) return;
   answer_reads();
   watch_leadership();
+  if (early_due_ <= now) tell_early();
   if (sweep_due_ <= now) sweep();
   if (is_awaited_) ask_for_commit();
   if (core_.has_more()) want_turn();
@@ -362,6 +365,11 @@ void Node::on_applied_to(raft::Index index) {
     seams_.observer.on_snapshot_failed(refusal_without_snapshots().error, {});
   }
   commits_.forget_up_to(index);
+  if (first_up_to(Stage::accepted, index) == requests_.end()) {
+    early_due_ = Instant::never();
+  } else {
+    early_due_ = std::min(early_due_, runner_.last_batch().ended + pause_before_early_reply);
+  }
   seams_.observer.on_batch_applied(runner_.last_batch().ended - runner_.last_batch().begun);
   core_.step(seams_.loop.now(), raft::Applied{index});
   if (!is_performing_) want_turn();
@@ -476,6 +484,19 @@ void Node::end_proposal(Request& request, raft::Index index, bool is_its, Outcom
                 .leader = {},
                 .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
                 .term = core_.term()});
+}
+
+// Only one request has results for a part of its entries: the one with the entry that was applied last.
+void Node::tell_early() {
+  early_due_ = Instant::never();
+  const auto is_begun = [](const auto& one) { return !one.second.settled.empty(); };
+  const auto end = requests_.lower_bound({Stage::accepted, next(runner_.applied()), {}});
+  const auto found = std::find_if(requests_.lower_bound({Stage::accepted, {}, {}}), end, is_begun);
+  if (found == end || found->second.told == found->second.settled.size()) return;
+  Request& request = found->second;
+  const std::size_t from = std::exchange(request.told, request.settled.size());
+  std::vector<Settled> each(request.settled.begin() + static_cast<std::ptrdiff_t>(from), request.settled.end());
+  request.done({.term = core_.term(), .each = std::move(each), .early_from = from});
 }
 
 // --- answers ---
@@ -636,7 +657,7 @@ bool Node::may_tick(Instant now) {
 // each batch. So this one is only for a leader that has become silent.
 Instant Node::next_due() const {
   const Instant batch = applies_later_ ? next_batch_due() + core_.config().heartbeat_interval : Instant::never();
-  return std::min({next_tick(), sweep_due_, batch});
+  return std::min({next_tick(), sweep_due_, early_due_, batch});
 }
 
 // If the next deadline has moved further away, the old timer remains. It finds nothing to do, and is armed again.

@@ -37,6 +37,8 @@ struct Reply {
   raft::Term term = {};        // of this member, after a proposal or a query
   ClusterTime time = {};       // when a leader answered a query
   std::optional<std::vector<Settled>> each = {};  // if propose_all() has succeeded
+  // Set in an early reply of propose_all(): `each` begins at the entry with this number, counted from 0.
+  std::optional<std::size_t> early_from = {};
 };
 using Done = std::move_only_function<void(Reply)>;
 
@@ -108,6 +110,7 @@ class Node final : private MachineRunner::Owner {
   void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
   // The same for several entries, whose payloads have these sizes and follow each other in `data`. An error holds for
   // all. Otherwise Reply::each has the results of the first ones, and the others were not applied and never will be.
+  // While some are applied and others wait, `done` gets early replies. The last reply repeats their results.
   void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
 
   // Queries the state machine. timeout: there was no answer in time. `staleness_max` is the maximum age of the answer
@@ -184,6 +187,7 @@ class Node final : private MachineRunner::Owner {
     Abandoned is_abandoned = nullptr;
     std::size_t count = 0;              // of propose_all(): its entries. Its place is that of the first one
     std::vector<Settled> settled = {};  // those that were applied so far
+    std::size_t told = 0;               // in early replies
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
@@ -224,6 +228,7 @@ class Node final : private MachineRunner::Owner {
   void move_to(Place place, Requests::node_type request);
   void settle(raft::Index index, raft::Term term, Outcome&& outcome);
   void end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome);
+  void tell_early();
   void take(const raft::Answer& answer);
   void answer_reads();
   void answer_query(Requests::node_type request);
@@ -256,6 +261,7 @@ class Node final : private MachineRunner::Owner {
   std::uint64_t last_request_ = 0;
   Requests requests_;
   Instant sweep_due_ = Instant::never();  // no request passes its deadline before
+  Instant early_due_ = Instant::never();  // of tell_early()
   CommitTimes commits_;
   std::optional<Seen> seen_;          // of the newest confirmed read
   std::optional<Seen> seen_applied_;  // of an earlier one, whose index is applied
