@@ -7,11 +7,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 
 #include "zraft/base/numbered_queue.h"
 #include "zraft/client/async_client.h"
 #include "zraft/client/session.h"
 #include "zraft/client/watches.h"
+#include "zraft/client/write_limit.h"
 
 namespace zraft::client {
 
@@ -32,13 +34,15 @@ class Session {
 
   // Returns the sequence number of the write; 0: refused, and `done` gets the reason. The write waits until the session
   // is open, and while its window (session_window) is full. Outcomes, besides those of AsyncClient::propose():
-  //   busy                      not applied; writes_max writes are in flight or waiting
+  //   busy                      not applied; writes_max writes are in flight or waiting, or see admit()
   //   session_expired           not applied; the session has ended
   //   timeout_unknown_outcome   the deadline has passed, or the session has ended, and an attempt was not answered
   //   stopped                   not applied; the session is closed
   //   cancelled                 not applied; see cancel_write()
   std::uint64_t write(Bytes command, bool is_ephemeral, Instant deadline, Done done);
-  // The same for a caller that keeps the command.
+  // Errors: busy, if the group is overloaded (write_limit.h).
+  [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(writes_.size(), deadline); }
+  // Like write(), for a caller that keeps the command, and asks admit() itself.
   std::uint64_t write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done);
   // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.
   // 0: the session has ended, or too many writes are in flight.
@@ -107,6 +111,7 @@ class Session {
   [[nodiscard]] std::move_only_function<void(net::RequestBody&)> refresher();
   void watch_deadline(Instant deadline);
   void end_late();
+  [[nodiscard]] std::size_t newly_applied(std::uint64_t first, std::span<const node::Settled> each) const;
   void on_early_results(const Run& run, Repeated&& answer);
   void on_results(const Run& run, Repeated&& answer);
   void on_written(std::uint64_t sequence, Repeated&& answer);
@@ -134,6 +139,7 @@ class Session {
   node::SessionId id_;
   std::uint64_t last_sequence_ = 0;
   NumberedQueue<Write> writes_;     // without an outcome
+  WriteLimit limit_{loop_, options_.writes_max};
   std::uint64_t next_to_send_ = 0;  // all writes below it were sent
   std::uint64_t window_ = session_window;
   bool is_send_posted_ = false;

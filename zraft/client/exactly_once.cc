@@ -22,6 +22,15 @@ bool is_of_the_session(Code code) {
 
 }  // namespace
 
+std::uint64_t ExactlyOnce::write(Bytes command, Instant deadline, Done done) {
+  Result<> admitted = admit(deadline);
+  if (admitted) return write_shared(piece_of(std::move(command)), deadline, std::move(done));
+  loop_.post([error = std::move(admitted.error()), done = std::move(done), life = lifetime_.watch()]() mutable {
+    if (!life.is_over()) done({.error = std::move(error), .data = {}});
+  });
+  return ++last_;
+}
+
 std::uint64_t ExactlyOnce::write_shared(Piece command, Instant deadline, Done done) {
   const std::uint64_t number = ++last_;
   begin(number, writes_.insert(number, std::move(command), deadline, std::move(done)));

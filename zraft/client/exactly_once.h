@@ -24,9 +24,9 @@ class ExactlyOnce {
   ExactlyOnce& operator=(const ExactlyOnce&) = delete;
 
   // Returns a number for cancel(). Outcomes: those of Session::write(), except session_expired.
-  std::uint64_t write(Bytes command, Instant deadline, Done done) {
-    return write_shared(piece_of(std::move(command)), deadline, std::move(done));
-  }
+  std::uint64_t write(Bytes command, Instant deadline, Done done);
+  // See Session for these two.
+  [[nodiscard]] Result<> admit(Instant deadline) { return session_ ? session_->admit(deadline) : Result<>(); }
   std::uint64_t write_shared(Piece command, Instant deadline, Done done);
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);

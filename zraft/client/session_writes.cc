@@ -24,6 +24,10 @@ constexpr Duration late_pause = Duration::milliseconds(5);  // between two looks
 std::uint64_t Session::acknowledged() const { return writes_.empty() ? last_sequence_ : writes_.first_number() - 1; }
 
 std::uint64_t Session::write(Bytes command, bool is_ephemeral, Instant deadline, Done done) {
+  if (Result<> admitted = is_over() ? Result<>() : admit(deadline); !admitted) {
+    refuse(std::move(admitted.error()), std::move(done));
+    return 0;
+  }
   return write_shared(piece_of(std::move(command)), is_ephemeral, deadline, std::move(done));
 }
 
@@ -65,6 +69,7 @@ void Session::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral,
 }
 
 void Session::begin_write(std::uint64_t sequence, Write& write) {
+  limit_.on_begun(writes_.size());
   next_to_send_ = std::min(next_to_send_, sequence);
   send_waiting();
   if (write.request == RequestNumber{} && write.deadline < late_at_) watch_deadline(write.deadline);
@@ -253,15 +258,24 @@ std::move_only_function<void(net::RequestBody&)> Session::refresher() {
 
 // --- answers ---
 
+std::size_t Session::newly_applied(std::uint64_t first, std::span<const node::Settled> each) const {
+  std::size_t count = 0;
+  for (const node::Settled& one : each) {
+    if (writes_.contains(first++) && one.index != raft::Index{}) ++count;
+  }
+  return count;
+}
+
 void Session::on_early_results(const Run& run, Repeated&& answer) {
   auto& [from, results] = std::get<net::EarlyResults>(answer.reply.body);
   if (from + results.each.size() > run.count) return;
+  const std::size_t applied = newly_applied(run.first + from, results.each);
+  limit_.on_applied(applied, answer.reply.is_machine_busy);
   const auto life = lifetime_.watch();
+  if (applied > 0) on_renewed(answer.sent);
   for (std::size_t at = 0; at < results.each.size() && !life.is_over(); ++at) {
     node::Settled& one = results.each[at];
     if (one.index == raft::Index{}) continue;
-    if (at == 0) on_renewed(answer.sent);
-    if (life.is_over()) return;
     tell(run.first + from + at, {.error = {}, .data = std::move(one.result), .index = one.index.value});
   }
 }
@@ -274,6 +288,7 @@ void Session::on_results(const Run& run, Repeated&& answer) {
                            (error.code == Code::ok && results == nullptr);
   const std::span<node::Settled> each = results == nullptr ? std::span<node::Settled>() : results->each;
   const auto is_applied = [each](std::size_t at) { return at < each.size() && each[at].index != raft::Index{}; };
+  limit_.on_applied(newly_applied(run.first, each), answer.reply.is_machine_busy);
   writes_singly_ |= error.code == Code::unsupported;
   window_ = std::max<std::uint64_t>(session_window, is_applied(run.count - 1) ? results->window : 0);
   const Instant now = loop_.now();
@@ -313,7 +328,10 @@ void Session::on_written(std::uint64_t sequence, Repeated&& answer) {
     error = {Code::timeout_unknown_outcome, answer.host + " sent an invalid answer to a write"};
   }
   const auto life = lifetime_.watch();
-  if (error.code == Code::ok) on_renewed(answer.sent);
+  if (error.code == Code::ok) {
+    limit_.on_applied(1, answer.reply.is_machine_busy);
+    on_renewed(answer.sent);
+  }
   if (error.code == Code::session_expired && !was_closed_) on_expired(error);
   if (life.is_over()) return;
   const bool is_known = error.code == Code::ok || (data != nullptr && error.text.ends_with(net::write_was_applied));

@@ -362,7 +362,12 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
   if (effects.digest) comparison_.on_digest({record.index(), *effects.digest});
   if (record.type() == raft::EntryType::version) tell_program_version();
   begin_leadership(record.term());
+  if (record.type() == raft::EntryType::command) ++commands_;
   if (record.type() != raft::EntryType::session) return;
+  if (session::is_write(record.payload())) {
+    if (effects.refusal.code == Code::ok && effects.repeats == raft::Index{}) ++commands_;
+    return;
+  }
   const auto leaders = session::compare_of(record.payload());
   if (leaders && comparison_.on_compare(*leaders) && log_sink_) {
     log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + ": " + difference());
@@ -380,6 +385,7 @@ void Group::end_watches_of_former_rights() {
 
 void Group::on_batch_applied(Duration took) {
   measurements_.of(monitoring::Measurements::Span::apply).observe(took);
+  writes_.on_applied(std::exchange(commands_, 0), took);
   on_state_changed();
 }
 

@@ -25,6 +25,7 @@
 #include "zraft/net/peer_mesh.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/node.h"
+#include "zraft/node/write_queue.h"
 #include "zraft/roles/role_reader.h"
 #include "zraft/session/session_keeper.h"
 #include "zraft/session/session_machine.h"
@@ -92,6 +93,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] const directories::CatalogueEntry& entry() const { return entry_; }
   [[nodiscard]] node::Node& node() { return node_; }
   [[nodiscard]] const node::Node& node() const { return node_; }
+  [[nodiscard]] node::WriteQueue& writes() { return writes_; }  // for those of clients
   [[nodiscard]] node::Transport& transport() { return *parts_.transport; }
   [[nodiscard]] snapshots::PeerSnapshots& snapshots() { return *parts_.snapshots; }
   [[nodiscard]] const snapshots::PeerSnapshots& snapshots() const { return *parts_.snapshots; }
@@ -183,10 +185,12 @@ class Group final : private node::Observer, private session::Watches::Sink {
   Parts parts_;
   session::Watches watches_;
   node::Node node_;
+  node::WriteQueue writes_{loop_, node_};
+  std::size_t commands_ = 0;  // that the present batch has passed to the state machine
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
   StoreKeeper store_keeper_;
-  LeaseKeeper lease_keeper_{loop_, node_};
+  LeaseKeeper lease_keeper_{loop_, node_, writes_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it

@@ -67,11 +67,11 @@ void LeaseKeeper::await_writes(std::vector<Bytes> ends) {
     after(time_for_renewals + std::min(loop_.now() - began, time_for_slow_renewals_max),
           [this, ends = std::move(ends)]() mutable { propose(std::move(ends)); });
   };
-  if (node_.core().applied() == node_.core().log().last().index) return then({});
+  if (node_.core().applied() == node_.core().log().last().index && writes_.is_empty()) return then({});
   // Posted by the timer, because this function may run inside a callback of the node.
   after({}, [this, then = std::move(then)]() mutable {
-    node_.propose(from_node(node_, encode(kv::RevisionCommand(kv::KeepHistory{}))), loop_.now() + timeout_of_end,
-                  std::move(then));
+    writes_.propose(raft::EntryType::command, from_node(node_, encode(kv::RevisionCommand(kv::KeepHistory{}))),
+                    loop_.now() + timeout_of_end, std::move(then));
   });
 }
 

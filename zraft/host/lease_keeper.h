@@ -14,14 +14,15 @@
 #include <optional>
 #include <vector>
 
-#include "zraft/node/node.h"
+#include "zraft/node/write_queue.h"
 
 namespace zraft::host {
 
 class LeaseKeeper {
  public:
-  // Requires: the loop and the node outlive this object.
-  LeaseKeeper(node::Loop& loop, node::Node& node) : loop_(loop), node_(node) {}
+  // Requires: the arguments outlive this object.
+  LeaseKeeper(node::Loop& loop, node::Node& node, node::WriteQueue& writes)
+      : loop_(loop), node_(node), writes_(writes) {}
   ~LeaseKeeper() { end_leadership(); }
   LeaseKeeper(const LeaseKeeper&) = delete;
   LeaseKeeper& operator=(const LeaseKeeper&) = delete;
@@ -47,6 +48,7 @@ class LeaseKeeper {
 
   node::Loop& loop_;
   node::Node& node_;
+  node::WriteQueue& writes_;
   std::optional<Leadership> leadership_;
 };
 

@@ -100,6 +100,7 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   void end_gathering(std::uint64_t number);
   void begin_proposals();
   void on_written(Proposal& proposal, client::Outcome&& outcome);
+  [[nodiscard]] CallbackQueue::Callback callback_of(std::shared_ptr<Proposal> proposal);
   void pass_results();
   [[nodiscard]] std::uint64_t ask(Answer answer);
   [[nodiscard]] Answer answer_from_any_thread(std::uint64_t number);
@@ -334,12 +335,29 @@ void LocalMember::State::begin_proposals() {
     inbox_.reserve(std::min(batch.size(), gathered_max));
   }
   const Instant now = loop_.now();
+  std::vector<CallbackQueue::Callback> refusals;
   for (std::shared_ptr<Proposal>& one : batch) {
     Proposal& proposal = *one;
+    const Instant deadline = now + within_limits(proposal.timeout);
+    if (const Result<> admitted = writes_->admit(deadline); !admitted) {
+      proposal.result = std::unexpected(admitted.error());
+      refusals.push_back(callback_of(std::move(one)));
+      continue;
+    }
     proposals_.push_back(one);
-    writes_->write_shared({std::move(one), proposal.command}, now + within_limits(proposal.timeout),
+    writes_->write_shared({std::move(one), proposal.command}, deadline,
                           [this, &proposal](client::Outcome&& outcome) { on_written(proposal, std::move(outcome)); });
   }
+  if (!refusals.empty()) queue_->add_all(refusals);
+}
+
+CallbackQueue::Callback LocalMember::State::callback_of(std::shared_ptr<Proposal> proposal) {
+  const std::uint64_t asked_in = proposal->asked_in;
+  auto task = [this, proposal = std::move(proposal)] {
+    count_out(proposal->command.size());
+    std::exchange(proposal->done, nullptr)(std::move(*proposal->result));
+  };
+  return {.name = proposal_callback, .task = std::move(task), .asked_in = asked_in};
 }
 
 void LocalMember::State::on_written(Proposal& proposal, client::Outcome&& outcome) {
@@ -362,12 +380,7 @@ void LocalMember::State::pass_results() {
   std::vector<CallbackQueue::Callback> callbacks;
   callbacks.reserve(std::min(proposals_.size(), gathered_max) + 1);
   for (; !proposals_.empty() && proposals_.front()->result; proposals_.pop_front()) {
-    const std::uint64_t asked_in = proposals_.front()->asked_in;
-    auto task = [this, proposal = std::move(proposals_.front())] {
-      count_out(proposal->command.size());
-      std::exchange(proposal->done, nullptr)(std::move(*proposal->result));
-    };
-    callbacks.push_back({.name = proposal_callback, .task = std::move(task), .asked_in = asked_in});
+    callbacks.push_back(callback_of(std::move(proposals_.front())));
   }
   if (callbacks.size() > 1) gather_during(callbacks);
   queue_->add_all(callbacks);

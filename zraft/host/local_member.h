@@ -54,6 +54,7 @@ class LocalMember {
   using Done = std::move_only_function<void(Result<T>)>;
 
   // Limits of the requests whose callback has not started. A request beyond them gets `busy`, ahead of earlier ones.
+  // So does a proposal while the group is overloaded (docs/sessions.md).
   static constexpr std::size_t requests_max = 100'000;
   static constexpr std::size_t bytes_max = std::size_t{64} << 20;  // of all commands
 

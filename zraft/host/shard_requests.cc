@@ -27,6 +27,7 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 // unknown.
 net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
+  reply.is_machine_busy = from.is_machine_busy;
   if (from.early_from) {
     reply.body = net::EarlyResults{.from = static_cast<std::uint32_t>(*from.early_from),
                                    .results = {.each = std::move(*from.each), .term = from.term}};
@@ -214,7 +215,8 @@ node::Done Shard::reply_later(const Group& group, Answer answer) {
 void Shard::on(net::Propose&& body, Instant deadline, Answer answer) {
   Group* group = find(body.group);
   if (group == nullptr) return answer(refusal(body.group));
-  group->node().propose(std::move(body.data), deadline, reply_later(*group, std::move(answer)));
+  group->writes().propose(raft::EntryType::command, std::move(body.data), deadline,
+                          reply_later(*group, std::move(answer)));
 }
 
 void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
@@ -449,8 +451,13 @@ void Shard::propose(Group& group, const session::Entry& entry, const std::string
                     Answer answer, Piece command) {
   const auto limit = group.limit_of(client);
   if (!limit) return answer(reply_of(limit.error()));
-  group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, reply_later(group, std::move(answer)),
-                       std::move(command));
+  node::Done done = reply_later(group, std::move(answer));
+  // An opening costs the state machine nothing. A close follows the writes of its session.
+  if (std::holds_alternative<session::Open>(entry)) {
+    return group.node().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done));
+  }
+  group.writes().propose(raft::EntryType::session, encode(entry, *limit), deadline, std::move(done),
+                         std::move(command));
 }
 
 void Shard::on(net::OpenSession&& body, Instant deadline, Answer answer) {
@@ -487,8 +494,8 @@ void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
   if (group->shared_machine()->version() >= versions::v11 && !group->node().runner().can_sync()) {
     answer = with_window(std::move(answer));
   }
-  group->node().propose_all(raft::EntryType::session, std::move(entries), std::move(sizes), deadline,
-                            reply_later(*group, std::move(answer)));
+  group->writes().propose_all(raft::EntryType::session, std::move(entries), std::move(sizes), deadline,
+                              reply_later(*group, std::move(answer)));
 }
 
 void Shard::on(net::KeepAlive&& body, Instant deadline, Answer answer) {

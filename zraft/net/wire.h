@@ -342,6 +342,8 @@ struct Reply {
   std::string leader;  // with not_leader: the leader, name@host:port, if known
   ReplyBody body;
   raft::Version newest = 0;  // that the host supports; not encoded: the client knows it from the hello
+  // With Data, Results or EarlyResults of writes: the state machine has little time to spare. Since version 12.
+  bool is_machine_busy = false;
 
   // True if another reply to the same request follows.
   [[nodiscard]] bool is_early() const { return std::holds_alternative<EarlyResults>(body); }

@@ -193,6 +193,12 @@ void add_to(auto& body, auto& fields, std::uint16_t version) {
   }
 }
 
+void add_load(Is<Reply> auto& reply, auto& fields, std::uint16_t version) {
+  const bool is_of_writes =
+      std::holds_alternative<Data>(reply.body) || std::holds_alternative<Results>(reply.body) || reply.is_early();
+  if (is_of_writes && version >= versions::v12) fields(reply.is_machine_busy);
+}
+
 // A message near the limit of a frame is encoded, so that it is refused as on any other link.
 std::optional<std::size_t> object_size(std::size_t data_bytes) {
   constexpr std::size_t other_fields = 64;
@@ -275,6 +281,7 @@ Bytes encode(const Reply& reply, std::uint16_t version) {
   return encode_listed<ServiceFields>([&](auto fields) {
     fields(reply.id, reply.error, reply.leader, reply.body);
     std::visit([&](const auto& body) { add_to(body, fields, version); }, reply.body);
+    add_load(reply, fields, version);
   });
 }
 
@@ -292,6 +299,7 @@ Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {
     return fail(Code::corrupt, "reply: unknown type " + std::to_string(number));
   }
   std::visit([&](auto& body) { add_to(body, fields, version); }, reply.body);
+  add_load(reply, fields, version);
   if (!from.ok()) return fail(Code::corrupt, "reply: invalid format");
   // Earlier hosts do not tell what their stores support. Those of their backends that have revisions are known.
   if (auto* status = version < versions::v11 ? std::get_if<Status>(&reply.body) : nullptr) {

@@ -25,6 +25,7 @@ constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
 // How long a result waits for later entries of its request. A fast machine needs no early reply.
 constexpr Duration pause_before_early_reply = Duration::milliseconds(5);
+constexpr Duration load_period = Duration::milliseconds(100);
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
 bool is_the_same_elsewhere(Code error) { return error != Code::loading; }
@@ -74,7 +75,9 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   const Instant now = seams_.loop.now();
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}, .arrived = now});
-  if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command)});
+  if (id.value == 0) return;
+  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command)});
+  ++proposed_;
 }
 
 void Node::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
@@ -92,7 +95,15 @@ void Node::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32
   sizes.resize(count);
   const raft::RequestId id =
       ask({.done = std::move(done), .deadline = deadline, .arrived = seams_.loop.now(), .count = count});
-  if (id.value != 0) inputs_.emplace_back(raft::Propose{id, std::move(data), type, {}, std::move(sizes)});
+  if (id.value == 0) return;
+  inputs_.emplace_back(raft::Propose{id, std::move(data), type, {}, std::move(sizes)});
+  proposed_ += count;
+}
+
+// A state machine on disk may be ahead of the log.
+std::size_t Node::unapplied() const {
+  const raft::Index last = core_.log().last().index;
+  return proposed_ + (last - std::min(last, runner_.applied()));
 }
 
 // `bytes`: of this entry, and of those that are proposed with it.
@@ -293,6 +304,7 @@ void Node::turn() {
   if (stopped_) return;
   const Instant now = turn_began_ = seams_.loop.now();
   std::size_t taken = 0;
+  proposed_ = 0;
   for (raft::Input& input : std::exchange(inputs_, {})) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
   }
@@ -365,6 +377,7 @@ void Node::on_applied_to(raft::Index index) {
     seams_.observer.on_snapshot_failed(refusal_without_snapshots().error, {});
   }
   commits_.forget_up_to(index);
+  measure_load();
   if (first_up_to(Stage::accepted, index) == requests_.end()) {
     early_due_ = Instant::never();
   } else {
@@ -373,6 +386,13 @@ void Node::on_applied_to(raft::Index index) {
   seams_.observer.on_batch_applied(runner_.last_batch().ended - runner_.last_batch().begun);
   core_.step(seams_.loop.now(), raft::Applied{index});
   if (!is_performing_) want_turn();
+}
+
+void Node::measure_load() {
+  const MachineRunner::Span& batch = runner_.last_batch();
+  load_.applying = load_.applying + (batch.ended - batch.begun);
+  const Duration period = batch.ended - load_.since;
+  if (period >= load_period) load_ = {.since = batch.ended, .applying = {}, .is_busy = load_.applying * 2 >= period};
 }
 
 void Node::on_saved(const raft::SnapshotMeta& meta) {
@@ -478,12 +498,15 @@ void Node::end_proposal(Request& request, raft::Index index, bool is_its, Outcom
   }
   const auto& batch = runner_.last_batch();
   tell_times(request, {.committed = commits_.of(index), .applying = batch.begun, .ended = batch.ended});
-  if (request.count > 0) return request.done({.term = core_.term(), .each = std::move(request.settled)});
+  if (request.count > 0) {
+    return request.done({.term = core_.term(), .each = std::move(request.settled), .is_machine_busy = load_.is_busy});
+  }
   request.done({.error = std::move(outcome.refusal),
                 .data = std::move(outcome.result),
                 .leader = {},
                 .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
-                .term = core_.term()});
+                .term = core_.term(),
+                .is_machine_busy = load_.is_busy});
 }
 
 // Only one request has results for a part of its entries: the one with the entry that was applied last.
@@ -496,7 +519,7 @@ void Node::tell_early() {
   Request& request = found->second;
   const std::size_t from = std::exchange(request.told, request.settled.size());
   std::vector<Settled> each(request.settled.begin() + static_cast<std::ptrdiff_t>(from), request.settled.end());
-  request.done({.term = core_.term(), .each = std::move(each), .early_from = from});
+  request.done({.term = core_.term(), .each = std::move(each), .early_from = from, .is_machine_busy = load_.is_busy});
 }
 
 // --- answers ---

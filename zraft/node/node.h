@@ -39,6 +39,7 @@ struct Reply {
   std::optional<std::vector<Settled>> each = {};  // if propose_all() has succeeded
   // Set in an early reply of propose_all(): `each` begins at the entry with this number, counted from 0.
   std::optional<std::size_t> early_from = {};
+  bool is_machine_busy = false;  // after a proposal: the state machine has lately applied entries most of the time
 };
 using Done = std::move_only_function<void(Reply)>;
 
@@ -155,6 +156,9 @@ class Node final : private MachineRunner::Owner {
   // Returns the state from which another node can continue, as after a restart of the process. First makes everything
   // durable that this node has received or promised. Requires: stopped(). Errors: the log has failed.
   void hand_on(std::move_only_function<void(Result<raft::Recovered>)> done);
+  // The entries that are proposed or in the log, and not applied yet.
+  [[nodiscard]] std::size_t unapplied() const;
+  [[nodiscard]] std::size_t requests_max() const { return requests_max_; }
   // True if a proposal has a position in the log but no answer yet.
   [[nodiscard]] bool has_accepted() const { return first_up_to(Stage::accepted, {UINT64_MAX}) != requests_.end(); }
 
@@ -229,6 +233,7 @@ class Node final : private MachineRunner::Owner {
   void settle(raft::Index index, raft::Term term, Outcome&& outcome);
   void end_proposal(Request& request, raft::Index index, bool is_its, Outcome&& outcome);
   void tell_early();
+  void measure_load();
   void take(const raft::Answer& answer);
   void answer_reads();
   void answer_query(Requests::node_type request);
@@ -254,6 +259,7 @@ class Node final : private MachineRunner::Owner {
   raft::Core core_;
   MachineRunner runner_;
   std::vector<raft::Input> inputs_;
+  std::size_t proposed_ = 0;  // entries in `inputs_`
   bool turn_is_wanted_ = false;
   Instant turn_began_;
   bool is_performing_ = false;  // the current turn continues anyway
@@ -274,6 +280,11 @@ class Node final : private MachineRunner::Owner {
     Instant last;          // the last refusal because the disk is nearly full
     raft::Index snapshot;  // the newest one at `since`
   } full_;
+  struct {
+    Instant since;
+    Duration applying;     // since then
+    bool is_busy = false;  // in the period before
+  } load_;
   bool was_warned_ = false;        // the observer knows that the log is nearly full for good
   std::optional<raft::Term> led_;  // the term in which this member leads
   bool is_awaited_ = false;

@@ -83,6 +83,8 @@ Sent split(BytesView bytes) {
   return client.empty() ? Sent{.client = {}, .entry = bytes} : Sent{.client = client, .entry = from.rest()};
 }
 
+bool is_write(BytesView bytes) { return split(bytes).entry.starts_with('\x05'); }
+
 std::optional<Compare> compare_of(BytesView bytes) {
   if (!bytes.starts_with('\x06')) return std::nullopt;
   const auto entry = decode_entry(bytes);

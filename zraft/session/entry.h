@@ -110,6 +110,9 @@ struct EncodedWrites {
 };
 [[nodiscard]] EncodedWrites encode_all(Write first, std::span<const BytesView> commands, BytesView client);
 
+// True for a Write, also of a client. Looks only at the type.
+[[nodiscard]] bool is_write(BytesView bytes);
+
 // Returns nothing for other entries.
 [[nodiscard]] std::optional<Compare> compare_of(BytesView bytes);
 

@@ -176,7 +176,7 @@ void GroupClient::write_patiently(const Answers* caller, const kv::RevisionComma
 void GroupClient::send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
                        Then<kv::RevisionOutcome>&& then) {
   const bool has_left = caller != nullptr && caller->has_call_ended();
-  const auto write = std::make_shared<WriteInProgress>(deadline, std::move(audited), has_left);
+  const auto write = std::make_shared<WriteInProgress>(deadline, std::move(audited), has_left, caller == nullptr);
   if (caller != nullptr) {
     caller->set_cancel([this, write, life = lifetime_.watch()] {
       write->has_left = true;
@@ -197,6 +197,11 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
                            Then<kv::RevisionOutcome>&& then) {
   const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
+    if (const Result<> admitted = write->is_own ? Result<>() : writes_.admit(write->deadline); !admitted) {
+      ++failed_writes_;
+      if (write->audited) write->audited(admitted.error());
+      return done(std::unexpected(statuses::too_many_requests));  // clients of etcd know it by its exact text
+    }
     ++pending_writes_;
     write->number = submit(std::move(message), write->deadline,
                            [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
@@ -210,7 +215,7 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
 
 std::uint64_t GroupClient::submit(Bytes&& command, Instant deadline, client::Done done) {
   if (!std::exchange(written_, loop_.now())) close_session_later();
-  return writes_.write(std::move(command), deadline, std::move(done));
+  return writes_.write_shared(piece_of(std::move(command)), deadline, std::move(done));
 }
 
 void GroupClient::close_session_later() {

@@ -84,6 +84,7 @@ class GroupClient {
     Instant deadline;
     Audited audited;
     bool has_left = false;     // the caller has gone
+    bool is_own = false;       // of this node, like the renewals of leases, and so not refused in an overload
     std::uint64_t number = 0;  // identifies the write in `writes_`
   };
 

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The limit in time on the unapplied entries of a leader, and the writes that wait for it.
+#include "zraft/node/write_queue.h"
+
+#include <gtest/gtest.h>
+
+#include "test/node/bench.h"
+
+namespace zraft::node::test {
+namespace {
+
+class QueuedWrites : public NodeBench {
+ protected:
+  void SetUp() override {
+    make();
+    lead();
+    queue_ = std::make_unique<WriteQueue>(loop, *node);
+  }
+  // The log then takes five entries.
+  void slow_down() { queue_->on_applied(1, unapplied_time_max / 5); }
+  // Each letter is a write.
+  void write_each(std::string_view letters, Duration timeout = Duration::seconds(60)) {
+    for (const char letter : letters) {
+      queue_->propose(raft::EntryType::command, {letter}, loop.now() + timeout,
+                      [this, letter](Reply reply) { note({letter}, std::move(reply)); });
+    }
+    loop.run();
+  }
+  void write_all(const Bytes& letters, Duration timeout = Duration::seconds(60)) {
+    queue_->propose_all(raft::EntryType::command, letters, std::vector<std::uint32_t>(letters.size(), 1),
+                        loop.now() + timeout, [this](Reply reply) { note("all", std::move(reply)); });
+    loop.run();
+  }
+  void apply() {
+    acknowledge(2);
+    slow_down();
+    loop.run();
+  }
+  // The follower stays in contact, and acknowledges nothing.
+  void wait(int tenths) {
+    for (; tenths > 0; --tenths) {
+      loop.advance(Duration::milliseconds(100));
+      confirm_round(2);
+    }
+  }
+  // A line for each reply: an early one begins with its number, and a result is its index.
+  [[nodiscard]] std::string replies() const {
+    std::string text;
+    for (const auto& [who, reply] : told) {
+      if (reply.early_from) text += "from " + std::to_string(*reply.early_from) + ": ";
+      if (!reply.each) text += name_of(reply.error.code);
+      for (const Settled& one : reply.each.value_or(std::vector<Settled>())) {
+        text += std::to_string(one.index.value) + " ";
+      }
+      text += "\n";
+    }
+    return text;
+  }
+
+  std::unique_ptr<WriteQueue> queue_;
+};
+
+TEST_F(QueuedWrites, EnterTheLogAsFastAsTheMachineAppliesThem) {
+  slow_down();
+  write_each("abcdefghijkl");
+  EXPECT_EQ(node->unapplied(), 5U);
+  apply();
+  write_each("m");
+  EXPECT_EQ(node->unapplied(), 5U);
+  apply();
+  apply();
+  EXPECT_EQ(machine.all, "abcdefghijklm");
+  EXPECT_TRUE(queue_->is_empty());
+}
+
+TEST_F(QueuedWrites, DoNotWaitOnceTheMachineHasShownItsSpeed) {
+  write_all(Bytes(1'000, 'x'));
+  EXPECT_EQ(node->unapplied(), WriteQueue::allowance_first);
+  queue_->on_applied(1'000, Duration::milliseconds(1));
+  loop.run();
+  write_all(Bytes(1'000, 'x'));
+  EXPECT_EQ(node->unapplied(), 2'000U);
+}
+
+TEST_F(QueuedWrites, FormLargerBatchesForASlowCommit) {
+  queue_->on_applied(50, unapplied_time_max * 2);
+  write_all(Bytes(1'000, 'x'));
+  EXPECT_EQ(node->unapplied(), 100U);
+}
+
+TEST_F(QueuedWrites, AreRefusedBeforeTheirDeadlineAndNeverApplied) {
+  slow_down();
+  write_each("abcde");
+  write_each("x", Duration::seconds(1));
+  write_each("f");
+  write_each("y", unapplied_time_max);
+  EXPECT_EQ(answer_to("y").error.code, Code::busy);
+  wait(7);
+  EXPECT_EQ(answer_to("x").error.code, Code::busy);
+  apply();
+  apply();
+  EXPECT_EQ(machine.all, "abcdef");
+}
+
+TEST_F(QueuedWrites, OfOneRequestGoInParts) {
+  slow_down();
+  write_all("abcdefg");
+  apply();
+  apply();
+  EXPECT_EQ(replies(), "from 0: 3 4 5 6 7 \n3 4 5 6 7 8 9 \n");
+  EXPECT_EQ(machine.all, "abcdefg");
+}
+
+TEST_F(QueuedWrites, OfOneRequestKeepTheirResultsIfTheRestIsTooLate) {
+  slow_down();
+  write_all("abcdefg", Duration::seconds(1));
+  wait(7);
+  apply();
+  EXPECT_EQ(replies(), "3 4 5 6 7 0 0 \n");
+}
+
+TEST_F(QueuedWrites, OfOneRequestAreInDoubtIfAPartIs) {
+  slow_down();
+  write_all("abcdefg");
+  bring(2, 3, raft::Heartbeat{});
+  wait(5);
+  EXPECT_EQ(replies(), "timeout_unknown_outcome\n");
+}
+
+TEST_F(QueuedWrites, GoToTheNextLeader) {
+  slow_down();
+  write_each("abcdef");
+  bring(2, 3, raft::Heartbeat{});
+  loop.advance(Duration::milliseconds(50));
+  EXPECT_EQ(answer_to("f").error.code, Code::not_leader);
+}
+
+}  // namespace
+}  // namespace zraft::node::test

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See write_queue.h.
+#include "zraft/node/write_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/node/refusals.h"
+
+namespace zraft::node {
+namespace {
+
+constexpr std::size_t allowance_min = 4;
+constexpr std::size_t allowance_growth = 4;  // for each applied command
+constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
+constexpr const char* too_late = "the leader cannot apply the earlier writes in time, and nothing was written: send less";
+constexpr const char* too_many =
+    "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
+
+}  // namespace
+
+// Makes one answer from those to the parts of a request. A part that is refused has results with the index 0.
+class WriteQueue::Parts {
+ public:
+  Parts(std::size_t count, Done done) : each_(count), missing_(count), done_(std::move(done)) {}
+
+  void on_reply(std::size_t from, std::size_t count, Reply reply) {
+    if (done_ == nullptr) return;
+    if (reply.early_from) {
+      *reply.early_from += from;
+      done_(std::move(reply));
+      return;
+    }
+    missing_ -= count;
+    const bool has_results = reply.each && !reply.each->empty();
+    if (has_results) {
+      std::ranges::copy(*reply.each, each_.begin() + static_cast<std::ptrdiff_t>(from));
+      term_ = reply.term;
+    }
+    const bool is_unknown = reply.error.code == Code::timeout_unknown_outcome;
+    if (missing_ > 0 && !is_unknown) {
+      reply.early_from = from;
+      if (has_results) done_(std::move(reply));
+      return;
+    }
+    if (term_ != raft::Term{} && !is_unknown) {
+      reply = {.term = term_, .each = std::move(each_), .is_machine_busy = reply.is_machine_busy};
+    }
+    std::exchange(done_, nullptr)(std::move(reply));
+  }
+
+ private:
+  std::vector<Settled> each_;
+  std::size_t missing_;
+  raft::Term term_;  // 0: there is no result yet
+  Done done_;        // null: the request has ended
+};
+
+void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
+  if (waiting_.empty() && room() > 0) {
+    node_.propose(type, std::move(data), deadline, std::move(done), std::move(command));
+    return;
+  }
+  keep({.type = type,
+        .data = std::move(data),
+        .deadline = deadline,
+        .done = std::move(done),
+        .command = std::move(command)});
+}
+
+void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
+                             Done done) {
+  if (sizes.empty() || (waiting_.empty() && room() >= sizes.size())) {
+    node_.propose_all(type, std::move(data), std::move(sizes), deadline, std::move(done));
+    return;
+  }
+  keep({.type = type, .data = std::move(data), .deadline = deadline, .done = std::move(done), .sizes = std::move(sizes)});
+}
+
+// Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
+void WriteQueue::on_applied(std::size_t commands, Duration took) {
+  if (commands > 0) {
+    cost_ = took / static_cast<std::int64_t>(commands);
+    const auto in_time = static_cast<std::size_t>(unapplied_time_max.ns / std::max<std::int64_t>(cost_.ns, 1));
+    allowance_ = std::max({std::min(in_time, allowance_ + (commands * allowance_growth)), 2 * commands, allowance_min});
+  }
+  if (waiting_.empty() || std::exchange(is_release_posted_, true)) return;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    is_release_posted_ = false;
+    release();
+  });
+}
+
+// A member that does not lead refuses all writes itself.
+std::size_t WriteQueue::room() const {
+  if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
+  return allowance_ - std::min(allowance_, node_.unapplied());
+}
+
+// For an entry that enters the log now, with a margin. One slow command must not make the leader refuse patient ones.
+Instant WriteQueue::earliest_answer() const {
+  const Duration wait = cost_ * static_cast<std::int64_t>(node_.unapplied() + 1) * 3 / 2;
+  return loop_.now() + std::min(wait, unapplied_time_max * 2);
+}
+
+void WriteQueue::keep(Waiting write) {
+  const bool is_full = waiting_.size() >= node_.requests_max() ||
+                       waiting_bytes_ >= node_.core().config().uncommitted_bytes_max;
+  if (is_full || write.deadline <= earliest_answer()) {
+    refuse(std::move(write), is_full ? too_many : too_late);
+    return;
+  }
+  waiting_bytes_ += write.bytes();
+  waiting_.push_back(std::move(write));
+  release();
+  arm();
+}
+
+void WriteQueue::refuse(Waiting write, const char* why) {
+  loop_.post([write = std::move(write), why]() mutable {
+    if (write.parts == nullptr) {
+      write.done(refusal(Code::busy, why));
+    } else {
+      write.parts->on_reply(write.proposed, write.sizes.size() - write.proposed, refusal(Code::busy, why));
+    }
+  });
+}
+
+void WriteQueue::release() {
+  while (!waiting_.empty() && room() > 0) {
+    Waiting& first = waiting_.front();
+    const std::size_t bytes = first.bytes();
+    if (first.deadline <= earliest_answer()) {
+      refuse(std::move(first), too_late);
+    } else if (!pass_on(first, room())) {
+      return;
+    }
+    waiting_bytes_ -= bytes;
+    waiting_.pop_front();
+  }
+}
+
+bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
+  if (write.sizes.empty()) {
+    node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command));
+    return true;
+  }
+  if (write.parts == nullptr && write.sizes.size() <= count_max) {
+    node_.propose_all(write.type, std::move(write.data), std::move(write.sizes), write.deadline, std::move(write.done));
+    return true;
+  }
+  if (write.parts == nullptr) write.parts = std::make_shared<Parts>(write.sizes.size(), std::move(write.done));
+  const std::size_t from = write.proposed;
+  const std::size_t from_byte = write.proposed_bytes;
+  std::vector<std::uint32_t> sizes;
+  while (sizes.size() < count_max && write.proposed < write.sizes.size()) {
+    write.proposed_bytes += sizes.emplace_back(write.sizes[write.proposed++]);
+  }
+  Done done = [parts = write.parts, from, count = sizes.size()](Reply reply) {
+    parts->on_reply(from, count, std::move(reply));
+  };
+  node_.propose_all(write.type, write.data.substr(from_byte, write.proposed_bytes - from_byte), std::move(sizes),
+                    write.deadline, std::move(done));
+  return write.proposed == write.sizes.size();
+}
+
+void WriteQueue::arm() {
+  if (waiting_.empty() || timer_ != TimerId{}) return;
+  timer_ = loop_.wake_at(loop_.now() + waiting_sweep_interval, [this] {
+    timer_ = {};
+    sweep();
+    release();  // room also returns if the node refuses writes, or no longer leads
+    arm();
+  });
+}
+
+void WriteQueue::sweep() {
+  const Instant earliest = earliest_answer();
+  const auto is_late = [earliest](const Waiting& write) { return write.deadline <= earliest; };
+  if (std::ranges::none_of(waiting_, is_late)) return;
+  for (Waiting& write : std::exchange(waiting_, {})) {
+    if (is_late(write)) {
+      waiting_bytes_ -= write.bytes();
+      refuse(std::move(write), too_late);
+    } else {
+      waiting_.push_back(std::move(write));
+    }
+  }
+}
+
+}  // namespace zraft::node

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The writes of clients on their way into the log of a leader. An entry in the log is applied even if nobody waits for
+// it any more, and delays all later reads and writes. So the log gets only as many unapplied entries as the state
+// machine applies in `unapplied_time_max`. Further writes wait here in their order, where they can still be refused.
+//
+// The allowance follows the speed of the last batch. It falls at once, and rises with the number of commands that were
+// applied, because a few quick ones say little about the next thousand. A fast machine never reaches it.
+//
+// Everything runs on the loop. No callback runs before the function that received it returns.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "zraft/base/queue.h"
+#include "zraft/node/node.h"
+
+namespace zraft::node {
+
+constexpr Duration unapplied_time_max = Duration::milliseconds(250);
+
+class WriteQueue {
+ public:
+  static constexpr std::size_t allowance_first = 32;
+
+  // Requires: the loop and the node outlive this object.
+  WriteQueue(Loop& loop, Node& node) : loop_(loop), node_(node) {}
+  ~WriteQueue() { loop_.cancel(timer_); }
+  WriteQueue(const WriteQueue&) = delete;
+  WriteQueue& operator=(const WriteQueue&) = delete;
+  WriteQueue(WriteQueue&&) = delete;
+  WriteQueue& operator=(WriteQueue&&) = delete;
+
+  // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline.
+  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
+  void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
+
+  // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
+  void on_applied(std::size_t commands, Duration took);
+
+  [[nodiscard]] bool is_empty() const { return waiting_.empty(); }
+
+ private:
+  class Parts;
+  struct Waiting {
+    raft::EntryType type = raft::EntryType::command;
+    Bytes data = {};
+    Instant deadline = {};
+    Done done = nullptr;  // until the first part is proposed
+    Piece command = {};
+    // Of propose_all(), whose entries may enter the log in several parts.
+    std::vector<std::uint32_t> sizes = {};
+    std::shared_ptr<Parts> parts = nullptr;
+    std::size_t proposed = 0;
+    std::size_t proposed_bytes = 0;
+
+    [[nodiscard]] std::size_t bytes() const { return data.size() + command.bytes.size(); }
+  };
+
+  [[nodiscard]] std::size_t room() const;
+  [[nodiscard]] Instant earliest_answer() const;
+  void keep(Waiting write);
+  void refuse(Waiting write, const char* why);
+  void release();
+  // Returns false if some of its entries go on waiting.
+  [[nodiscard]] bool pass_on(Waiting& write, std::size_t count_max);
+  void arm();
+  void sweep();
+
+  Loop& loop_;
+  Node& node_;
+  std::size_t allowance_ = allowance_first;  // of unapplied entries
+  Duration cost_;                            // of a command of the last batch
+  Queue<Waiting> waiting_;
+  std::size_t waiting_bytes_ = 0;
+  bool is_release_posted_ = false;
+  TimerId timer_;
+  Lifetime lifetime_;
+};
+
+}  // namespace zraft::node
