@@ -149,10 +149,34 @@ TEST_F(MemberEvents, TheStatusNamesAFunctionThatDoesNotReturn) {
   const Error late = world_.host(1).told(net::Propose{"kv", Bytes(900, 'x')}, Duration::seconds(1)).error;
   EXPECT_TRUE(has(late.text, "the state machine of this member did not answer in time")) << late.text;
   EXPECT_EQ(problem(1), "");
-  world_.run(Duration::seconds(30));
-  EXPECT_TRUE(problem(1).starts_with("apply() of its state machine has not returned for 3")) << problem(1);
+  world_.run(Duration::seconds(2));
+  EXPECT_TRUE(problem(1).starts_with("apply() of its state machine has not returned for 4")) << problem(1);
   for (int count = 0; count < 12; ++count) propose();
   EXPECT_TRUE(has(problem(1), "so it refuses writes: apply() of its state machine has not returned")) << problem(1);
+}
+
+TEST_F(MemberEvents, TheStatusTellsOfALeaderThatReplaysItsLog) {
+  begin({1});
+  world_.host(1).end();
+  ASSERT_TRUE(world_.host(1).begin());
+  const auto runs = [&] { return world_.peer(1) != nullptr; };
+  for (int step = 0; step < 1'000'000 && !runs(); ++step) world_.run(Duration::microseconds(10));
+  world_.host(1).worker_gate().close();
+  world_.run(Duration::seconds(2));
+  EXPECT_TRUE(problem(1).starts_with("it leads, but answers no write")) << problem(1);
+  world_.host(1).worker_gate().open();
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(problem(1), "");
+}
+
+TEST_F(MemberEvents, AnIdleLeaderHandsOverIfAQueryHangs) {
+  const std::uint64_t leader = begin();
+  world_.run(Duration::seconds(5));
+  world_.host(leader).worker_gate().close();
+  world_.host(leader).told(net::Query{.group = "kv"}, Duration::seconds(1));
+  EXPECT_EQ(world_.leader(), leader);
+  world_.run(Duration::seconds(6));
+  EXPECT_NE(world_.leader(), leader);
 }
 
 TEST_F(MemberEvents, AQueryDoesNotBeginAfterItsConnectionHasClosed) {

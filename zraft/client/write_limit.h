@@ -4,8 +4,8 @@
 // would wait longer and longer, until none ends in time.
 //
 // A burst may wait, and so may a fixed number of writes in flight. Overload is a backlog that needs more than
-// `backlog_time_max`, and grows in three periods in a row, while the leader says that its machine is busy. From then on,
-// the session takes only as many writes as it has lately got applied in that time, until it has refused none for as
+// `backlog_time_max`, and grows in three periods in a row, while the leader says that its machine is busy. From then
+// on, the session takes only as many writes as it has lately got applied in that time, until it has refused none for as
 // long. A group without a leader applies nothing, so an election never counts as overload.
 #pragma once
 

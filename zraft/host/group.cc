@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::uint64_t recent_ms = 300'000;
 constexpr Duration stalled_after = Duration::seconds(30);
+constexpr Duration leader_stalled_after = Duration::seconds(3);  // the whole group waits for it
 
 LogLevel level_of(raft::Event::Kind kind) {
   using Kind = raft::Event::Kind;
@@ -246,7 +247,12 @@ std::string Group::problem() const {
            "snapshot frees it";
   }
   const std::string way_out = core.is_leader() ? "; to let another member lead: zraft transfer " + entry_.group : "";
-  if (const std::string why = stall(stalled_after); !why.empty()) return why + way_out;
+  if (const std::string why = stall(leads_ ? leader_stalled_after : stalled_after); !why.empty()) return why + way_out;
+  const bool replays = leads_ && !told_term_ && core.applied() < core.commit();
+  if (replays && loop_.now() - leads_since_ >= core.config().election_timeout) {
+    return "it leads, but answers no write until its state machine has applied " +
+           std::to_string(core.commit() - core.applied()) + " earlier entries" + way_out;
+  }
   if (const auto& why = node_.runner().unreplaced(); why && node_.runner().can_sync()) {
     return "it cannot write the snapshot that another member needs: " + why->text + way_out;
   }
@@ -322,6 +328,7 @@ monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) co
 
 void Group::on_event(const raft::Event& event) {
   if (const bool leads = node_.core().is_leader(); leads != std::exchange(leads_, leads)) {
+    leads_since_ = loop_.now();
     keeper_.on_leadership(leads);
     if (!leads) watches_.end_all({Code::leader_changed, entry_.peer + " is no longer the leader"});
   }

@@ -193,6 +193,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   LeaseKeeper lease_keeper_{loop_, node_, writes_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
+  Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it
   std::optional<std::uint32_t> told_program_version_;
   struct Waiting {

@@ -5,6 +5,7 @@
 #include "zraft/node/node.h"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -25,6 +26,7 @@ constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
 // How long a result waits for later entries of its request. A fast machine needs no early reply.
 constexpr Duration pause_before_early_reply = Duration::milliseconds(5);
+constexpr Duration query_hangs_after = Duration::seconds(5);
 constexpr Duration load_period = Duration::milliseconds(100);
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
@@ -299,6 +301,18 @@ void Node::let_another_lead() {
   want_turn();
 }
 
+// Any call counts here, because a query may follow it without a turn.
+Instant Node::next_look_at_call() const {
+  if (!runner_.call() || !core_.is_leader()) return Instant::never();
+  return std::max(runner_.call()->since, looked_at_call_) + query_hangs_after;
+}
+
+// Other calls take as long at the other members. And while nothing is written, nothing else shows that a query hangs.
+void Node::look_at_call() {
+  looked_at_call_ = turn_began_;
+  if (runner_.call()->function == std::string_view("query()")) let_another_lead();
+}
+
 void Node::turn() {
   turn_is_wanted_ = false;
   if (stopped_) return;
@@ -315,6 +329,7 @@ void Node::turn() {
   answer_reads();
   watch_leadership();
   if (early_due_ <= now) tell_early();
+  if (next_look_at_call() <= now) look_at_call();
   if (sweep_due_ <= now) sweep();
   if (is_awaited_) ask_for_commit();
   if (core_.has_more()) want_turn();
@@ -680,7 +695,7 @@ bool Node::may_tick(Instant now) {
 // each batch. So this one is only for a leader that has become silent.
 Instant Node::next_due() const {
   const Instant batch = applies_later_ ? next_batch_due() + core_.config().heartbeat_interval : Instant::never();
-  return std::min({next_tick(), sweep_due_, early_due_, batch});
+  return std::min({next_tick(), sweep_due_, early_due_, next_look_at_call(), batch});
 }
 
 // If the next deadline has moved further away, the old timer remains. It finds nothing to do, and is armed again.

@@ -207,6 +207,8 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] bool may_grow(std::size_t bytes) const;
   [[nodiscard]] std::unexpected<Error> refuse_growth();
   void let_another_lead();
+  [[nodiscard]] Instant next_look_at_call() const;
+  void look_at_call();
   void want_turn();
   void turn();
   void perform(raft::Output output);
@@ -272,7 +274,7 @@ class Node final : private MachineRunner::Owner {
   std::optional<Seen> seen_;          // of the newest confirmed read
   std::optional<Seen> seen_applied_;  // of an earlier one, whose index is applied
   struct {
-    Instant next;    // earliest time of the next handover because of a full log
+    Instant next;    // earliest time of the next handover because of a full log or a query that hangs
     Duration pause;  // the pause after that attempt
   } yielding_;
   struct {
@@ -285,6 +287,7 @@ class Node final : private MachineRunner::Owner {
     Duration applying;     // since then
     bool is_busy = false;  // in the period before
   } load_;
+  Instant looked_at_call_;
   bool was_warned_ = false;        // the observer knows that the log is nearly full for good
   std::optional<raft::Term> led_;  // the term in which this member leads
   bool is_awaited_ = false;

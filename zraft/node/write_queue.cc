@@ -14,7 +14,8 @@ namespace {
 constexpr std::size_t allowance_min = 4;
 constexpr std::size_t allowance_growth = 4;  // for each applied command
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
-constexpr const char* too_late = "the leader cannot apply the earlier writes in time, and nothing was written: send less";
+constexpr const char* too_late =
+    "the leader cannot apply the earlier writes in time, and nothing was written: send less";
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
@@ -75,7 +76,11 @@ void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::
     node_.propose_all(type, std::move(data), std::move(sizes), deadline, std::move(done));
     return;
   }
-  keep({.type = type, .data = std::move(data), .deadline = deadline, .done = std::move(done), .sizes = std::move(sizes)});
+  keep({.type = type,
+        .data = std::move(data),
+        .deadline = deadline,
+        .done = std::move(done),
+        .sizes = std::move(sizes)});
 }
 
 // Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
@@ -106,8 +111,8 @@ Instant WriteQueue::earliest_answer() const {
 }
 
 void WriteQueue::keep(Waiting write) {
-  const bool is_full = waiting_.size() >= node_.requests_max() ||
-                       waiting_bytes_ >= node_.core().config().uncommitted_bytes_max;
+  const bool is_full =
+      waiting_.size() >= node_.requests_max() || waiting_bytes_ >= node_.core().config().uncommitted_bytes_max;
   if (is_full || write.deadline <= earliest_answer()) {
     refuse(std::move(write), is_full ? too_many : too_late);
     return;
