@@ -80,6 +80,22 @@ TEST_F(SharedWrites, AreRepeatedAfterEarlyResults) {
   EXPECT_EQ(all_told(), "a: A, b: B");
 }
 
+TEST_F(SharedWrites, AreRefusedAtOnceIfTheirBacklogGrowsAtABusyMachine) {
+  begin();
+  write_all(std::string(20, 'a'));
+  const Ask ask = only();
+  for (std::uint32_t from = 0; from < 3; ++from) {
+    write_all("bbb");
+    wait_ms(200);
+    const net::Reply early{
+        .id = ask.request.id, .body = net::EarlyResults{from, {{{"A", {7}}}}}, .is_machine_busy = true};
+    ask.link->bring(node::FrameKind::reply, net::encode(early));
+  }
+  write_all("c");
+  loop_.run_posted();
+  EXPECT_EQ(all_told(), "a: A, a: A, a: A, c: busy");
+}
+
 TEST_F(SharedWrites, AreSmallConsecutiveAndOfOneKind) {
   begin();
   write_all("ab");

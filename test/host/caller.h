@@ -37,7 +37,8 @@ class Caller : private node::LinkHandler {
   }
   // `address` is that of a host. A caller may then speak for the members there.
   void greet(net::Hello::Role role = net::Hello::Role::client, const std::string& address = "n2:1") {
-    send(node::FrameKind::hello, net::encode(net::Hello{.role = role, .name = "a test", .address = address}));
+    const net::Hello hello{.version = version, .role = role, .name = "a test", .address = address};
+    send(node::FrameKind::hello, net::encode(hello));
   }
   void request(std::uint64_t id, net::RequestBody body) {
     send(node::FrameKind::request, net::encode(net::Request{.id = id, .timeout_ms = 5'000, .body = std::move(body)}));
@@ -48,7 +49,7 @@ class Caller : private node::LinkHandler {
   net::Reply reply_to(std::uint64_t id) {
     for (int turn = 0; turn < 100; ++turn) {
       for (const net::Reply& reply : replies) {
-        if (reply.id == id) return reply;
+        if (reply.id == id && !reply.is_early()) return reply;
       }
       run(Duration::milliseconds(50));
     }
@@ -57,6 +58,7 @@ class Caller : private node::LinkHandler {
   }
   [[nodiscard]] bool is_closed() const { return link_ == nullptr; }
 
+  std::uint16_t version = net::wire_version;
   std::vector<net::Reply> replies;
   std::vector<net::Hello> hellos;
   std::vector<net::TurnedAway> turned_away;
@@ -66,7 +68,7 @@ class Caller : private node::LinkHandler {
  private:
   void on_frame(node::FrameKind kind, const SharedBytes& body) override {
     if (kind == node::FrameKind::reply) {
-      auto reply = net::decode_reply(*body);
+      auto reply = net::decode_reply(*body, version);
       ASSERT_TRUE(reply.has_value());
       replies.push_back(std::move(*reply));
     } else if (kind == node::FrameKind::turned_away) {

@@ -105,6 +105,19 @@ TEST_P(WritesInOneRequest, GetAWindowThatTheirSessionCanHold) {
   EXPECT_EQ(indexes_of(write(session::replies_max_v11 + 1, puts)).front(), 0U);
 }
 
+// A new leader does not know the speed of its machine, so it takes them in parts.
+TEST_P(WritesInOneRequest, GetEarlyResultsUnlessTheirClientIsOld) {
+  const auto early = [this] { return std::ranges::count_if(alice_->replies, &net::Reply::is_early); };
+  start();
+  EXPECT_EQ(indexes_of(write(1, std::vector<Bytes>(40, put("a")))).back(), 40U);
+  EXPECT_EQ(early(), 1);
+  alice_.emplace(world_);
+  alice_->version = versions::v11;
+  alice_->greet();
+  EXPECT_EQ(indexes_of(write(41, std::vector<Bytes>(1'000, put("a")))).back(), 1'040U);
+  EXPECT_EQ(early(), 0);
+}
+
 TEST_P(WritesInOneRequest, GetASmallerWindowForLargeAnswers) {
   start();
   const net::Reply reply = write(1, {kv::encode(kv::Command(kv::Put{"a", Bytes(1'000, 'v')})),

@@ -319,7 +319,7 @@ TEST_F(SessionsKept, W26_ASnapshotWithoutTheSessionTableIsRefused) {
     EXPECT_FALSE(restore(cut).has_value()) << length;
   }
   Files newer = whole;
-  newer[sessions_file][0] = 4;
+  newer[sessions_file][0] = 5;
   EXPECT_EQ(restore(newer).error().code, Code::unsupported);
   EXPECT_EQ(machine_->table().size(), 1u) << "the previous state is unchanged";
 }
