@@ -42,8 +42,9 @@ class Session {
   std::uint64_t write(Bytes command, bool is_ephemeral, Instant deadline, Done done);
   // Errors: busy, if the group is overloaded (write_limit.h).
   [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(writes_.size(), deadline); }
-  // Like write(), for a caller that keeps the command, and asks admit() itself.
-  std::uint64_t write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done);
+  // Like write(), for a caller that keeps the command, and asks admit() itself. When an overload begins, the write
+  // may still get `busy`, unless it `is_vital`.
+  std::uint64_t write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done, bool is_vital = false);
   // Reserves a sequence number for write_as(), so that the program can store it before it writes; see client_session.h.
   // 0: the session has ended, or too many writes are in flight.
   std::uint64_t reserve();
@@ -79,6 +80,7 @@ class Session {
     Done done;              // null: the sequence is only reserved
     RequestNumber request;  // 0: it is not sent yet
     bool is_ephemeral = false;
+    bool is_vital = false;
     bool is_cancelled = false;
   };
   // Writes that share a request.
@@ -112,6 +114,8 @@ class Session {
   void watch_deadline(Instant deadline);
   void end_late();
   [[nodiscard]] std::size_t newly_applied(std::uint64_t first, std::span<const node::Settled> each) const;
+  void count_applied(std::size_t count, const net::Reply& reply);
+  void shed();
   void on_early_results(const Run& run, Repeated&& answer);
   void on_results(const Run& run, Repeated&& answer);
   void on_written(std::uint64_t sequence, Repeated&& answer);

@@ -31,9 +31,9 @@ std::uint64_t ExactlyOnce::write(Bytes command, Instant deadline, Done done) {
   return ++last_;
 }
 
-std::uint64_t ExactlyOnce::write_shared(Piece command, Instant deadline, Done done) {
+std::uint64_t ExactlyOnce::write_shared(Piece command, Instant deadline, Done done, bool is_vital) {
   const std::uint64_t number = ++last_;
-  begin(number, writes_.insert(number, std::move(command), deadline, std::move(done)));
+  begin(number, writes_.insert(number, std::move(command), deadline, std::move(done), is_vital));
   return number;
 }
 
@@ -51,7 +51,7 @@ void ExactlyOnce::begin(std::uint64_t number, Write& write) {
   if (session_ == nullptr || is_over(*session_)) open();
   write.session = session_.get();
   const auto done = [this, number](Outcome&& outcome) { on_written(number, std::move(outcome)); };
-  write.sequence = session_->write_shared(write.command, /*is_ephemeral=*/false, write.deadline, done);
+  write.sequence = session_->write_shared(write.command, /*is_ephemeral=*/false, write.deadline, done, write.is_vital);
 }
 
 void ExactlyOnce::begin_waiting() {

@@ -27,7 +27,7 @@ class ExactlyOnce {
   std::uint64_t write(Bytes command, Instant deadline, Done done);
   // See Session for these two.
   [[nodiscard]] Result<> admit(Instant deadline) { return session_ ? session_->admit(deadline) : Result<>(); }
-  std::uint64_t write_shared(Piece command, Instant deadline, Done done);
+  std::uint64_t write_shared(Piece command, Instant deadline, Done done, bool is_vital = false);
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
@@ -44,6 +44,7 @@ class ExactlyOnce {
     Piece command;  // to repeat it if the session ends
     Instant deadline;
     Done done;
+    bool is_vital = false;
     std::uint64_t sequence = 0;  // in `session`
     Session* session = nullptr;  // null: it waits until the writes of the former session have ended
   };

@@ -31,7 +31,7 @@ std::uint64_t Session::write(Bytes command, bool is_ephemeral, Instant deadline,
   return write_shared(piece_of(std::move(command)), is_ephemeral, deadline, std::move(done));
 }
 
-std::uint64_t Session::write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done) {
+std::uint64_t Session::write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done, bool is_vital) {
   if (is_over() || was_closed_) {
     refuse(why_over(), std::move(done));
     return 0;
@@ -42,8 +42,8 @@ std::uint64_t Session::write_shared(Piece command, bool is_ephemeral, Instant de
     return 0;
   }
   const std::uint64_t sequence = ++last_sequence_;
-  begin_write(sequence,
-              writes_.insert(sequence, std::move(command), deadline, std::move(done), RequestNumber{}, is_ephemeral));
+  begin_write(sequence, writes_.insert(sequence, std::move(command), deadline, std::move(done), RequestNumber{},
+                                       is_ephemeral, is_vital));
   return sequence;
 }
 
@@ -64,7 +64,8 @@ void Session::write_as(std::uint64_t sequence, Bytes command, bool is_ephemeral,
             .deadline = deadline,
             .done = std::move(done),
             .request = {},
-            .is_ephemeral = is_ephemeral};
+            .is_ephemeral = is_ephemeral,
+            .is_vital = true};  // an earlier process may have sent it
   begin_write(sequence, *write);
 }
 
@@ -133,6 +134,24 @@ void Session::end_late() {
   }
 }
 
+void Session::count_applied(std::size_t count, const net::Reply& reply) {
+  if (!limit_.on_applied(count, reply.is_machine_busy)) return;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (!life.is_over()) shed();
+  });
+}
+
+// Refuses the newest writes, so that the others keep consecutive numbers.
+void Session::shed() {
+  const auto life = lifetime_.watch();
+  for (auto unsent = unsent_until(Instant::never()); !unsent.empty(); unsent.pop_back()) {
+    if (life.is_over() || writes_.size() <= limit_.window()) return;
+    const Write* const write = writes_.find(unsent.back());
+    if (write == nullptr || write->request != RequestNumber{} || !write->done || write->is_vital) continue;
+    tell(unsent.back(), {.error = WriteLimit::refusal(), .data = {}});
+  }
+}
+
 // --- sending ---
 
 bool Session::may_send() const {
@@ -160,13 +179,14 @@ void Session::send_now() {
   is_ordered_ |= options_.keeps_order && light_.group_version() >= versions::v11;
   const std::uint64_t oldest = acknowledged() + 1;
   const bool shares = may_share();
+  const std::uint64_t window_of_load = limit_.window();
   Run run;
   const Write* before = nullptr;  // the last write of the run, if others may join it
   for (auto next = writes_.from(next_to_send_); next != writes_.end(); ++next) {
     const auto [sequence, write] = *next;
     const bool is_small = shares && write.command.bytes.size() <= shared_command_max;
     const std::uint64_t window = options_.keeps_order && !is_ordered_ ? 1 : is_small ? window_ : session_window;
-    if (sequence - oldest >= window) break;
+    if (sequence - oldest >= std::min(window, window_of_load)) break;
     if (options_.keeps_order && !write.done) break;  // later writes wait for a reserved one
     next_to_send_ = sequence + 1;
     if (write.request != RequestNumber{} || !write.done) continue;
@@ -270,7 +290,7 @@ void Session::on_early_results(const Run& run, Repeated&& answer) {
   auto& [from, results] = std::get<net::EarlyResults>(answer.reply.body);
   if (from + results.each.size() > run.count) return;
   const std::size_t applied = newly_applied(run.first + from, results.each);
-  limit_.on_applied(applied, answer.reply.is_machine_busy);
+  count_applied(applied, answer.reply);
   const auto life = lifetime_.watch();
   if (applied > 0) on_renewed(answer.sent);
   for (std::size_t at = 0; at < results.each.size() && !life.is_over(); ++at) {
@@ -288,7 +308,7 @@ void Session::on_results(const Run& run, Repeated&& answer) {
                            (error.code == Code::ok && results == nullptr);
   const std::span<node::Settled> each = results == nullptr ? std::span<node::Settled>() : results->each;
   const auto is_applied = [each](std::size_t at) { return at < each.size() && each[at].index != raft::Index{}; };
-  limit_.on_applied(newly_applied(run.first, each), answer.reply.is_machine_busy);
+  count_applied(newly_applied(run.first, each), answer.reply);
   writes_singly_ |= error.code == Code::unsupported;
   window_ = std::max<std::uint64_t>(session_window, is_applied(run.count - 1) ? results->window : 0);
   const Instant now = loop_.now();
@@ -329,7 +349,7 @@ void Session::on_written(std::uint64_t sequence, Repeated&& answer) {
   }
   const auto life = lifetime_.watch();
   if (error.code == Code::ok) {
-    limit_.on_applied(1, answer.reply.is_machine_busy);
+    count_applied(1, answer.reply);
     on_renewed(answer.sent);
   }
   if (error.code == Code::session_expired && !was_closed_) on_expired(error);

@@ -4,7 +4,8 @@
 #include "zraft/client/write_limit.h"
 
 #include <algorithm>
-#include <string>
+#include <cstdint>
+#include <utility>
 
 namespace zraft::client {
 namespace {
@@ -25,12 +26,12 @@ void WriteLimit::on_begun(std::size_t backlog) {
   period_.peak = std::max(period_.peak, backlog);
 }
 
-void WriteLimit::on_applied(std::size_t count, bool is_machine_busy) {
-  if (count == 0) return;
+bool WriteLimit::on_applied(std::size_t count, bool is_machine_busy) {
+  if (count == 0) return false;
   is_machine_busy_ = is_machine_busy;
   period_.applied += count;
   const Instant now = loop_->now();
-  if (now - period_.since < limit_period_min) return;
+  if (now - period_.since < limit_period_min) return false;
   cost_ = (now - period_.since) / static_cast<std::int64_t>(period_.applied);
   const bool is_behind = is_machine_busy && period_.peak > applied_in(backlog_time_max);
   const bool grows =
@@ -38,10 +39,18 @@ void WriteLimit::on_applied(std::size_t count, bool is_machine_busy) {
   growths_ = is_behind && grows ? growths_ + 1 : 0;
   highest_ = is_behind ? std::max(highest_, period_.peak) : 0;
   period_ = {.since = now};
-  if (growths_ < growths_of_overload) return;
+  if (growths_ < growths_of_overload) return false;
   growths_ = 0;
-  is_overloaded_ = true;
   overloaded_until_ = now + backlog_time_max;
+  return !std::exchange(is_overloaded_, true);
+}
+
+std::size_t WriteLimit::window() const {
+  return growths_ > 0 || is_overloaded_ ? applied_in(backlog_time_max) : SIZE_MAX;
+}
+
+Error WriteLimit::refusal() {
+  return {Code::busy, "writes arrive faster than the state machine applies them: send less; nothing was changed"};
 }
 
 // If the machine has time again and the writes are still slow, refusing them does not help.
@@ -50,8 +59,7 @@ Result<> WriteLimit::admit_in_overload(std::size_t backlog, Instant deadline) {
   is_overloaded_ = now < overloaded_until_;
   if (!is_overloaded_ || backlog < applied_in(std::min(backlog_time_max, (deadline - now) / 2))) return {};
   if (is_machine_busy_) overloaded_until_ = now + backlog_time_max;
-  return fail(Code::busy, "the group is overloaded: " + std::to_string(backlog) +
-                              " writes of this client wait for its state machine; send less. Nothing was changed");
+  return std::unexpected(refusal());
 }
 
 std::size_t WriteLimit::applied_in(Duration time) const {

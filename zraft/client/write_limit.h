@@ -31,7 +31,11 @@ class WriteLimit {
   }
   // `backlog` includes the new write.
   void on_begun(std::size_t backlog);
-  void on_applied(std::size_t count, bool is_machine_busy);
+  // Returns true when an overload begins. The session then refuses the writes beyond window() that it has not sent.
+  bool on_applied(std::size_t count, bool is_machine_busy);
+  // How many writes to send at a time. It is small while an overload may begin, because a sent write cannot be refused.
+  [[nodiscard]] std::size_t window() const;
+  [[nodiscard]] static Error refusal();
 
  private:
   struct Period {

@@ -82,7 +82,7 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const bool is_old = version != 0 && version < versions::v5;
   // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
   const Instant until = is_old ? std::min(deadline, loop_.now() + time_of_doubtful_request) : deadline;
-  submit(encode(kv::RevisionCommand(kv::KeepHistory{})), until,
+  submit(encode(kv::RevisionCommand(kv::KeepHistory{})), until, /*is_own=*/true,
          [this, version, is_old, deadline, then = std::move(then)](const client::Outcome& outcome) mutable {
            if (outcome.error.code != Code::ok) {
              const bool is_sure = is_old && (status_.is_current() || !status_.has_member());
@@ -198,12 +198,11 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
   const auto attempt = [this, write](Bytes&& message, Then<kv::RevisionOutcome>&& done) {
     if (write->has_left) return done(std::unexpected(status_of(caller_has_left())));
     if (const Result<> admitted = write->is_own ? Result<>() : writes_.admit(write->deadline); !admitted) {
-      ++failed_writes_;
       if (write->audited) write->audited(admitted.error());
-      return done(std::unexpected(statuses::too_many_requests));  // clients of etcd know it by its exact text
+      return take_outcome({.error = admitted.error(), .data = {}}, write->deadline, done);
     }
     ++pending_writes_;
-    write->number = submit(std::move(message), write->deadline,
+    write->number = submit(std::move(message), write->deadline, write->is_own,
                            [this, write, done = std::move(done)](const client::Outcome& outcome) mutable {
                              --pending_writes_;
                              if (write->audited) write->audited(error_in(outcome));
@@ -213,9 +212,9 @@ void GroupClient::send_now(const std::shared_ptr<WriteInProgress>& write, const 
   callers_.send_as<kv::RevisionOutcome>(who, std::move(command), attempt, std::move(then));
 }
 
-std::uint64_t GroupClient::submit(Bytes&& command, Instant deadline, client::Done done) {
+std::uint64_t GroupClient::submit(Bytes&& command, Instant deadline, bool is_own, client::Done done) {
   if (!std::exchange(written_, loop_.now())) close_session_later();
-  return writes_.write_shared(piece_of(std::move(command)), deadline, std::move(done));
+  return writes_.write_shared(piece_of(std::move(command)), deadline, std::move(done), is_own);
 }
 
 void GroupClient::close_session_later() {
@@ -230,6 +229,8 @@ void GroupClient::close_session_later() {
 void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then) {
   if (outcome.error.code != Code::ok) {
     ++failed_writes_;
+    // Clients of etcd know this error by its exact text.
+    if (outcome.error == client::WriteLimit::refusal()) return then(std::unexpected(statuses::too_many_requests));
     status_.doubt();
     return then(std::unexpected(status_of(outcome.error)));
   }

@@ -97,7 +97,7 @@ class GroupClient {
             Then<kv::RevisionOutcome>&& then);
   void send_now(const std::shared_ptr<WriteInProgress>& write, const kv::Caller& who, Bytes&& command,
                 Then<kv::RevisionOutcome>&& then);
-  std::uint64_t submit(Bytes&& command, Instant deadline, client::Done done);
+  std::uint64_t submit(Bytes&& command, Instant deadline, bool is_own, client::Done done);
   void close_session_later();
   void take_outcome(const client::Outcome& outcome, Instant deadline, Then<kv::RevisionOutcome>& then);
 
