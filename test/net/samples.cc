@@ -156,7 +156,6 @@ std::vector<Sample> requests() {
                                  .query = "",
                                  .after = Index{7},
                                  .watchable = {{"x", false}, {"y/", true}}})},
-      {"watch_in_life", request(Watch{.group = "kv", .after = Index{7}, .watchable = {{"x", false}}, .life = {9}})},
       {"cancel_watch", request(CancelWatch{.watch = 76})},
       {"restore_peer", request(RestorePeer{.group = "kv",
                                            .group_id = group,

@@ -52,6 +52,18 @@ TEST(Wire, RejectsEveryTruncatedSample) {
   }
 }
 
+TEST(Wire, AWatchNamesItsGroupOnlyToHostsThatUnderstandIt) {
+  for (const std::string client : {"", "alice"}) {
+    const Request request{.body = Watch{.group = "kv", .after = raft::Index{7}, .client = client, .life = {9}}};
+    for (const std::uint16_t version : {versions::v11, versions::v12}) {
+      const auto decoded = decode_request(encode(request, version));
+      ASSERT_TRUE(decoded.has_value());
+      EXPECT_EQ(std::get<Watch>(decoded->body).client, client);
+      EXPECT_EQ(std::get<Watch>(decoded->body).life.value, version == versions::v12 ? 9U : 0U);
+    }
+  }
+}
+
 TEST(Wire, RejectsAdditionalBytes) {
   for (const Format& format : formats()) {
     for (const Sample& one : format.samples) {
