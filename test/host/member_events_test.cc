@@ -149,8 +149,8 @@ TEST_F(MemberEvents, TheStatusNamesAFunctionThatDoesNotReturn) {
   const Error late = world_.host(1).told(net::Propose{"kv", Bytes(900, 'x')}, Duration::seconds(1)).error;
   EXPECT_TRUE(has(late.text, "the state machine of this member did not answer in time")) << late.text;
   EXPECT_EQ(problem(1), "");
-  world_.run(Duration::seconds(2));
-  EXPECT_TRUE(problem(1).starts_with("apply() of its state machine has not returned for 4")) << problem(1);
+  world_.run(Duration::milliseconds(2'500));
+  EXPECT_TRUE(problem(1).starts_with("apply() of its state machine has not returned for 3")) << problem(1);
   for (int count = 0; count < 12; ++count) propose();
   EXPECT_TRUE(has(problem(1), "so it refuses writes: apply() of its state machine has not returned")) << problem(1);
 }

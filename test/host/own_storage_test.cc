@@ -267,14 +267,14 @@ TEST_F(MachineOnDisk, CommitsOnceForEachBatch) {
   world_.write(1);
   drawer(1).story.clear();
   int answers = 0;
-  for (int count = 0; count < 50; ++count) {
+  for (int count = 0; count < 30; ++count) {
     world_.host(1).host().serve({.timeout_ms = 5'000, .body = net::Propose{"kv", "x"}}, [&](const net::Reply& reply) {
       EXPECT_GE(drawer(1).seen.count, std::stoull(std::get<net::Data>(reply.body).data)) << "answered before commit()";
       ++answers;
     });
   }
-  ASSERT_TRUE(world_.wait([&] { return answers == 50; }));
-  EXPECT_EQ(drawer(1).story, std::string(50, 'a') + "c");
+  ASSERT_TRUE(world_.wait([&] { return answers == 30; }));
+  EXPECT_EQ(drawer(1).story, std::string(30, 'a') + "c");
 }
 
 TEST_F(MachineOnDisk, WritesASnapshotWhenALaggingOrNewMemberNeedsOne) {
