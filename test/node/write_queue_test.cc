@@ -53,7 +53,7 @@ class QueuedWrites : public NodeBench {
       for (const Settled& one : reply.each.value_or(std::vector<Settled>())) {
         text += std::to_string(one.index.value) + " ";
       }
-      text += "\n";
+      text += '\n';
     }
     return text;
   }
