@@ -5,7 +5,7 @@
 // 2. Safety phase: faults are injected, and no law may ever be broken.
 // 3. Liveness phase: all faults are healed. Within bounded simulated time, each group must have one leader and
 //    identical members, every operation must have ended (I50), no membership may be joint (I21), and no further
-//    election may start (I51).
+//    election may start (I51). If a minority stays dead, the clients must be served before it returns (I68).
 #pragma once
 
 #include <cstdint>
@@ -91,6 +91,7 @@ class Cluster {
   // The leases of the group are exactly those that its users renew.
   [[nodiscard]] bool has_known_leases(const Group& group) const;
   void live();
+  void live_without_the_dead();
   [[nodiscard]] bool serves_everybody(Duration limit);
   void check_frozen_leader();
   void check_histories();

@@ -26,7 +26,7 @@ constexpr Duration lease_end_takes = Duration::seconds(10);
 }  // namespace
 
 void Cluster::live() {
-  const Duration timeout = scenario_.host.host.election_timeout;
+  const Duration timeout = scenario_.host.longest_timeout();
   const Instant healed = world_.now();
   for (const auto& host : hosts_) slow_writes_end_ = std::max(slow_writes_end_, host->disk().busy_until());
   nemesis_->rest();
@@ -35,7 +35,8 @@ void Cluster::live() {
   for (const auto& group : groups_) {
     for (const auto& front_end : group->front_ends) front_end->lift_quota();
   }
-  end_churn();
+  if (nemesis_->has_dead_hosts()) live_without_the_dead();
+  if (broken_.empty()) end_churn();
   if (!broken_.empty()) return;
   const bool is_led = run_until(timeout * 10 + links_mend, [this] {
     return all_groups([this](const Group& group) { return has_one_leader(group); });
@@ -82,6 +83,16 @@ void Cluster::live() {
     await_end_of_sessions();
   }
   if (broken_.empty()) end_calm(healed);
+}
+
+// The hosts that live are a quorum, and some of them may need a snapshot first.
+void Cluster::live_without_the_dead() {
+  const bool is_served = serves_everybody(Duration::seconds(30) + snapshots_sent);
+  if (!broken_.empty()) return;
+  for (const auto& group : groups_) {
+    expect(is_served, "I68", "a client is not served while a minority stays dead\n" + state_of(*group));
+  }
+  nemesis_->revive();
 }
 
 bool Cluster::serves_everybody(Duration limit) {
@@ -138,7 +149,7 @@ void Cluster::check_frozen_leader() {
   expect(is_served, "I50", "a client is not served while the host of the old leader is frozen or its log hangs");
   world_.resume((*frozen)->id());
   (*frozen)->disk().gate().open();
-  const bool is_led = run_until(scenario_.host.host.election_timeout * 10 + links_mend, [this] {
+  const bool is_led = run_until(scenario_.host.longest_timeout() * 10 + links_mend, [this] {
     return all_groups([this](const Group& group) { return has_one_leader(group); });
   });
   if (broken_.empty()) expect(is_led, "I50", "no unique leader after a frozen host resumed");
@@ -146,7 +157,7 @@ void Cluster::check_frozen_leader() {
 
 // No client sends requests any more.
 void Cluster::end_calm(Instant healed) {
-  const Duration timeout = scenario_.host.host.election_timeout;
+  const Duration timeout = scenario_.host.longest_timeout();
   // Clients with sessions write keep-alives all the time, so the members need not be identical. It is enough that they
   // reach the present commit index.
   const bool is_kept = scenario_.sessions.clients > 0 || scenario_.revisions.front_ends > 0;
@@ -199,7 +210,7 @@ void Cluster::end_session_clients() {
   for (const auto& group : groups_) group->session_clients->leave();
   const SessionPlan& plan = scenario_.sessions;
   const Duration longest = std::max(plan.client.session_max, plan.watcher.session_timeout);
-  run_until(longest + expiry_takes + scenario_.host.host.election_timeout * 10, [this] {
+  run_until(longest + expiry_takes + scenario_.host.longest_timeout() * 10, [this] {
     return all_groups([this](const Group& group) { return group.session_clients->is_over() && has_converged(group); });
   });
   if (!broken_.empty()) return;
@@ -346,7 +357,7 @@ void Cluster::end_churn() {
 void Cluster::check_last_change() {
   for (const auto& group : groups_) {
     // A disk that has stalled may have ended the leadership of the only voter.
-    const bool is_led = run_until(scenario_.host.host.election_timeout * 10 + links_mend,
+    const bool is_led = run_until(scenario_.host.longest_timeout() * 10 + links_mend,
                                   [this, &group] { return has_one_leader(*group); });
     if (!broken_.empty()) return;
     if (!is_led) return expect(false, "I50", "no unique leader in time\n" + state_of(*group));

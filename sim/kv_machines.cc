@@ -26,7 +26,7 @@ class FragileKv final : public Kv {
 
  private:
   node::Applied apply(const node::Command& command) override {
-    if (!may_block_) work_();
+    work_();
     if (distort_ == nullptr) return Kv::apply(command);
     const Bytes data = distort_(command.data);
     node::Command distorted = command;
@@ -51,8 +51,11 @@ host::Backends KvMachines::backends_of(SimHost& host) {
   KvOptions options = options_;
   if (host.id().value > 1) options.distort = nullptr;
   host::Backends backends;
-  backends["memory"] = [this, options, id = host.id()]() -> std::unique_ptr<node::StateMachine> {
-    const auto work = [this, id] { world_.spend(id, options_.command_time); };
+  backends["memory"] = [this, options, &host]() -> std::unique_ptr<node::StateMachine> {
+    const auto work = [this, &host] {
+      if (options_.has_blocking_machines) return world_.spend_on_worker(host.command_time());
+      world_.spend(host.id(), options_.command_time);
+    };
     if (sessions_ != nullptr) return std::make_unique<FragileKv<IndexedKv>>(options, work);
     return std::make_unique<FragileKv<machines::MemoryKv>>(options, work);
   };

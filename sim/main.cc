@@ -181,9 +181,9 @@ Totals run_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
                 static_cast<unsigned long long>(seed));
   is_running = 1;
   const Scenario scenario =
-      with_version_and_users(arguments.has_membership ? zraft::sim::draw_membership_scenario(seed)
-                             : arguments.has_sessions ? zraft::sim::draw_session_scenario(seed)
-                                                      : zraft::sim::draw_scenario(seed));
+      with_uneven_hosts(with_version_and_users(arguments.has_membership ? zraft::sim::draw_membership_scenario(seed)
+                                               : arguments.has_sessions ? zraft::sim::draw_session_scenario(seed)
+                                                                        : zraft::sim::draw_scenario(seed)));
   RunResult result = Cluster(scenario, narrator_for(arguments)).run();
   is_running = 0;
   if (is_alone || !result.broken.empty()) print(scenario, result);

@@ -43,6 +43,9 @@ void Nemesis::begin() {
   repeat(plan_.no_descriptors_every, &Nemesis::take_descriptors);
   repeat(plan_.swap_every, &Nemesis::swap_addresses);
   repeat(plan_.forgery_every, &Nemesis::forge);
+  repeat(plan_.hand_over_every, &Nemesis::hand_over);
+  repeat(plan_.slow_machine_every, &Nemesis::slow_machine);
+  if (plan_.deaths > 0) world_.after(plan_.deaths_at, the_world, EventKind::world, 13, [this] { kill_for_good(); });
   if (plan_.forgery_every <= Duration{}) return;
   std::vector<std::string> names;
   for (const auto& host : hosts_) names.push_back(world_.name_of(host->id()));
@@ -71,11 +74,17 @@ void Nemesis::rest() {
     host->disk().set_out_of_descriptors(false);
     host->disk().gate().open();
     if (host->is_up()) host->machine_gate().open();
+    host->set_command_time({});
     host->disk().set_fuse(0, {});
+    if (stopping_.contains(host->process())) host->end(Ending::killed);
     if (host->has_died() || (host->is_up() && host->host()->has_failed())) host->end(Ending::killed);
     if (!host->is_up()) restart(*host);
   }
   world_.narrate({}, "all faults are healed");
+}
+
+void Nemesis::revive() {
+  for (SimHost* host : std::exchange(dead_, {})) restart(*host);
 }
 
 SimHost& Nemesis::any_host() { return *hosts_[draw_index(random_, hosts_.size())]; }
@@ -150,6 +159,34 @@ void Nemesis::crash() {
   }
 }
 
+// As zraftd does at SIGTERM.
+void Nemesis::hand_over() {
+  SimHost& host = leader_or_any();
+  const Process process = host.process();
+  if (!host.is_loaded() || host.has_died() || !stopping_.insert(process).second) return;
+  world_.narrate(host.id(), "hands over");
+  world_.after({}, process, EventKind::task, 0, [this, &host, process] {
+    host.host()->hand_over([this, &host, process] {
+      world_.after({}, the_world, EventKind::world, 14, [this, &host, process] {
+        if (!world_.is_alive(process)) return;
+        ++counts_["handovers before a stop"];
+        end(host, Ending::killed);
+      });
+    });
+  });
+}
+
+void Nemesis::kill_for_good() {
+  while (!is_resting_ && dead_.size() < plan_.deaths) {
+    SimHost& host = leader_or_any();
+    if (std::ranges::find(dead_, &host) != dead_.end()) continue;
+    dead_.push_back(&host);
+    ++counts_["hosts that stay dead"];
+    world_.narrate(host.id(), "stays dead");
+    end(host, draw_ending());
+  }
+}
+
 void Nemesis::end(SimHost& host, Ending ending) {
   if (!host.is_up()) return;
   ++counts_[ending == Ending::killed ? "kills" : "power failures"];
@@ -172,7 +209,7 @@ void Nemesis::restart_later(SimHost& host) {
 }
 
 void Nemesis::restart(SimHost& host) {
-  if (&host == damaged_ && is_ruined_) return;
+  if ((&host == damaged_ && is_ruined_) || std::ranges::find(dead_, &host) != dead_.end()) return;
   if (!is_resting_ && random_.chance(without_data_ppm)) start_without_data(host);
   ++counts_["restarts"];
   if (!is_resting_ && random_.chance(plan_.fuse_ppm / 4)) {
@@ -364,6 +401,15 @@ void Nemesis::hang_machine() {
   host.machine_gate().close();
   const Duration length = draw_between(random_, Duration::milliseconds(10), plan_.hang_max);
   world_.after(length, host.process(), EventKind::world, 9, [&host] { host.machine_gate().open(); });
+}
+
+void Nemesis::slow_machine() {
+  SimHost& host = leader_or_any();
+  ++counts_["slow machines"];
+  host.set_command_time(draw_between(random_, {}, plan_.slow_command_max));
+  world_.narrate(host.id(), "needs " + std::to_string(host.command_time().to_milliseconds()) + "ms for a command");
+  const Duration length = draw_exponential(random_, plan_.slow_machine_length);
+  world_.after(length, the_world, EventKind::world, 15, [&host] { host.set_command_time({}); });
 }
 
 void Nemesis::take_descriptors() {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Injects faults: partitions, crashes and restarts, pauses, connection resets, slow disks and others, at random times
-// according to the plan. rest() ends all faults and starts every host that is down.
+// according to the plan. rest() ends all faults and starts every host that is down, except for the dead ones.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,12 @@ struct FaultPlan {
   std::uint64_t fuse_ppm = 0;      // crashes between two disk calls
   std::uint64_t all_down_ppm = 0;  // crashes of all hosts at once
   std::uint64_t new_term_ppm = 0;  // chance of a power failure soon after a host enters a new term
+
+  Duration hand_over_every{};  // an operator stops a host, which first hands its leaderships over
+
+  // So many hosts crash at this time, and stay dead until revive().
+  std::size_t deaths = 0;
+  Duration deaths_at{};
 
   // The disk loses the newest batches of a log. This affects one host at a time: the next one only after the members of
   // the last one have recovered all entries.
@@ -57,6 +64,11 @@ struct FaultPlan {
   Duration hung_machine_every{};
   Duration hang_max{};
 
+  // The state machines of a host need this long for each command, also for those that they replay after a restart.
+  Duration slow_machine_every{};
+  Duration slow_machine_length{};
+  Duration slow_command_max{};
+
   Duration no_descriptors_every{};  // a host cannot open files
   Duration no_descriptors_length{};
 
@@ -76,6 +88,9 @@ class Nemesis {
   void begin();
   // Stops injecting faults, and repairs all connections, disks and hosts.
   void rest();
+  [[nodiscard]] bool has_dead_hosts() const { return !dead_.empty(); }
+  // Starts the dead hosts. Requires: rest() was called.
+  void revive();
 
   // A peer frame that a host sends. The forger uses it.
   void overhear(const SimHost& host, const SharedBytes& frame) {
@@ -104,6 +119,8 @@ class Nemesis {
   void partition();
   void heal_partition(std::uint64_t number);
   void crash();
+  void hand_over();
+  void kill_for_good();
   void pause();
   void reset();
   void swap_addresses();
@@ -111,6 +128,7 @@ class Nemesis {
   void full_disk();
   void hang_log();
   void hang_machine();
+  void slow_machine();
   void take_descriptors();
   void forge();
   void lose_batches();
@@ -140,6 +158,8 @@ class Nemesis {
   SimHost* damaged_ = nullptr;      // the host whose disk flips bits
   bool is_ruined_ = false;          // that host refuses to start, and is to be replaced
   Repair repair_;
+  std::vector<SimHost*> dead_;
+  std::set<Process> stopping_;  // those that have begun to hand over
   bool is_resting_ = true;
   std::uint64_t partitions_ = 0;
   bool has_stale_names_ = false;

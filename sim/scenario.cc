@@ -379,6 +379,37 @@ void draw_sessions(Dice dice, Scenario& s) {
 
 void draw_restoration(Dice dice, Scenario& s) { s.has_restored_groups = dice.one_in(6); }
 
+// The scenario's election timeout becomes the shortest one, because heartbeats and disks are drawn to suit it.
+void draw_timers(Dice dice, Scenario& s) {
+  if (!dice.one_in(4)) return;
+  s.host.election_timeout_max = s.host.host.election_timeout * dice.between(2, 4);
+  if (s.host.host.lease_reads || dice.one_in(3)) return;
+  s.host.host.lease_reads = true;
+  s.client.reads.push_back(net::Consistency::lease);
+}
+
+void draw_handovers(Dice dice, Scenario& s) {
+  if (dice.one_in(4)) s.faults.hand_over_every = dice.ms(300, 4'000);
+}
+
+void draw_lagging_machines(Dice dice, Scenario& s) {
+  if (!s.store.has_blocking_machines || dice.even()) return;
+  s.faults.slow_machine_every = dice.ms(500, 5'000);
+  s.faults.slow_machine_length = dice.ms(500, 5'000);
+  s.faults.slow_command_max = dice.ms(2, 100);
+}
+
+// The others must be a quorum without the dead hosts, and without one that has lost entries. So the members must stay
+// the same, which excludes flipped bits too. A user waits for ever at the node that it has chosen.
+void draw_deaths(Dice dice, Scenario& s) {
+  const std::size_t incomplete = s.faults.lost_batches_every > Duration{} ? 1 : 0;
+  const std::size_t most = (s.members - 1) / 2 - incomplete;
+  const bool has_fixed_members = s.spares == 0 && s.faults.flipped_bit_every == Duration{};
+  if (most == 0 || !has_fixed_members || s.has_users || !dice.one_in(3)) return;
+  s.faults.deaths = dice.even() ? most : 1;
+  s.faults.deaths_at = dice.ms(0, s.safety_phase.to_milliseconds() / 2);
+}
+
 std::string shown(Duration d) {
   return d.ns >= 10'000'000 ? std::to_string(d.to_milliseconds()) + "ms" : std::to_string(d.to_microseconds()) + "us";
 }
@@ -434,6 +465,15 @@ Scenario with_version_and_users(Scenario s) {
   return s;
 }
 
+Scenario with_uneven_hosts(Scenario s) {
+  Random random(s.seed ^ 0x0e7e2);
+  draw_timers(Dice(random.fork()), s);
+  draw_handovers(Dice(random.fork()), s);
+  draw_lagging_machines(Dice(random.fork()), s);
+  draw_deaths(Dice(random.fork()), s);
+  return s;
+}
+
 std::string describe(const Scenario& s) {
   std::string text = std::to_string(s.members) + " members, " +
                      (s.spares == 0 ? "" : std::to_string(s.spares) + " spare hosts, ") + std::to_string(s.groups) +
@@ -449,6 +489,8 @@ std::string describe(const Scenario& s) {
   if (s.host.shards > 1 || s.has_uneven_shards) {
     text += ", " + std::to_string(s.host.shards) + (s.has_uneven_shards ? " or one more shards" : " shards");
   }
+  if (s.host.election_timeout_max > Duration{}) text += ", timeouts up to " + shown(s.host.election_timeout_max);
+  if (s.faults.deaths > 0) text += ", " + std::to_string(s.faults.deaths) + " hosts that stay dead";
   if (s.has_users) text += ", users";
   if (s.version != versions::newest) {
     text += ", version " + std::to_string(s.version) + (s.host.host.version == 0 ? " with an upgrade" : "");
@@ -464,6 +506,7 @@ std::string describe(const Scenario& s) {
   };
   add("partitions", s.faults.partition_every);
   add("crashes", s.faults.crash_every);
+  add("handovers", s.faults.hand_over_every);
   add("pauses", s.faults.pause_every);
   add("resets", s.faults.reset_every);
   add("swapped addresses", s.faults.swap_every);
@@ -478,6 +521,7 @@ std::string describe(const Scenario& s) {
   }
   add("hung logs", s.faults.hung_log_every);
   add("hung machines", s.faults.hung_machine_every);
+  add("slow machines", s.faults.slow_machine_every);
   add("no descriptors", s.faults.no_descriptors_every);
   add("forged frames", s.faults.forgery_every);
   add("changes of members", s.churn.change_every);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sim/damage.h"
+#include "sim/distributions.h"
 #include "zraft/base/check.h"
 #include "zraft/raft/describe.h"
 
@@ -88,7 +89,7 @@ Result<> SimHost::start(Disk& data) {
   seen_.clear();
   stopped_.clear();
   snapshots_.clear();
-  auto opened = host::Host::open(std::move(seams), options_.host, machines_.backends_of(*this), say, this);
+  auto opened = host::Host::open(std::move(seams), with_drawn_timers(), machines_.backends_of(*this), say, this);
   if (!opened) {
     const Error why = opened.error();
     world_.narrate(id_, "does not start: " + why.text);
@@ -103,6 +104,19 @@ Result<> SimHost::start(Disk& data) {
   world_.narrate(id_, "is up");
   look();
   return {};
+}
+
+// The two ends of the range are frequent, because the largest difference finds most.
+host::Options SimHost::with_drawn_timers() {
+  host::Options drawn = options_.host;
+  const Duration longest = options_.longest_timeout();
+  if (longest == drawn.election_timeout) return drawn;
+  const Duration between = draw_between(random_, drawn.election_timeout, longest);
+  const Duration timeouts[] = {drawn.election_timeout, drawn.election_timeout, between, longest, longest};
+  drawn.election_timeout = timeouts[draw_index(random_, std::size(timeouts))];
+  drawn.heartbeat_interval = draw_between(random_, drawn.heartbeat_interval * 3 / 4, drawn.heartbeat_interval);
+  world_.narrate(id_, "has an election timeout of " + std::to_string(drawn.election_timeout.to_milliseconds()) + "ms");
+  return drawn;
 }
 
 bool SimHost::is_complete() const {

@@ -5,6 +5,7 @@
 // start. end() is like kill -9 or a power failure, at any moment.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -53,6 +54,11 @@ class SimHost : private host::Watcher {
     std::size_t shards = 1;
     bool is_timely = false;                  // it is never paused, so it must meet all deadlines
     std::optional<Duration> snapshot_delay;  // of the tasks for snapshots. None: the worker of the machines runs them
+    // If it is longer than the election timeout of `host`, each start draws one between the two, and a heartbeat
+    // interval that is up to a quarter shorter.
+    Duration election_timeout_max{};
+
+    [[nodiscard]] Duration longest_timeout() const { return std::max(host.election_timeout, election_timeout_max); }
   };
   using RaftCheckers = std::map<raft::GroupId, RaftChecker>;
 
@@ -88,6 +94,9 @@ class SimHost : private host::Watcher {
   [[nodiscard]] Disk& disk() { return disk_; }
   // While this gate is closed, no state machine makes progress. It is open after each start. Requires: the host is up.
   [[nodiscard]] Gate& machine_gate() { return running_->worker.gate(); }
+  // The time that the state machines of this host need for a command, if they run on the worker.
+  void set_command_time(Duration time) { command_time_ = time; }
+  [[nodiscard]] Duration command_time() const { return command_time_; }
   [[nodiscard]] std::string address() const { return options_.host.listen; }
   [[nodiscard]] host::Host* host() { return host_.get(); }
   // Null if this host does not run the member.
@@ -115,6 +124,7 @@ class SimHost : private host::Watcher {
   };
 
   Result<> start(Disk& data);
+  [[nodiscard]] host::Options with_drawn_timers();
   void on_event(const directories::CatalogueEntry& peer, const raft::Event& event) override;
   void on_applied(const directories::CatalogueEntry& peer, const raft::Record& record,
                   const node::Outcome& outcome) override;
@@ -138,6 +148,7 @@ class SimHost : private host::Watcher {
   std::string last_words_;
   std::optional<Error> refusal_;
   std::uint64_t quiesced_ = 0;
+  Duration command_time_;
 };
 
 // A host with a good disk always loads within this time.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The simulated Worker. Tasks run on the same loop at a random later moment, so two tasks may run in either order, and
-// the loop continues in the meantime. The delay represents the time that a task takes. The task itself takes no virtual
-// time.
+// the loop continues in the meantime. The delay represents the time that a task takes. A task that is slow adds to it
+// (World::spend_on_worker).
 #pragma once
 
 #include <utility>
@@ -20,10 +20,8 @@ class SimWorker : public node::Worker {
 
   void run(Task work, Task then) override {
     Task job = [this, work = std::move(work), then = std::move(then)]() mutable {
-      world_.set_on_worker(true);
-      work();
-      world_.set_on_worker(false);
-      world_.at(world_.now(), process_, EventKind::worker, 1, std::move(then));
+      const Duration took = world_.run_on_worker(work);
+      world_.after(took, process_, EventKind::worker, 1, std::move(then));
     };
     world_.after(draw_exponential(random_, mean_), process_, EventKind::worker, 0,
                  [this, job = std::move(job)]() mutable { gate_.pass(process_, EventKind::worker, std::move(job)); });

@@ -135,11 +135,19 @@ void World::spend(HostId id, Duration length) {
   busy.busy_until = std::max(busy.busy_until, now_) + length;
 }
 
+Duration World::run_on_worker(Task& work) {
+  is_on_worker_ = true;
+  work();
+  is_on_worker_ = false;
+  return std::exchange(spent_on_worker_, {});
+}
+
 bool World::is_paused(HostId id) const { return id != the_world.host && now_ < host(id).paused_until; }
 
 Instant World::local_now(Process process) const {
   const Host& asked = host(process.host);
-  return shown_after(asked.local_start, std::max(now_, asked.busy_until) - asked.started, asked.drift_ppm);
+  const Instant now = std::max(now_, asked.busy_until) + spent_on_worker_;
+  return shown_after(asked.local_start, now - asked.started, asked.drift_ppm);
 }
 
 Instant World::true_time(Process process, Instant local) const {

@@ -112,8 +112,12 @@ class World {
   void set_onlooker(std::function<void(HostId)> onlooker) { onlooker_ = std::move(onlooker); }
 
   // Whether the present code is the task of a worker.
-  void set_on_worker(bool is_on_worker) { is_on_worker_ = is_on_worker; }
   [[nodiscard]] bool is_on_worker() const { return is_on_worker_; }
+  // Runs `work` as the task of a worker. Returns how long it took.
+  Duration run_on_worker(Task& work);
+  // The present task of a worker takes `length` longer: the clock shows that to this task alone, and the loop goes on.
+  // Does nothing outside such a task.
+  void spend_on_worker(Duration length) { spent_on_worker_ = is_on_worker_ ? spent_on_worker_ + length : Duration{}; }
 
   // --- the trace, which is identical in every run of a seed ---
   void trace(std::uint64_t word) {
@@ -181,6 +185,7 @@ class World {
   std::uint64_t events_ = 0;
   std::uint64_t trace_hash_ = 0xcbf29ce484222325;
   bool is_on_worker_ = false;
+  Duration spent_on_worker_;
   Narrator narrator_;
   std::function<void(HostId)> onlooker_;
 };

@@ -56,6 +56,31 @@ INSTANTIATE_TEST_SUITE_P(
                             s.faults.hung_machine_every = often * 5;
                             s.faults.hang_max = Duration::seconds(1);
                           }},
+                    Fault{"SlowMachines", "slow machines",
+                          [](Scenario& s) {
+                            s.store.has_blocking_machines = true;
+                            s.faults.slow_machine_every = s.faults.slow_machine_length = often * 5;
+                            s.faults.slow_command_max = often;
+                          }},
+                    Fault{"Handovers", "handovers before a stop",
+                          [](Scenario& s) {
+                            s.faults.hand_over_every = often * 5;
+                            s.faults.restart_after = often;
+                          }},
+                    Fault{"DeadMinority", "hosts that stay dead", [](Scenario& s) { s.faults.deaths = 1; }},
+                    Fault{"DifferentTimers", "partitions: isolate the leader",
+                          [](Scenario& s) {
+                            s.host.election_timeout_max = s.host.host.election_timeout * 4;
+                            s.host.host.lease_reads = true;
+                            s.client.reads = {net::Consistency::lease};
+                            s.client.think_mean = often;
+                            s.revisions = {};
+                            s.faults.crash_every = s.faults.partition_every = often * 30;
+                            s.faults.restart_after = often;
+                            s.faults.partition_length = often * 30;
+                            s.faults.shapes = {Shape::isolate_leader};
+                            s.safety_phase = Duration::seconds(90);
+                          }},
                     Fault{"SwappedAddresses", "swapped addresses",
                           [](Scenario& s) {
                             s.revisions = {};
