@@ -22,21 +22,13 @@
 #include "sim/operator.h"
 #include "sim/raft_checker.h"
 #include "sim/restorer.h"
+#include "sim/run_result.h"
 #include "sim/scenario.h"
 #include "sim/session_clients.h"
 #include "sim/sim_host.h"
 #include "sim/users.h"
 
 namespace zraft::sim {
-
-struct RunResult {
-  std::vector<std::string> broken;  // descriptions of broken laws; empty if the seed passed
-  std::uint64_t events = 0;
-  std::uint64_t faults = 0;
-  std::uint64_t trace_hash = 0;
-  Instant simulated;
-  std::map<std::string, std::uint64_t> counts;  // number of events of each kind (I52)
-};
 
 class Cluster {
  public:

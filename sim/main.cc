@@ -12,6 +12,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 
 #include "sim/cluster.h"
 #include "sim/connectivity.h"
+#include "sim/service_steps.h"
 
 namespace {
 
@@ -28,7 +30,8 @@ using zraft::sim::Scenario;
 using Clock = std::chrono::steady_clock;
 
 constexpr const char* usage =
-    "usage: zraft-sim [--seed N | --seeds A..B] [--minutes M] [--jobs N] [--membership | --sessions] [--verbose]\n"
+    "usage: zraft-sim [--seed N | --seeds A..B] [--minutes M] [--jobs N] [--verbose]\n"
+    "                 [--membership | --sessions | --service]\n"
     "       zraft-sim --connectivity [--cut N] [--verbose]\n"
     "  --seed N        Run this seed. With --minutes, start with it\n"
     "  --seeds A..B    Run all seeds from A to B\n"
@@ -36,6 +39,7 @@ constexpr const char* usage =
     "  --jobs N        Run seeds in N processes (default 1)\n"
     "  --membership    Change the members during the run\n"
     "  --sessions      Run clients with sessions and watches\n"
+    "  --service       Demand service while faults last. Each seed of the other modes ends with such a run\n"
     "  --connectivity  Cut small groups along every possible graph, and print a table (takes about a minute)\n"
     "  --cut N         Run only the cut with this number\n"
     "  --verbose       Print one line for each event\n";
@@ -47,6 +51,7 @@ struct Arguments {
   std::uint64_t jobs = 1;
   bool has_membership = false;
   bool has_sessions = false;
+  bool is_service = false;
   bool is_verbose = false;
   bool is_connectivity = false;
   std::optional<std::uint64_t> cut;  // none: all cuts
@@ -112,6 +117,10 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.has_sessions = true;
       continue;
     }
+    if (name == "--service") {
+      out.is_service = true;
+      continue;
+    }
     if (name == "--connectivity") {
       out.is_connectivity = true;
       continue;
@@ -132,14 +141,14 @@ std::optional<Arguments> parse(int argc, char** argv) {
     }
   }
   if (has_one_seed && out.last) return std::nullopt;
-  if (out.has_membership && out.has_sessions) return std::nullopt;
+  if (out.has_membership + out.has_sessions + out.is_service > 1) return std::nullopt;
   if (out.cut && !out.is_connectivity) return std::nullopt;
   if (!out.minutes && !out.last) out.last = out.first;
   return out;
 }
 
-void print(const Scenario& scenario, const RunResult& result) {
-  std::printf("seed %llu: %s\n", static_cast<unsigned long long>(scenario.seed), describe(scenario).c_str());
+void print(std::uint64_t seed, const std::string& description, const RunResult& result) {
+  std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed), description.c_str());
   for (const auto& [what, count] : result.counts) {
     if (count > 0) std::printf("  %-38s %12llu\n", what.c_str(), static_cast<unsigned long long>(count));
   }
@@ -175,18 +184,15 @@ int run_connectivity(const Arguments& arguments) {
   return failed == 0 && passed > 0 ? 0 : 1;
 }
 
-Totals run_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
-  const char* what = arguments.has_membership ? "--membership " : arguments.has_sessions ? "--sessions " : "";
-  std::snprintf(repeat_command, sizeof repeat_command, "zraft-sim %s--seed %llu --verbose\n", what,
+// `mode`: the flag that repeats the run.
+Totals run_and_report(const char* mode, std::uint64_t seed, const std::string& description, bool is_alone,
+                      const std::function<RunResult()>& run) {
+  std::snprintf(repeat_command, sizeof repeat_command, "zraft-sim %s--seed %llu --verbose\n", mode,
                 static_cast<unsigned long long>(seed));
   is_running = 1;
-  const Scenario scenario =
-      with_uneven_hosts(with_version_and_users(arguments.has_membership ? zraft::sim::draw_membership_scenario(seed)
-                                               : arguments.has_sessions ? zraft::sim::draw_session_scenario(seed)
-                                                                        : zraft::sim::draw_scenario(seed)));
-  RunResult result = Cluster(scenario, narrator_for(arguments)).run();
+  const RunResult result = run();
   is_running = 0;
-  if (is_alone || !result.broken.empty()) print(scenario, result);
+  if (is_alone || !result.broken.empty()) print(seed, description, result);
   for (const std::string& law : result.broken) std::printf("BROKEN %s\n", law.c_str());
   const bool is_good = result.broken.empty();
   if (!is_good) std::printf("FAILED: to repeat the run: %s", repeat_command);
@@ -197,6 +203,28 @@ Totals run_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
           .faults = result.faults,
           .simulated_ns = static_cast<std::uint64_t>(result.simulated.ns),
           .trace_hash = result.trace_hash * (seed | 1)};
+}
+
+Totals run_service_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
+  const zraft::sim::ServicePlan plan = zraft::sim::draw_service_plan(seed);
+  return run_and_report("--service ", seed, describe(plan), is_alone,
+                        [&] { return run_service(plan, narrator_for(arguments)); });
+}
+
+// A seed that passes goes on with a service run, which is another one in each mode.
+Totals run_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
+  if (arguments.is_service) return run_service_seed(seed, arguments, is_alone);
+  constexpr const char* flags[] = {"", "--membership ", "--sessions "};
+  constexpr Scenario (*draws[])(std::uint64_t) = {zraft::sim::draw_scenario, zraft::sim::draw_membership_scenario,
+                                                  zraft::sim::draw_session_scenario};
+  const std::size_t mode = arguments.has_membership ? 1 : arguments.has_sessions ? 2 : 0;
+  const Scenario scenario = with_uneven_hosts(with_version_and_users(draws[mode](seed)));
+  Totals totals = run_and_report(flags[mode], seed, describe(scenario), is_alone,
+                                 [&] { return Cluster(scenario, narrator_for(arguments)).run(); });
+  if (totals.failed > 0) return totals;
+  totals.passed = 0;  // the seed counts once
+  totals.add(run_service_seed(seed * 3 + mode, arguments, is_alone));
+  return totals;
 }
 
 // Runs every `jobs`-th seed, starting with `first + job`.

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See ledger.h. The machines have no state of their own: RaftChecker compares the entries that they get.
+#include "sim/ledger.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+
+namespace zraft::sim {
+
+namespace {
+
+// The errors with which a write may end when its group has no leader, too much to do, or no members.
+constexpr std::array refusals = {Code::timeout, Code::all_failed, Code::busy,      Code::loading,
+                                 Code::stopped, Code::not_found,  Code::not_leader};
+
+}  // namespace
+
+class Ledger::Machine final : public node::StateMachine {
+ public:
+  Machine(Ledger& ledger, SimHost& host) : ledger_(ledger), host_(host) {}
+
+ private:
+  node::Applied apply(const node::Command& command) override {
+    ledger_.world_.spend_on_worker(host_.command_time());
+    const Bytes data(command.data);
+    ledger_.on_effect(std::stoull(data), command.index);
+    return {.result = data};
+  }
+  [[nodiscard]] Result<node::Queried> query(BytesView /*query*/) const override { return node::Queried{}; }
+  Result<node::SnapshotTask> snapshot() override { return node::snapshot_of("ledger"); }
+  Result<> restore(node::SnapshotReader& /*reader*/) override { return {}; }
+  [[nodiscard]] bool may_block() const override { return ledger_.may_block_; }
+
+  Ledger& ledger_;
+  SimHost& host_;
+};
+
+host::Backends Ledger::backends_of(SimHost& host) {
+  host::Backends backends;
+  backends[backend] = [this, &host]() -> std::unique_ptr<node::StateMachine> {
+    return std::make_unique<Machine>(*this, host);
+  };
+  return backends;
+}
+
+void Ledger::on_applied(SimHost& /*host*/, const directories::CatalogueEntry& /*peer*/, const raft::Record& record,
+                        const node::Outcome& /*outcome*/) {
+  applied_at_.try_emplace(record.index(), world_.now());
+}
+
+void Ledger::begin_life() {
+  ++life_;
+  applied_at_.clear();
+}
+
+std::uint64_t Ledger::add_write() {
+  writes_.emplace_back();
+  return writes_.size() - 1;
+}
+
+void Ledger::on_effect(std::uint64_t write, raft::Index index) {
+  Write& known = writes_.at(write);
+  if (known.is_refused) broken("I28", write, "is applied, although it was reported as not applied");
+  if (known.life == life_ && known.index != index) broken("I27", write, "is applied twice");
+  if (known.life != life_) known.applied_at = world_.now();
+  known.life = life_;
+  known.index = index;
+}
+
+void Ledger::on_outcome(std::uint64_t write, const client::Outcome& outcome, std::optional<Duration> answer_limit) {
+  Write& known = writes_.at(write);
+  const Code code = outcome.error.code;
+  const bool is_applied = known.life != 0;
+  world_.trace((write << 8) | static_cast<std::uint64_t>(code));
+  if (is_applied && answer_limit && world_.now() - known.applied_at > *answer_limit) {
+    const std::string late = std::to_string((world_.now() - known.applied_at).to_milliseconds());
+    broken("I72", write, "ends " + late + "ms after it was applied, with " + std::string(name_of(code)));
+  }
+  if (code == Code::timeout_unknown_outcome) return;
+  if (code == Code::ok) {
+    ++successes_;
+    if (outcome.data != std::to_string(write)) return broken("I73", write, "gets the answer of write " + outcome.data);
+    if (!is_applied) broken("I73", write, "succeeds and was not applied");
+    return;
+  }
+  known.is_refused = true;
+  if (is_applied) broken("I28", write, "was applied, and ends with: " + outcome.error.text);
+  if (std::ranges::find(refusals, code) == refusals.end()) broken("I73", write, "is refused: " + outcome.error.text);
+}
+
+Duration Ledger::lag_after(raft::Index applied) const {
+  const auto missing = applied_at_.upper_bound(applied);
+  return missing == applied_at_.end() ? Duration{} : world_.now() - missing->second;
+}
+
+// One fault often concerns hundreds of writes at once.
+void Ledger::broken(const std::string& law, std::uint64_t write, const std::string& what) {
+  if (broken_.empty()) broken_.push_back(law + ": write " + std::to_string(write) + " " + what);
+}
+
+}  // namespace zraft::sim

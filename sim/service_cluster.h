@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The cluster of a service run: one group on a good network, whose hosts get faults that last. A Cluster shows that
+// nothing wrong happens under faults that come and go. Here all times are known, so the laws can demand service while a
+// fault lasts. service_steps.h has what happens. Laws, besides those of RaftChecker and Ledger:
+//   I68 while the hosts without a fault are a quorum, the group has a leader, they catch up, and clients are served
+//   I69 a leader hands over to no member whose machine is far behind, unless an operator names it
+//   I70 a member whose program is too old for the group never becomes a voter
+// After a law is broken, no more time passes, and all functions that wait return false.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/caller.h"
+#include "sim/ledger.h"
+#include "sim/operator.h"
+#include "sim/run_result.h"
+#include "sim/sim_host.h"
+
+namespace zraft::sim {
+
+enum class Harm : std::uint8_t { none, dead, cut_off, hung_log, hung_machine, slow_machine };
+
+class ServiceCluster {
+ public:
+  static constexpr const char* group_name = "service";
+  static constexpr Duration call_timeout = Duration::seconds(2);
+  using Hosts = std::vector<SimHost*>;
+
+  struct Options {
+    std::uint64_t seed = 0;
+    std::size_t members = 3;  // two more hosts are spare
+    SimHost::Options host;
+    NetworkSettings network;
+    bool has_blocking_machines = true;
+    bool has_old_program = false;  // on the last spare host
+    bool is_idle = false;          // clients write only to see whether they are served
+  };
+
+  // Starts the hosts, creates the group, and adds its clients. `narrator` may be empty.
+  ServiceCluster(const Options& options, World::Narrator narrator);
+  ~ServiceCluster();
+  ServiceCluster(const ServiceCluster&) = delete;
+  ServiceCluster& operator=(const ServiceCluster&) = delete;
+
+  // --- actions ---
+  void create_group(const Hosts& voters);
+  // Requires: no member has a fault.
+  void destroy_group();
+  // Requires: the host has no fault. With slow_machine, the host restarts and replays its log.
+  void inflict(SimHost& host, Harm harm);
+  void cure(SimHost& host);
+  // Gives a host without a member an empty disk.
+  void wipe(SimHost& host);
+  // A request of the operator. Both wait for its end.
+  Result<> change(client::MemberChange change, Duration patience);
+  void transfer(const SimHost* to);  // null: to any member
+  // The host hands over, as before a stop. Requires: it is up.
+  void hand_over(SimHost& host);
+  [[nodiscard]] std::unique_ptr<Caller> make_caller();
+  [[nodiscard]] std::vector<std::unique_ptr<Caller>>& callers() { return callers_; }
+
+  // --- time ---
+  void pass(Duration length);
+  // Breaks the law unless `is_over` holds within the limit.
+  bool await(Duration limit, const std::string& law, const std::function<bool()>& is_over);
+  // Waits until there is a leader, no change of members is in progress, and the members without a fault have caught up.
+  bool settle();
+  // The caller writes and reads until both succeed.
+  bool demand_service(Caller& caller, Duration limit, const std::string& law);
+  bool demand_service();  // for all callers
+  void expect(bool is_met, const std::string& law);
+
+  // --- the state ---
+  [[nodiscard]] const Options& options() const { return options_; }
+  [[nodiscard]] World& world() { return world_; }
+  [[nodiscard]] const Ledger& ledger() const { return ledger_; }
+  [[nodiscard]] Duration timeout() const { return options_.host.longest_timeout(); }  // of an election
+  // Time enough to notice a fault, and for a few elections and handovers, of which one fails.
+  [[nodiscard]] Duration patience() const { return timeout() * 25 + Duration::seconds(5); }
+  [[nodiscard]] Harm harm_of(const SimHost& host) const { return harms_[host.id().value - 1]; }
+  [[nodiscard]] bool is_old(const SimHost& host) const;
+  // As of the last settle(): the leader, and the hosts with and without a member.
+  [[nodiscard]] SimHost& leader() const { return *leader_; }
+  [[nodiscard]] const Hosts& voters() const { return voters_; }
+  [[nodiscard]] const Hosts& spares() const { return spares_; }
+  [[nodiscard]] const raft::Core* core_at(SimHost& host) const;  // null: it runs no member
+  [[nodiscard]] bool has_failed() const { return !result_.broken.empty(); }
+  void count(const std::string& what) { ++result_.counts[what]; }
+  [[nodiscard]] RunResult result() const;
+
+ private:
+  void start(SimHost& host);
+  void set_harm(const SimHost& host, Harm harm);
+  void raise_program_version();
+  // Waits for the answer to a request of the operator.
+  Result<> await_answer(Duration patience);
+  bool run_until(Duration limit, const std::function<bool()>& is_over);
+  void on_event(HostId id);
+  void on_sent(SimHost& sender, const raft::Message& message);
+  void check_successor(raft::NodeId successor);
+  [[nodiscard]] bool has_settled(raft::Index index) const;
+  [[nodiscard]] SimHost& host_of(const raft::Member& member) const;
+  [[nodiscard]] std::vector<std::string> addresses() const;
+  [[nodiscard]] std::string state() const;
+
+  const Options options_;
+  World world_;
+  Random random_;
+  Fabric fabric_;
+  SimHost::RaftCheckers checkers_;
+  Ledger ledger_;
+  std::vector<std::unique_ptr<SimHost>> hosts_;
+  std::vector<Harm> harms_;  // by host
+  Instant inflicted_at_;     // the newest one
+  std::unique_ptr<Operator> operator_;
+  std::optional<Result<>> answer_;  // to its last request
+  std::vector<std::unique_ptr<Caller>> callers_;
+  raft::GroupId group_;
+  SimHost* leader_ = nullptr;
+  Hosts voters_;
+  Hosts spares_;
+  const SimHost* named_ = nullptr;  // the operator has asked for this leader
+  RunResult result_;
+};
+
+}  // namespace zraft::sim

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A service run: a seed draws a ServiceCluster and a sequence of steps. A fault lasts until a later step cures it, and
+// no step leaves the hosts without a fault short of a quorum. The operator is less careful: the group must refuse what
+// would stop it. After each step the laws of service_cluster.h demand service. Some steps have a law of their own:
+//   I21 members can be replaced while a minority has faults
+//   I71 at ten times the capacity of the machines, 0.8 of it succeeds, and all is normal a second after the load
+//   I74 a leader whose disk pauses stays, if the other voters are no quorum
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "sim/service_cluster.h"
+
+namespace zraft::sim {
+
+// A step that is not possible at its turn is left out.
+enum class Step : std::uint8_t {
+  kill,
+  cut_off,
+  hang_log,
+  hang_machine,
+  replay_slowly,
+  lose_entries,
+  pause_needed_disk,
+  cure,
+  transfer,
+  hand_over,
+  prefer,
+  remove,
+  replace,
+  create_again,
+  burst,
+  overload,
+};
+
+struct ServicePlan {
+  ServiceCluster::Options cluster;
+  std::vector<Step> steps;
+};
+
+[[nodiscard]] ServicePlan draw_service_plan(std::uint64_t seed);
+// The plan as one line of text.
+[[nodiscard]] std::string describe(const ServicePlan& plan);
+// The counts of the result include the steps that were taken, by name. `narrator` may be empty.
+[[nodiscard]] RunResult run_service(const ServicePlan& plan, World::Narrator narrator);
+
+}  // namespace zraft::sim
