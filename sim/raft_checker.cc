@@ -244,11 +244,15 @@ void RaftChecker::check_memberships(NodeId id, const Member& member, const raft:
   if (open > 1) broken("I15: leader " + text(id) + " has two membership changes in progress");
 }
 
+// One of two voters needs no vote of the other, if that one has said in this term that it has lost entries.
 void RaftChecker::check_election(NodeId id, const raft::Core& core) {
-  const bool is_elected = raft::is_quorum(core.membership(), [&](NodeId voter) {
+  const auto has_voted = [&](NodeId voter) {
     const auto cast = given_.find({voter, core.term()});
     return cast != given_.end() && cast->second == id;
-  });
+  };
+  const auto abstains = [&](NodeId voter) { return !has_voted(voter) && abstentions_.contains({voter, core.term()}); };
+  const bool is_elected =
+      raft::is_quorum(core.membership(), [&](NodeId voter) { return has_voted(voter) || abstains(voter); }, abstains);
   if (!is_elected) broken("I20: " + text(id) + " leads term " + text(core.term()) + " without votes of a quorum");
 }
 
@@ -369,6 +373,7 @@ void RaftChecker::on_sent(const raft::Message& message, const raft::Core& core, 
     }
   }
   const auto* vote_cast = std::get_if<raft::Vote>(&message.body);
+  if (vote_cast != nullptr && vote_cast->is_incomplete) abstentions_.emplace(message.from, message.term);
   if (member.lost && (raft::is_of_leader(message) || (vote_cast != nullptr && vote_cast->granted))) {
     broken("I43: " + text(message.from) + " votes or leads although it lacks entries that it acknowledged");
   }

@@ -146,6 +146,7 @@ class RaftChecker {
   // Hash of all entries up to each index, as first applied by any member.
   ByIndex<std::uint64_t> fed_hash_;
   std::map<std::pair<raft::NodeId, raft::Term>, raft::NodeId> given_;  // votes that were cast, sent or not
+  std::set<std::pair<raft::NodeId, raft::Term>> abstentions_;          // votes refused for a loss of entries
   std::set<raft::NodeId> present_;                                     // members in the newest committed membership
   std::set<raft::NodeId> gone_;                                        // members of earlier committed memberships
   std::map<raft::Index, raft::Membership> committed_memberships_;
