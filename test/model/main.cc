@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// zraft-model: the model checker of the core (docs/testing.md). Prints a row for each search, and after a failure the
+// zraft-model: the model checker of the core (docs/model_checker.md). Prints a row for each search, and after a failure the
 // sequence that leads to it.
-#include <sys/resource.h>
+#include <malloc.h>
+#include <unistd.h>
 
 #include <csetjmp>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <fstream>
 #include <string>
 #include <vector>
 
@@ -37,9 +39,10 @@ void on_abort(int /*signal*/) {
 double seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
 
 double gigabytes() {
-  rusage used{};
-  getrusage(RUSAGE_SELF, &used);
-  return static_cast<double>(used.ru_maxrss) * 1024 / 1e9;
+  double pages = 0;
+  double resident = 0;
+  std::ifstream("/proc/self/statm") >> pages >> resident;
+  return resident * static_cast<double>(sysconf(_SC_PAGESIZE)) / 1e9;
 }
 
 Search::End run_to_end(Search& search, const std::function<bool()>& must_stop) {
@@ -53,6 +56,7 @@ int run(const Profile& profile, double seconds_max, double gigabytes_max) {
   if (!bounds) return std::fprintf(stderr, "zraft-model: %s\n%s", bounds.error().text.c_str(), usage), 2;
   bool is_suspect = false;
   for (const Search::Networks networks : {Search::Networks::joined, Search::Networks::exact}) {
+    malloc_trim(0);  // so that an earlier search does not count for the limit
     const double begun = seconds();
     Search search(*bounds, split(profile.start, ','), networks);
     const Search::End end =

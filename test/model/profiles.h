@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The searches that the project runs. docs/testing.md has their sizes.
+// The searches that the project runs. docs/model_checker.md has their sizes.
 #pragma once
 
 #include <span>
