@@ -85,7 +85,7 @@ TEST_F(SharedWrites, AreRefusedAtOnceIfTheirBacklogGrowsAtABusyMachine) {
   write_all(std::string(20, 'a'));
   const Ask ask = only();
   for (std::uint32_t from = 0; from < 3; ++from) {
-    write_all("b");
+    write_all("bb");
     wait_ms(200);
     const net::Reply early{
         .id = ask.request.id, .body = net::EarlyResults{from, {{{"A", {7}}}}}, .is_machine_busy = true};
@@ -94,7 +94,7 @@ TEST_F(SharedWrites, AreRefusedAtOnceIfTheirBacklogGrowsAtABusyMachine) {
   loop_.run_posted();
   write_all("c");
   loop_.run_posted();
-  EXPECT_EQ(all_told(), "a: A, a: A, a: A, b: busy, b: busy, c: busy") << "the first b was sent";
+  EXPECT_EQ(all_told(), "a: A, a: A, a: A, b: busy, b: busy, b: busy, b: busy, c: busy") << "two b were sent";
 }
 
 TEST_F(SharedWrites, AreSmallConsecutiveAndOfOneKind) {
