@@ -106,6 +106,7 @@ TEST_F(HostMembers, StartEmptyWhenTheyJoinAndReceiveEverything) {
   change(wanted);
   for (int i = 0; i < 100 && leader().membership != members({1, 2, 3, 4}); ++i) world_.run(Duration::milliseconds(50));
   EXPECT_EQ(leader().membership, members({1, 2, 3, 4}));
+  world_.run(Duration::milliseconds(200));
   EXPECT_EQ(status_of(4).commit, leader().commit);
 }
 

@@ -50,8 +50,10 @@ bool Core::names_removed(const Membership& wanted) const {
 }
 
 // If too few of the new voters answer, the change could be neither committed nor undone (P45). A server that is not a
-// member yet has not answered, so it must join as a learner first.
+// member yet has not answered, so it must join as a learner first. After quiescence nobody has, until the heartbeats
+// that this request causes are answered.
 bool Core::would_work(const Leader& role, const Membership& wanted) const {
+  if (wanted.voters == membership().voters) return true;
   const auto is_unfit = [&](const Progress& one) {
     return wanted.is_voter(one.id()) && !membership().is_voter(one.id()) && !has_caught_up(one);
   };
