@@ -128,6 +128,21 @@ TEST_F(QueuedWrites, OfOneRequestAreInDoubtIfAPartIs) {
   EXPECT_EQ(replies(), "timeout_unknown_outcome\n");
 }
 
+TEST_F(QueuedWrites, ReachAnIdleMachineAlthoughItsLastCommandWasSlow) {
+  acknowledge(2);
+  queue_->on_applied(1, Duration::seconds(1));
+  write_all("abcdefg", Duration::milliseconds(400));
+  EXPECT_EQ(node->unapplied(), 4U);
+}
+
+TEST_F(QueuedWrites, AreRefusedWhenTheirMemberEnds) {
+  slow_down();
+  write_each("abcdef");
+  queue_.reset();
+  loop.run();
+  EXPECT_EQ(answer_to("f").error.code, Code::busy);
+}
+
 TEST_F(QueuedWrites, GoToTheNextLeader) {
   slow_down();
   write_each("abcdef");

@@ -16,6 +16,7 @@ constexpr std::size_t allowance_growth = 4;  // for each applied command
 constexpr Duration waiting_sweep_interval = Duration::milliseconds(20);
 constexpr const char* too_late =
     "the leader cannot apply the earlier writes in time, and nothing was written: send less";
+constexpr const char* has_ended = "the leader was stopped or removed, and nothing was written: try again";
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
@@ -57,6 +58,11 @@ class WriteQueue::Parts {
   raft::Term term_;  // 0: there is no result yet
   Done done_;        // null: the request has ended
 };
+
+WriteQueue::~WriteQueue() {
+  loop_.cancel(timer_);
+  for (Waiting& write : waiting_) refuse(std::move(write), has_ended);
+}
 
 void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
   if (waiting_.empty() && room() > 0) {
@@ -105,7 +111,9 @@ std::size_t WriteQueue::room() const {
 }
 
 // For an entry that enters the log now, with a margin. One slow command must not make the leader refuse patient ones.
+// An idle machine always gets a write, because only that corrects `cost_`.
 Instant WriteQueue::earliest_answer() const {
+  if (node_.unapplied() == 0) return loop_.now();
   const Duration wait = cost_ * static_cast<std::int64_t>(node_.unapplied() + 1) * 3 / 2;
   return loop_.now() + std::min(wait, unapplied_time_max * 2);
 }

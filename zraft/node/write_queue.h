@@ -28,7 +28,7 @@ class WriteQueue {
 
   // Requires: the loop and the node outlive this object.
   WriteQueue(Loop& loop, Node& node) : loop_(loop), node_(node) {}
-  ~WriteQueue() { loop_.cancel(timer_); }
+  ~WriteQueue();  // refuses the writes that wait
   WriteQueue(const WriteQueue&) = delete;
   WriteQueue& operator=(const WriteQueue&) = delete;
   WriteQueue(WriteQueue&&) = delete;
