@@ -208,6 +208,25 @@ TEST(LostEntries, OnlyAnotherLossGetsAnotherFence) {
   }
 }
 
+TEST(LostEntries, NoFenceSpoilsAHandover) {
+  OneCore bench = leading_with_two_commands();
+  bench.give(Transfer{{1}, NodeId{2}});
+  bench.receive(3, 2, LostEntries{77, at(2, 2)});
+  EXPECT_EQ(bench->log().last(), at(2, 4));
+}
+
+// The other voter runs on an older copy of its disk.
+TEST(LostEntries, OneOfTwoVotersObjectsToACandidateThatLacksACommittedEntry) {
+  OneCore bench({.membership = voters_up_to(2), .log = {1, 1, 1}, .hard_state = {{1}, {}}});
+  bench.append(2, 1, at(1, 3), {}, 3);
+  bench.receive(2, 1, Heartbeat{.commit = {3}, .round = {}, .match = at(1, 4)});
+  bench.pass(bench->config().election_timeout);
+  bench.receive(2, 2, RequestVote{at(1, 2)});
+  EXPECT_FALSE(bench.sent_to<Vote>(2)->is_incomplete);
+  bench.receive(2, 3, RequestVote{at(1, 3)});
+  EXPECT_TRUE(bench.sent_to<Vote>(2)->is_incomplete);
+}
+
 TEST(LostEntries, OneOfTwoVotersElectsTheOtherOneWhichRepairsIt) {
   for (const std::uint64_t loser : {1, 2}) {
     CoreCluster cluster(cluster_of(2));

@@ -153,6 +153,8 @@ bool Core::is_protecting_leader() const {
 const char* Core::reason_to_refuse(const Message& message, Position last) const {
   const auto* request = std::get_if<RequestVote>(&message.body);
   if ((request == nullptr || !request->transfer) && is_protecting_leader()) return "a leader is active";
+  // Of two voters, the other one takes this answer for a vote. It may have lost entries too, and not know it.
+  if (last < Position{*log_.term_at(commit_), commit_}) return "its log is out of date";
   if (hard_.is_incomplete) return has_lost_entries;
   // Thesis 3.6.1: the candidate's log must be at least as up to date as this one.
   if (last < log_.last()) return "its log is out of date";

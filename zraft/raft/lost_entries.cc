@@ -66,7 +66,8 @@ void Core::drive_repair(Follower& role) {
 
 void Core::on(Leader& role, const Message& message, const LostEntries& body) {
   Progress* progress = role.progresses.find(message.from);
-  if (progress == nullptr) return;
+  // With a fence, the successor that campaigns would have the shorter log. The member repeats its request.
+  if (progress == nullptr || (role.handover && role.handover->is_told)) return;
   progress->on_answer(now_);
   const Position agreed = log_.last_with_term_at_most(body.last.term, body.last.index);
   if (agreed.index < progress->match()) tell(Event::Kind::sends_again, message.from, agreed);
