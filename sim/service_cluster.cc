@@ -166,12 +166,10 @@ Result<> ServiceCluster::change(client::MemberChange change, Duration patience) 
 }
 
 void ServiceCluster::transfer(const SimHost* to) {
-  named_ = to;
   const Duration patience = timeout() * 2 + Duration::seconds(2);
   operator_->transfer(group_name, to == nullptr ? "" : peer_at(to->address()), patience,
                       [this](const Result<std::string>& result) { answer_ = result ? Result<>() : fail(result); });
   if (!await_answer(patience)) pass(timeout() * 2);  // the leader may still try
-  named_ = nullptr;
 }
 
 void ServiceCluster::hand_over(SimHost& host) {
@@ -307,7 +305,7 @@ void ServiceCluster::check_successor(raft::NodeId successor) {
   if (world_.now() < inflicted_at_ + timeout()) return;
   for (const auto& host : hosts_) {
     const host::Group* peer = host->peer(group_, successor);
-    if (peer == nullptr || host.get() == named_) continue;
+    if (peer == nullptr) continue;
     const raft::Index applied = peer->node().core().applied();
     const bool has_much_to_do = checkers_.at(group_).commit() > applied.value + 50;
     const Harm harm = harm_of(*host);

@@ -4,7 +4,7 @@
 // nothing wrong happens under faults that come and go. Here all times are known, so the laws can demand service while a
 // fault lasts. service_steps.h has what happens. Laws, besides those of RaftChecker and Ledger:
 //   I68 while the hosts without a fault are a quorum, the group has a leader, they catch up, and clients are served
-//   I69 a leader hands over to no member whose machine is far behind, unless an operator names it
+//   I69 a leader hands over to no member whose machine is far behind
 //   I70 a member whose program is too old for the group never becomes a voter
 // After a law is broken, no more time passes, and all functions that wait return false.
 #pragma once
@@ -126,7 +126,6 @@ class ServiceCluster {
   SimHost* leader_ = nullptr;
   Hosts voters_;
   Hosts spares_;
-  const SimHost* named_ = nullptr;  // the operator has asked for this leader
   RunResult result_;
 };
 
