@@ -52,6 +52,8 @@ void Core::hand_over(Leader& role, Handover handover) {
   handover.end = now_ + config_.election_timeout;
   role.handover = handover;
   tell(Event::Kind::hands_over, handover.target);
+  // The leader is new, or was idle. It need not wait for the next regular answers.
+  if (!can_serve(*role.progresses.find(handover.target))) role.heartbeat_wanted = true;
   drive_handover(role);
 }
 
