@@ -352,7 +352,7 @@ std::string ServiceCluster::state() const {
               std::to_string(core->membership().voters.size()) + " voters" +
               (core->hard_state().is_incomplete ? ", incomplete" : "");
     }
-    text += "\n";
+    text += '\n';
   }
   return text;
 }
