@@ -44,6 +44,7 @@ TEST(Version5, IsUpgradedWhileFrontEndsRun) {
   Scenario scenario = scenario_with_revisions(1);
   scenario.faults = {};
   scenario.network = {};
+  scenario.host.disk = {};  // the operator asks only once
   scenario.client.is_counted = scenario.has_restored_groups = false;
   scenario.store.revisions = machines::Revisions::index;
   scenario.version = versions::v5;
