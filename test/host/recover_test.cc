@@ -24,7 +24,7 @@ TEST(Recover, ChangesNothingInADryRun) {
     world.create({1, 2});
     world.write("a");
     for (int i = 0; i < 10; ++i) world.begin_write(1, Bytes(5'000, 'x'));
-    world.run(Duration::microseconds(50 * static_cast<std::int64_t>(seed)));
+    world.run(Duration::microseconds(10 * static_cast<std::int64_t>(seed)));
     world.end(1, Ending::power_lost);
     const auto before = world.contents(1);
     raft::Index last;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// zraft-model: the model checker of the core (docs/model_checker.md). Prints a row for each search, and after a failure the
-// sequence that leads to it.
+// zraft-model: the model checker of the core (docs/model_checker.md). Prints a row for each search, and after a failure
+// the sequence that leads to it.
 #include <malloc.h>
 #include <unistd.h>
 

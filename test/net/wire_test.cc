@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "test/net/join.h"
 #include "test/net/samples.h"
@@ -30,6 +31,14 @@ std::string name_of(const Format& format, const Sample& one) { return format.nam
 // Formats that extend to the end of the frame: a shorter or longer one is still valid.
 bool ends_anywhere(const Format& format, const Sample& one) { return name_of(format, one) == "bulk chunk"; }
 
+// Up to these sizes, the samples are whole messages without their optional last fields.
+bool ends_before_version_12(const Format& format, const Sample& one, std::size_t size) {
+  const std::set<std::pair<std::string, std::size_t>> ends = {
+      {"appended_with_applied", 49},  {"heartbeat_reply_with_promise", 51}, {"heartbeat_reply_with_promise", 60},
+      {"pre_vote_of_incomplete", 42}, {"timeout_now_with_applied", 33},     {"vote_of_incomplete", 34}};
+  return format.name == "peer_frame" && ends.contains({one.name, size});
+}
+
 TEST(Wire, EverySampleIsDecodedAndEncodedUnchanged) {
   for (const Format& format : formats()) {
     for (const Sample& one : format.samples) {
@@ -46,6 +55,7 @@ TEST(Wire, RejectsEveryTruncatedSample) {
       if (name_of(format, one) == "frame three") continue;  // a stream may end between two frames
       if (ends_anywhere(format, one)) continue;
       for (std::size_t size = 1; size < one.bytes.size(); ++size) {
+        if (ends_before_version_12(format, one, size)) continue;
         EXPECT_FALSE(format.again(BytesView(one.bytes).substr(0, size))) << name_of(format, one) << " cut at " << size;
       }
     }

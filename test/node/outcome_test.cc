@@ -63,7 +63,7 @@ TEST_F(NodeWrite, P43_ThatWasReplacedByAnotherEntryWasNotApplied) {
   loop.run();
   bring(2, 3, raft::Append{at(2, 2), {2}, {entry(3, 3, "other")}});
   EXPECT_FALSE(is_answered("a")) << "the other entry is not committed, so `a` may still be committed";
-  bring(2, 3, raft::Heartbeat{{3}, {}});
+  bring(2, 3, raft::Heartbeat{.commit = {3}, .round = {}, .match = at(3, 3)});
   EXPECT_EQ(answer_to("a").error.code, Code::not_leader);
   EXPECT_TRUE(says(answer_to("a"), "it was not applied"));
   EXPECT_EQ(machine.all, "other");
@@ -98,7 +98,7 @@ TEST_F(NodeWrite, P43_ThatWasOverwrittenHereMayStillBeCommittedElsewhere) {
   EXPECT_TRUE(told.empty());
   // Now the member that has `a` and `b` leads.
   bring(2, 5, raft::Append{at(2, 2), {2}, {entry(2, 3, "a"), entry(2, 4, "b"), entry(5, 5, "c")}});
-  bring(2, 5, raft::Heartbeat{{5}, {}});
+  bring(2, 5, raft::Heartbeat{.commit = {5}, .round = {}, .match = at(5, 5)});
   EXPECT_EQ(machine.all, "abc");
   EXPECT_EQ(answer_to("a").error.code, Code::ok);
   EXPECT_EQ(answer_to("b").error.code, Code::ok);

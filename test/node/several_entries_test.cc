@@ -96,7 +96,7 @@ TEST_F(SeveralEntries, P43_MayBeCommittedInPartByTheNextLeader) {
   propose_all("lost", {"d", "e"});
   bring(2, 3, raft::Append{at(2, 4), {4}, {entry(3, 5, "x"), entry(3, 6, "y")}});
   EXPECT_TRUE(told.empty()) << "another member may still commit the third";
-  bring(2, 3, raft::Heartbeat{{6}, {}});
+  bring(2, 3, raft::Heartbeat{.commit = {6}, .round = {}, .match = at(3, 6)});
   EXPECT_EQ(results_of("cut"), "1@3 2@4 ");
   EXPECT_EQ(results_of("lost"), "not_leader");
   EXPECT_EQ(machine.all, "abxy");

@@ -422,7 +422,7 @@ TEST_F(NodeOfOneThatBlocks, P39_AReadWhoseLeaseEndsDuringTheQueryIsConfirmedByAR
   loop.advance(Duration::milliseconds(60));
   ASSERT_FALSE(sent<raft::Heartbeat>().empty());
   const raft::Heartbeat newest = sent<raft::Heartbeat>().back();
-  bring(2, 2, raft::HeartbeatReply{newest.round, newest.sent});
+  bring(2, 2, raft::HeartbeatReply{.round = newest.round, .sent = newest.sent, .promise = Duration::seconds(1)});
   ASSERT_TRUE(node->core().has_lease(loop.now()));
   worker.inner.hold();
   query("q", ReadMode::lease);

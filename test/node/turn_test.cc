@@ -207,7 +207,7 @@ TEST_F(NodeTurn, I41_DoesNotApplyAnEntryThatWasDamagedInMemory) {
   ASSERT_TRUE(record);
   bring(2, 2, raft::Append{at(1, 1), {1}, {*record}});
   bytes->back() = '!';
-  bring(2, 2, raft::Heartbeat{{2}, {}});
+  bring(2, 2, raft::Heartbeat{.commit = {2}, .round = {}, .match = at(2, 2)});
   EXPECT_EQ(machine.all, "");
   ASSERT_TRUE(node->stopped());
   EXPECT_EQ(node->stopped()->code, Code::corrupt);
@@ -339,9 +339,11 @@ class NodeQuiesce : public NodeBench {
   void follow() {
     options.core.quiesce_after = Duration::milliseconds(500);
     make();
-    bring(2, 2, raft::Append{{{1}, {1}}, {}, {entry(2, 2)}});
+    bring(2, 2, raft::Append{{{1}, {1}}, {2}, {entry(2, 2)}});
   }
-  void ask_to_quiesce() { bring(2, 2, raft::Heartbeat{.commit = {2}, .round = {1}, .may_quiesce = true}); }
+  void ask_to_quiesce() {
+    bring(2, 2, raft::Heartbeat{.commit = {2}, .round = {1}, .may_quiesce = true, .match = at(2, 2)});
+  }
 };
 
 TEST_F(NodeQuiesce, OnlyAMemberWhoseLeadersProcessIsMonitoredQuiesces) {

@@ -17,7 +17,7 @@ void report(OneCore& bench, std::uint64_t id, std::uint64_t applied) {
 OneCore with_two_commands(OneCore::Setup setup = {}) {
   OneCore bench = leading(std::move(setup));
   for (const char* command : {"a", "b"}) bench.give(Propose{{1}, command});
-  for (const std::uint64_t id : {2, 3, 4}) report(bench, id, 4);
+  for (const std::uint64_t id : {2, 3, 4, 2}) report(bench, id, 4);  // the first report commits them
   bench.forget();
   return bench;
 }

@@ -135,7 +135,7 @@ class Cluster {
     std::optional<Changed> result;
     edit_membership(host.loop(), client,
                     {.address = "n1:1",
-                     .deadline = host.world.now() + Duration::seconds(5),
+                     .deadline = host.loop().now() + Duration::seconds(5),
                      .change = [&change](const net::PeerStatus& leader, bool) { return change(leader); }},
                     [&result](Changed changed) { result = std::move(changed); });
     while (!result) run_ms(10);
