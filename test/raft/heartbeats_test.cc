@@ -52,6 +52,22 @@ TEST(Heartbeats, ContinueWhileAMemberAcknowledgesNothing) {
   EXPECT_EQ(cluster.sent("heartbeat"), intervals * followers);
 }
 
+// The leader checks its quorum together with them.
+TEST(Heartbeats, AreNotPostponedWhenTheOthersAreSilent) {
+  OneCore bench = leading();
+  const Instant heard = bench.now();
+  for (int count = 0; count < 4; ++count) bench.tick();
+  bench.pass(ms(30));
+  const Instant due = bench->deadline();
+  bench.receive(2, 2, HeartbeatReply{});
+  bench.tick();
+  ASSERT_EQ(bench.now(), due);
+  bench.pass(ms(30));
+  ASSERT_GT(bench.now() - heard, bench->config().election_timeout);
+  bench.give(Propose{{1}, "x"});
+  EXPECT_EQ(bench->deadline(), due + bench->config().heartbeat_interval);
+}
+
 // As with a member whose disk is full: it acknowledges each probe, and drops the entries.
 TEST(Heartbeats, DoNotWaitForEntriesThatAreSentAgain) {
   OneCore bench;

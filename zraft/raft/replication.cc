@@ -130,7 +130,7 @@ void Core::postpone_heartbeats(Leader& role) {
   if (config_.lease_reads || role.handover || role.heartbeat_due <= now_) return;
   if (!out_.write || out_.write->entries.empty()) return;
   const Index earlier = out_.write->entries.front().index() - 1;
-  const auto keeps_up = [earlier](const Progress& progress) { return progress.match() == earlier; };
+  const auto keeps_up = [&](const Progress& progress) { return progress.match() == earlier && !is_away(progress); };
   if (promises_.durable() != earlier || !std::ranges::all_of(role.progresses, keeps_up)) return;
   const Instant due = std::min(now_ + config_.heartbeat_interval, role.last_heartbeats + config_.election_timeout);
   role.heartbeat_due = std::max(role.heartbeat_due, due);
