@@ -26,6 +26,7 @@ tidy() {
     [[ $file == *.cc ]] || continue
     unit=${file%/*}
     case $unit in fuzz | bench/drivers | examples/*) unit=$file ;; esac
+    [[ $file != test/model/key.cc ]] || unit=$file  # it must be the first to include the core
     echo "#include \"$file\"" >>"$units/${unit//\//_}.cc"
   done
   local lines

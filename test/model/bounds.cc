@@ -98,7 +98,7 @@ Result<Bounds> parse_bounds(std::string_view text) {
     raft::Membership membership = membership_from(one, bounds);
     if (const Result<> valid = membership.valid(); !valid)
       return fail(Code::bad_request, one + ": " + valid.error().text);
-    bounds.members = std::max<std::size_t>(bounds.members, membership.members.back().id.value);
+    bounds.members = std::max(bounds.members, static_cast<std::uint8_t>(membership.members.back().id.value));
     bounds.changes.push_back(std::move(membership));
   }
   bounds.first = bounds.changes.front();

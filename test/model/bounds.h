@@ -69,7 +69,7 @@ enum class Clocks : std::uint8_t {
 
 struct Bounds {
   std::string text;
-  std::size_t members = 0;  // their ids begin at 1
+  std::uint8_t members = 0;  // their ids begin at 1
   raft::Membership first;
   std::vector<raft::Membership> changes;
   std::uint64_t terms = 2;

@@ -28,7 +28,7 @@ std::vector<Id> Script::sent_as(const std::string& text) const {
 }
 
 std::string Script::command_for(Action action) const {
-  const std::string verb(kind_names[static_cast<std::size_t>(action.kind)]);
+  std::string verb(kind_names[static_cast<std::size_t>(action.kind)]);
   if (action.kind == Kind::pass) return verb;
   if (action.kind == Kind::deliver) {
     const std::string text = describe(steps_.message(action.argument));

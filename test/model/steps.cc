@@ -36,7 +36,7 @@ const Step& Steps::compute(Id from, Kind kind, Id argument) {
   return steps_.back();
 }
 
-Id Steps::add(Member member) {
+Id Steps::add(Member&& member) {
   const auto id = static_cast<Id>(members_.size());
   if (!on_output_) {
     const auto [at, is_new] = member_ids_.try_emplace(key_of(member, bounds_), id);
@@ -48,7 +48,7 @@ Id Steps::add(Member member) {
   return id;
 }
 
-Id Steps::add(raft::Message message) {
+Id Steps::add(raft::Message&& message) {
   const auto [at, is_new] = message_ids_.try_emplace(key_of(message, bounds_), static_cast<Id>(messages_.size()));
   if (!is_new) return at->second;
   const bool is_timeless = std::holds_alternative<raft::RequestPreVote>(message.body) ||

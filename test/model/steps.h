@@ -94,8 +94,8 @@ class Steps {
 
   static Id number_of(Kind kind, Id argument) { return argument << 5 | static_cast<Id>(kind); }
   const Step& compute(Id from, Kind kind, Id argument);
-  Id add(Member member);
-  Id add(raft::Message message);
+  Id add(Member&& member);
+  Id add(raft::Message&& message);
   Facts facts_of(const Member& member);
 
   const Bounds bounds_;
