@@ -113,7 +113,7 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
   if (leading == nullptr) return "the group finds no leader";
   const raft::Index last = leading->log().last().index;
   if (leading->applied() < last) return "the leader does not apply its log";
-  if (std::get<raft::Leader>(leading->role()).handover) return "a handover does not end";
+  if (std::get_if<raft::Leader>(&leading->role())->handover) return "a handover does not end";
   if (leading->membership().is_joint()) return "a joint membership does not end";
   for (const raft::Member& one : leading->membership().members) {
     const std::size_t member = one.id.value - 1;
