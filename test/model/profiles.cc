@@ -59,7 +59,7 @@ constexpr auto all = std::to_array<Profile>({
     {"shorter_leases", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=1 shorten=1", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
 
-    {"elections_large", "terms=2 clocks=own length=1", ""},
+    {"elections_large", "terms=2 clocks=own length=1 crash=1", ""},
     {"terms_large", "terms=4", led},
     {"replication_large", "terms=3 propose=2", led},
     {"crashes_large", "terms=3 propose=1 crash=1", led},
@@ -70,11 +70,11 @@ constexpr auto all = std::to_array<Profile>({
     {"lost_vote_large", "terms=3 restore=1 propose=1 length=5 attempts=1", deposed},
     {"lost_vote_of_five_large", "members=12345 terms=3 length=4 depth=13", half_elected},
     {"joint_large", "terms=3 change=1 to=23", led},
-    {"joint_loss_large", "terms=2 change=1 to=23 lose=1 length=5 attempts=1", led},
+    {"joint_loss_large", "terms=2 change=1 to=23 lose=1 length=5 attempts=1 depth=13", led},
     {"learners_large", "members=12 terms=2 change=1 to=12>3", led},
     {"handover_large", "terms=3 transfer=1 wait=1", led},
     {"snapshots_large", "terms=3 snapshot=2", led},
-    {"reads_large", "terms=3 read=1", led},
+    {"reads_large", "terms=3 read=1 depth=13", led},
     {"quiescence_large", "terms=2 clocks=common quiescence pass=3 propose=1 heartbeats", led},
     {"leases_large", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=2 shorten=1", led},
 });
