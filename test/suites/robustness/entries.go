@@ -75,7 +75,24 @@ func (s *session) see(now, acknowledged int64) {
 
 type sessions struct {
 	open     map[int64]*session
-	repeated int // writes
+	repeated int    // writes
+	version  uint16 // of the group
+	offset   uint64 // of the ids; 0: none yet
+}
+
+// The id of the session that this entry opens. Since version 12, the first one draws an offset for all of them
+// (zraft/session/session_table.cc).
+func (all *sessions) idOf(e entry, nonce []byte) int64 {
+	if all.offset == 0 && all.version >= 12 {
+		var hash uint64
+		for _, word := range []uint64{
+			binary.LittleEndian.Uint64(nonce), binary.LittleEndian.Uint64(nonce[8:]), uint64(e.Time)} {
+			hash = (hash ^ word) * 0x9e3779b97f4a7c15
+			hash ^= hash >> 32
+		}
+		all.offset = 1 + hash%(1<<40)
+	}
+	return int64(all.offset + e.Index)
 }
 
 func (all *sessions) beginTerm(now int64) {
@@ -97,7 +114,10 @@ func (all *sessions) apply(r *reader, e entry) bool {
 				return false
 			}
 		}
-		all.open[int64(e.Index)] = &session{
+		if r.problem != "" {
+			return false
+		}
+		all.open[all.idOf(e, []byte(nonce))] = &session{
 			nonce: nonce, timeout: timeout, seen: e.Time, deadline: e.Time + timeout, applied: map[int64]bool{}}
 	case keepAliveEntry:
 		for _, alive := range listOf(r, func(r *reader) [2]int64 { return [2]int64{r.i64(), r.i64()} }) {
@@ -144,6 +164,9 @@ func requestsOf(entries []entry) (requests []model.EtcdRequest, repeated int, er
 		r := &reader{rest: payload}
 		if e.Type == "no-op" {
 			all.beginTerm(e.Time)
+		}
+		if e.Type == "version" {
+			all.version = binary.LittleEndian.Uint16(r.take(2))
 		}
 		if e.Type == "command" || (e.Type == "session" && all.apply(r, e)) {
 			if request := requestOf(r); request != nil {
