@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -78,10 +79,11 @@ class Load {
   }
 
  private:
-  void propose(std::size_t client, std::uint64_t key, client::Done done) {
+  [[nodiscard]] Instant deadline() const { return loop_.now() + command_.timeout; }
+
+  void propose(std::size_t client, std::uint64_t key, Instant deadline, client::Done done) {
     std::get<kv::Put>(put_).key = key_of(key);
     Bytes command = kv::encode(put_);
-    const Instant deadline = loop_.now() + command_.timeout;
     if (writers_.empty()) {
       sessions_[client % sessions_.size()]->propose(std::move(command), deadline, std::move(done));
     } else {
@@ -91,10 +93,7 @@ class Load {
 
   // Writes once, so that an error such as a missing group is reported once and immediately.
   void probe() {
-    propose(0, 0, [this](client::Outcome outcome) {
-      if (!is_good(outcome)) return give_up(std::move(outcome.error));
-      begin();
-    });
+    prepare(0, 0, deadline(), [this] { begin(); });
   }
 
   // Writes each key once. The number of requests in flight does not depend on the clients, so that few of them do not
@@ -122,10 +121,19 @@ class Load {
       return;
     }
     ++fill_.under_way;
-    propose(client, fill_.next++, [this, client](client::Outcome outcome) {
+    prepare(client, fill_.next++, deadline(), [this, client] {
       --fill_.under_way;
-      if (!is_good(outcome)) return give_up(std::move(outcome.error));
       fill_next(client);
+    });
+  }
+
+  // A write before the measurement. It does no harm twice, so it is repeated if the leader fails.
+  void prepare(std::size_t client, std::uint64_t key, Instant deadline, std::function<void()> then) {
+    propose(client, key, deadline, [=, this](client::Outcome outcome) {
+      if (outcome.error.code == Code::timeout_unknown_outcome && loop_.now() < deadline) {
+        return prepare(client, key, deadline, then);
+      }
+      is_good(outcome) ? then() : give_up(std::move(outcome.error));
     });
   }
 
@@ -167,10 +175,9 @@ class Load {
       next(client);
     };
     const bool is_put = bench_.op == Bench::Op::put || (bench_.op == Bench::Op::mixed && random_.chance(mixed_put_ppm));
-    if (is_put) return propose(client, key, std::move(done));
+    if (is_put) return propose(client, key, deadline(), std::move(done));
     sessions_[client % sessions_.size()]->query(kv::encode(kv::Query(kv::Get{key_of(key)})),
-                                                net::Consistency::linearizable, loop_.now() + command_.timeout,
-                                                std::move(done));
+                                                net::Consistency::linearizable, deadline(), std::move(done));
   }
 
   const Command& command_;

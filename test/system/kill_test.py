@@ -42,6 +42,16 @@ class Kill(WriterTest):
         wait.until("all members have applied the same", self.all_applied_the_same)
         self.check_writes()
 
+    def test_a_benchmark_writes_its_keys_although_the_leader_dies(self):
+        self.start_group(3)
+        leader = self.wait_for_leader()
+        bench = self.begin_zraft("--timeout", "60", "bench", "--op", "get", "--keys", "100000", "--seconds", "0.1")
+        wait.until("it writes", lambda: self.zraft("get", "key00000300").returncode == 0)
+        leader.kill()
+        said, _ = bench.communicate(timeout=wait.PATIENCE)
+        self.assertEqual(bench.returncode, 0, said)
+        self.expect("100000\n", 0, "count", "key")
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
