@@ -121,6 +121,19 @@ TEST(Pitfall, P28_AcknowledgementsDoNotAccumulateWhileTheDiskHangs) {
   EXPECT_EQ(sent[0].second.match, Index{3}) << "the last verified index";
 }
 
+// The write of term 3 hangs. The leader of term 2 does not learn of it, and a candidate asks again and again.
+TEST(Pitfall, P28_RefusalsDoNotAccumulateWhileTheDiskHangs) {
+  OneCore bench({.hard_state = {{2}, {}}, .auto_write = false});
+  bench.append(2, 3, at(1, 1), {});
+  for (int i = 0; i < 100; ++i) {
+    bench.append(3, 2, at(1, 1), {});
+    bench.receive(3, 2, RequestVote{.last = at(1, 1)});
+  }
+  bench.complete_write();
+  EXPECT_EQ(bench.sent<StaleTerm>().size(), 1U);
+  EXPECT_EQ(bench.sent<Vote>().size(), 1U);
+}
+
 TEST(Pitfall, P28_CommittedEntriesAreAcknowledgedOnlyWhenTheyAreDurableHere) {
   OneCore bench({.hard_state = {{2}, {}}, .auto_write = false});
   bench.append(2, 2, at(1, 1), {entry(2, 2)}, 2);

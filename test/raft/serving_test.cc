@@ -52,6 +52,16 @@ TEST(Serving, AMemberThatReplaysItsLogIsNotChosen) {
   }
 }
 
+// The leader has restarted, and replays its own log. Member 3 has hung for long, and is the first to answer.
+TEST(Serving, ANewLeaderDoesNotTakeItsOwnMachineForTheMeasure) {
+  OneCore bench({.log = {1, 1, 1, 1}, .hard_state = {{1}, {}}});
+  bench.auto_apply(false);
+  bench.lead();
+  for (int count = 0; count < 2; ++count) report(bench, 3, 1);
+  bench.give(Transfer{{9}, NodeId{3}});
+  EXPECT_FALSE(bench.sent_to<TimeoutNow>(3).has_value());
+}
+
 TEST(Serving, ANamedTargetIsToldWhenItHasAppliedEnough) {
   OneCore bench = with_two_commands();
   report(bench, 2, 1);
@@ -103,6 +113,36 @@ TEST(Serving, ALeaderGivesWayOnlyIfAnotherMachineIsFaster) {
   EXPECT_FALSE(run(ms(10'000), 4));
   EXPECT_FALSE(run(ms(1200), 5));
   EXPECT_TRUE(run(ms(120), 5));
+}
+
+TEST(Serving, ALeaderDoesNotGiveWayForAQueryWhoseCallerWaits) {
+  OneCore bench = with_two_commands();
+  bench.auto_apply(false);
+  bench.give(Propose{{1}, "waits behind the query"});
+  const auto run = [&bench](int heartbeats, Tick tick) {
+    for (; heartbeats > 0; --heartbeats) {
+      for (const std::uint64_t id : {2, 3}) report(bench, id, 5);
+      bench.pass(ms(60));
+      bench.give(tick);
+    }
+    return !bench.sent<TimeoutNow>().empty();
+  };
+  EXPECT_FALSE(run(100, {.runs_long_query = true}));
+  EXPECT_FALSE(run(19, {}));
+  EXPECT_TRUE(run(2, {}));
+}
+
+TEST(Serving, LongQueriesDoNotKeepALeaderFromHandingOverForAnotherReason) {
+  OneCore bench = with_two_commands();
+  Membership wanted = bench->membership();
+  wanted.members.at(2).priority = 2;
+  bench.give(Reconfigure{{1}, bench->log().membership_index(), wanted});
+  for (int heartbeats = 0; heartbeats < 25; ++heartbeats) {
+    for (const std::uint64_t id : {2, 3}) report(bench, id, 5);
+    bench.pass(ms(60));
+    bench.give(Tick{.runs_long_query = true});
+  }
+  EXPECT_TRUE(bench.sent_to<TimeoutNow>(3).has_value());
 }
 
 TEST(Serving, AMemberWhoseMachineHangsCampaignsLate) {

@@ -113,12 +113,12 @@ Output Core::take_output() {
 
 // --- inputs ---
 
-void Core::on(const Tick&) {
+void Core::on(const Tick& tick) {
   if (is_quiesced_) return;
-  if (auto* leader = std::get_if<Leader>(&role_)) return on(*leader, Tick{});
+  if (auto* leader = std::get_if<Leader>(&role_)) return on(*leader, tick);
   if (now_ < election_due_) return;
-  if (auto* follower = std::get_if<Follower>(&role_)) return on(*follower, Tick{});
-  on(std::get<Candidate>(role_), Tick{});
+  if (auto* follower = std::get_if<Follower>(&role_)) return on(*follower, tick);
+  on(std::get<Candidate>(role_), tick);
 }
 
 void Core::on(const Receive& input) {

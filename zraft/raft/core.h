@@ -258,13 +258,18 @@ class Core {
   void on(Candidate&, const Tick&);
   bool admit(const Message& message);  // the first check of every message (P21); false: the message is finished
   void rise_to(Term term, NodeId told_by, std::optional<NodeId> leader);
-  [[nodiscard]] const char* reason_to_refuse(const Message& message, Position last) const;
+  struct Objection {
+    const char* why = nullptr;  // null: there is none
+    bool is_incomplete = false;
+  };
+  [[nodiscard]] Objection objection_to(const Message& message, Position last) const;
   [[nodiscard]] bool is_protecting_leader() const;
   [[nodiscard]] bool can_campaign() const;
   [[nodiscard]] bool disk_answers() const;
   [[nodiscard]] bool machine_hangs() const;
   [[nodiscard]] bool is_only_voter() const;
   void look_for_leader();
+  void ask_voters(const Body& request);
   void answer_vote(const Message& message, const RequestVote& body);
   void count_vote(Candidate& role, NodeId voter, Vote vote);
   void arm_election();
@@ -303,6 +308,7 @@ class Core {
   [[nodiscard]] bool holds(const Heartbeat& body) const;
   void notice_loss(Follower& role, const Heartbeat& body);
   [[nodiscard]] bool may_confirm(const Follower& role) const;
+  [[nodiscard]] bool is_fenced(const Progress& progress) const { return commit_ < progress.fence(); }
   void drive_repair(Follower& role);
 
   // read_index.cc: thesis 6.4, 6.4.1
@@ -330,9 +336,10 @@ class Core {
 
   // handover.cc: thesis 3.10
   [[nodiscard]] bool can_serve(const Progress& progress) const;
+  [[nodiscard]] bool is_late(const Leader& role) const;
   void hand_over(Leader& role, Handover handover);
   void drive_handover(Leader& role);
-  void give_way(Leader& role);
+  void give_way(Leader& role, const Tick& tick);
   void leave_office(Leader& role);
   [[nodiscard]] bool has_room() const;
 
@@ -353,9 +360,9 @@ class Core {
   LogWindow log_;
   SnapshotMeta snapshot_;
   Index commit_;
-  Index free_to_;  // drop the log up to here as soon as a snapshot covers it
-  Index handed_;   // the last entry that was given out to be applied
-  Index applied_;  // the last entry that the state machine has applied
+  Index free_to_;           // drop the log up to here as soon as a snapshot covers it
+  Index handed_;            // the last entry that was given out to be applied
+  Index applied_;           // the last entry that the state machine has applied
   Instant applying_since_;  // when it last finished an entry, or got one while it had none
   Role role_;
   Change change_;
@@ -378,7 +385,7 @@ Value Core::quorum_of(const Leader& role, Value own, ValueOf value_of) const {
   };
   const auto is_incomplete = [&](NodeId id) {
     const Progress* progress = role.progresses.find(id);
-    return progress != nullptr && commit_ < progress->fence();
+    return progress != nullptr && is_fenced(*progress);
   };
   return quorum_value(membership(), value, is_incomplete);
 }

@@ -14,7 +14,7 @@ namespace zraft::raft {
 namespace {
 
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;
-constexpr const char* has_lost_entries = "own log has lost entries";
+constexpr std::int64_t timeouts_for_others = 4;  // that a member whose state machine hangs waits before it campaigns
 
 }  // namespace
 
@@ -44,8 +44,9 @@ bool Core::can_campaign() const {
   if (!by->is_voter(config_.self)) return false;
   // A member with priority 0, or whose state machine hangs, lets the others try first. But it may be the only one that
   // has all committed entries. It then leads until another member has them too (give_way).
-  const std::int64_t timeouts = by->find(config_.self)->priority == 0 ? long_silence : machine_hangs() ? 4 : 0;
-  return config_.election_timeout * timeouts <= now_ - leader_heard_;
+  const Duration silence = now_ - leader_heard_;
+  if (by->find(config_.self)->priority == 0) return config_.election_timeout * long_silence <= silence;
+  return !machine_hangs() || config_.election_timeout * timeouts_for_others <= silence;
 }
 
 bool Core::is_only_voter() const {
@@ -82,9 +83,12 @@ void Core::look_for_leader() {
   const bool is_joining = membership().find(config_.self) == nullptr && !was_removed(membership(), config_.self);
   if (is_joining && config_.election_timeout * long_silence <= now_ - leader_heard_) return;
   const Index its_membership = is_joining ? Index{UINT64_MAX} : log_.membership_index();
+  ask_voters(RequestPreVote{.proposed = {}, .last = log_.last(), .membership = its_membership});
+}
+
+void Core::ask_voters(const Body& request) {
   for (const Member& member : membership().members) {
-    if (member.id == config_.self || !membership().is_voter(member.id)) continue;
-    send(member.id, RequestPreVote{.proposed = {}, .last = log_.last(), .membership = its_membership});
+    if (member.id != config_.self && membership().is_voter(member.id)) send(member.id, request);
   }
 }
 
@@ -149,26 +153,25 @@ bool Core::is_protecting_leader() const {
   return is_leader() || now_ - leader_heard_ < config_.election_timeout || now_ < config_.promised_until;
 }
 
-// The checks that votes and pre-votes share (P11). Returns null if there is no reason to refuse.
-const char* Core::reason_to_refuse(const Message& message, Position last) const {
+// The checks that votes and pre-votes share (P11).
+Core::Objection Core::objection_to(const Message& message, Position last) const {
   const auto* request = std::get_if<RequestVote>(&message.body);
-  if ((request == nullptr || !request->transfer) && is_protecting_leader()) return "a leader is active";
-  // Of two voters, the other one takes this answer for a vote. It may have lost entries too, and not know it.
-  if (last < Position{*log_.term_at(commit_), commit_}) return "its log is out of date";
-  if (hard_.is_incomplete) return has_lost_entries;
+  if ((request == nullptr || !request->transfer) && is_protecting_leader()) return {.why = "a leader is active"};
+  // Of two voters, the other one takes `is_incomplete` for a vote. It may have lost entries too, and not know it.
+  if (last < Position{*log_.term_at(commit_), commit_}) return {.why = "its log is out of date"};
+  if (hard_.is_incomplete) return {.why = "own log has lost entries", .is_incomplete = true};
   // Thesis 3.6.1: the candidate's log must be at least as up to date as this one.
-  if (last < log_.last()) return "its log is out of date";
-  return nullptr;
+  if (last < log_.last()) return {.why = "its log is out of date"};
+  return {};
 }
 
 void Core::on(const Message& message, const RequestPreVote& body) {
   if (tell_removed(message.from, body.membership) || body.proposed == Term{}) return;
-  const char* why = reason_to_refuse(message, body.last);
+  auto [why, is_incomplete] = objection_to(message, body.last);
   if (why == nullptr && body.proposed <= hard_.term) why = "its term is out of date";
   tell(why == nullptr ? Event::Kind::grants_pre_vote : Event::Kind::refuses_pre_vote, message.from, body.last,
        why == nullptr ? "" : why);
-  send(message.from,
-       PreVote{.proposed = body.proposed, .granted = why == nullptr, .is_incomplete = why == has_lost_entries});
+  send(message.from, PreVote{.proposed = body.proposed, .granted = why == nullptr, .is_incomplete = is_incomplete});
   // P12: the heartbeat informs a pre-candidate that there is a leader. If the pre-candidate has a later term, its
   // answer informs this leader of that term.
   const auto* leader = std::get_if<Leader>(&role_);
@@ -179,12 +182,12 @@ void Core::on(const Message& message, const RequestPreVote& body) {
 // Thesis 3.4: a member has one vote in each term, and gives it to the first valid candidate. The same candidate gets
 // the same answer again (P07).
 void Core::answer_vote(const Message& message, const RequestVote& body) {
-  const char* why = reason_to_refuse(message, body.last);
+  auto [why, is_incomplete] = objection_to(message, body.last);
   if (why == nullptr && hard_.vote && *hard_.vote != message.from) why = "already voted in this term";
   if (why == nullptr && leader()) why = "this term has a leader";
   if (why != nullptr) {
     tell(Event::Kind::refuses_vote, message.from, body.last, why);
-    send(message.from, Vote{.granted = false, .is_incomplete = why == has_lost_entries});
+    send(message.from, Vote{.granted = false, .is_incomplete = is_incomplete});
     return;
   }
   if (!hard_.vote) {
@@ -215,21 +218,15 @@ void Core::become(BecomeCandidate wanted) {
   arm_election();
   if (is_pre_vote) {
     tell(Event::Kind::asks_for_pre_votes, {}, log_.last());
+    const Term proposed = next(hard_.term);
+    ask_voters(RequestPreVote{.proposed = proposed, .last = log_.last(), .membership = log_.membership_index()});
   } else {
     promises_.forget();
     hard_.term = next(hard_.term);
     hard_.vote = config_.self;
     save_hard_state();
     tell(Event::Kind::asks_for_votes, {}, log_.last(), wanted.is_transfer ? "the leader hands over" : "");
-  }
-  for (const Member& member : membership().members) {
-    if (member.id == config_.self || !membership().is_voter(member.id)) continue;
-    if (is_pre_vote) {
-      send(member.id,
-           RequestPreVote{.proposed = next(hard_.term), .last = log_.last(), .membership = log_.membership_index()});
-    } else {
-      send(member.id, RequestVote{.last = log_.last(), .transfer = wanted.is_transfer});
-    }
+    ask_voters(RequestVote{.last = log_.last(), .transfer = wanted.is_transfer});
   }
   // The candidate's own vote counts when it is durable, like any other. A pre-vote needs no write.
   if (is_pre_vote || !promises_.must_wait(Promises::Needs::term)) {

@@ -17,12 +17,16 @@ constexpr std::int64_t timeouts_without_service = 4;  // after which a leader gi
 
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
+// True if the state machine of this leader is far behind that of another voter. It hangs, or replays a long log.
+bool Core::is_late(const Leader& role) const {
+  return config_.election_timeout * timeouts_without_service <= role.pace.lag(now_);
+}
+
 // Prefers one that can serve, then room in the log, then a high priority, then a long log. After quiescence, none has
 // answered yet; drive_handover() waits for that. Priority 0 is better only than a leader that cannot serve.
 std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allowed) const {
   const auto* role = std::get_if<Leader>(&role_);
   if (role == nullptr) return std::nullopt;
-  const bool is_late = config_.election_timeout * timeouts_without_service <= role->pace.lag(now_);
   const Progress* best = nullptr;
   const auto rank = [&](const Progress& one) {
     return std::tuple(can_serve(one), !one.is_full(), membership().find(one.id())->priority, one.match());
@@ -30,7 +34,7 @@ std::optional<NodeId> Core::successor(const std::function<bool(NodeId)>& is_allo
   for (const Progress& progress : role->progresses) {
     if (!std::ranges::binary_search(membership().voters, progress.id())) continue;
     if (is_away(progress) || progress.match() == Index{} || (is_allowed && !is_allowed(progress.id()))) continue;
-    if (membership().find(progress.id())->priority == 0 && !is_late) continue;
+    if (membership().find(progress.id())->priority == 0 && !is_late(*role)) continue;
     if (best == nullptr || rank(*best) < rank(progress)) best = &progress;
   }
   return best == nullptr ? std::nullopt : std::optional(best->id());
@@ -86,9 +90,10 @@ void Core::drive_handover(Leader& role) {
 
 // Hands over without a request:
 // - if the log has been full for four election timeouts. A leader that cannot write snapshots cannot drop its log.
-// - if the state machine is that much later than that of another voter. It hangs, or replays a long log.
+// - if the state machine is that much later than that of another voter.
 // - to a member with a higher priority, when it is up to date.
-void Core::give_way(Leader& role) {
+void Core::give_way(Leader& role, const Tick& tick) {
+  if (tick.runs_long_query) role.pace = {};  // its round begins again, so it has time to catch up afterwards
   role.pace.note(applied_, role.front, now_, config_.election_timeout);
   if (role.handover || now_ < role.handover_pause || !membership().is_voter(config_.self)) return;
   const auto best = successor();
@@ -97,11 +102,10 @@ void Core::give_way(Leader& role) {
   if (!can_serve(progress) || progress.is_full()) return;
   const Duration patience = config_.election_timeout * timeouts_without_service;
   const bool is_full = role.full_since && patience <= now_ - *role.full_since;
-  const bool is_late = patience <= role.pace.lag(now_);
   const bool is_preferred = membership().find(config_.self)->priority < membership().find(*best)->priority &&
                             log_.membership_index() <= commit_ && !membership().is_joint() &&
                             progress.state() == Progress::State::replicate && commit_ <= progress.match();
-  if (is_full || is_late || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
+  if (is_full || is_late(role) || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
 }
 
 bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - config_.log_bytes_max / 16; }

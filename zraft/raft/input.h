@@ -16,7 +16,11 @@
 namespace zraft::raft {
 
 // Time has passed. Needed when Core::deadline() is reached, harmless at other times.
-struct Tick {};
+struct Tick {
+  // The state machine has been in one query for an election timeout, and the caller still waits. It does not count as
+  // hanging: the next leader would get the same query.
+  bool runs_long_query = false;
+};
 struct Receive {
   Message message;
 };

@@ -30,10 +30,7 @@ void Promises::truncated_from(Index index) {
 
 bool Promises::replaces(const Kept& kept, WriteId after) {
   const auto* newer = std::get_if<Message>(&kept);
-  const bool is_answer = newer != nullptr && (std::holds_alternative<Appended>(newer->body) ||
-                                              std::holds_alternative<AppendRejected>(newer->body) ||
-                                              std::holds_alternative<HeartbeatReply>(newer->body));
-  if (!is_answer) return false;
+  if (newer == nullptr) return false;
   for (Held& held : kept_) {
     auto* older = std::get_if<Message>(&held.kept);
     const bool is_same =

@@ -50,8 +50,8 @@ class Promises {
 
   // False: the needed writes are durable, so the message can be sent at once.
   [[nodiscard]] bool must_wait(Needs needs) const { return done_ < after(needs); }
-  // Holds the promise back. An answer replaces an earlier one of the same kind to the same member that waits for the
-  // same write, so answers do not accumulate while the disk is stalled. Requires: must_wait(needs).
+  // Holds the promise back. A message replaces an earlier one of the same kind to the same member that waits for the
+  // same write, so they do not accumulate while the disk is stalled. Requires: must_wait(needs).
   void keep(Kept kept, Needs needs);
   // Returns the promises that can be kept now, in the order in which they were made. Requires: writes complete in
   // order.

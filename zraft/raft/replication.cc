@@ -27,7 +27,7 @@ void Core::become(BecomeLeader) {
                  .settled_membership = {},
                  .change = std::nullopt,
                  .handover = std::nullopt,
-                 .front = {},
+                 .front = last,  // after a restart, it may take a while to hear who has applied as much
                  .pace = {},
                  .handover_pause = now_ + config_.election_timeout * 4,
                  .disturbed = now_,
@@ -73,7 +73,7 @@ bool Core::has_quorum_contact(const Leader& role) const {
   return now_ - quorum_of(role, now_, &Progress::heard) < config_.election_timeout;
 }
 
-void Core::on(Leader& role, const Tick&) {
+void Core::on(Leader& role, const Tick& tick) {
   // Thesis 6.2: a leader that hears no quorum steps down, and sends nothing more as a leader (P16, W-35).
   if (!has_quorum_contact(role)) {
     change_ = BecomeFollower{std::nullopt, "no contact with a quorum"};
@@ -95,7 +95,7 @@ void Core::on(Leader& role, const Tick&) {
   }
   drive_membership(role);
   drive_handover(role);
-  give_way(role);
+  give_way(role, tick);
   try_to_quiesce(role);
 }
 
@@ -176,8 +176,7 @@ void Core::advance_commit(Leader& role) {
   // Thesis 3.6.2: only entries of the leader's own term are committed by counting. Earlier ones are committed with them
   // (P23, P24).
   if (agreed < role.term_start || agreed <= commit_) return;
-  const auto is_fenced = [this](const Progress& progress) { return commit_ < progress.fence(); };
-  const bool has_fence = std::ranges::any_of(role.progresses, is_fenced);
+  const bool has_fence = std::ranges::any_of(role.progresses, [this](const Progress& one) { return is_fenced(one); });
   commit_to(agreed);
   if (has_fence) advance_commit(role);  // its member may count again now
 }
