@@ -36,8 +36,8 @@ class StoreOfThree : public testing::Test {
   std::uint64_t follower() { return world_.leader() == 1 ? 2 : 1; }
   static Bytes as_node(const auto& message) { return kv::signed_by({kv::Caller::Kind::node}, encode(message)); }
   void write(const kv::RevisionCommand& command) { ASSERT_EQ(leader().propose("kv", as_node(command)).error, Error{}); }
-  void propose(const kv::RevisionCommand& command) {
-    leader().host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", encode(command)}},
+  void propose(const kv::RevisionCommand& command, std::uint32_t timeout_ms = 60'000) {
+    leader().host().serve({.timeout_ms = timeout_ms, .body = net::Propose{"kv", encode(command)}},
                           [](const net::Reply&) {});
   }
   std::int64_t leases() {
@@ -114,6 +114,18 @@ TEST_F(StoreOfThree, ARenewalThatWaitsBehindASlowWriteSavesItsLease) {
   world_.each([](test::HostWorld& host) { host.disk.gate().close(); });
   leader().host().serve({.body = net::Propose{"kv", encode(kv::RevisionCommand(kv::KeepHistory{}))}},
                         [this](const net::Reply&) { leader().loop().post([this] { propose(kv::RenewLeases{{7}}); }); });
+  world_.run(Duration::milliseconds(600));
+  world_.each([](test::HostWorld& host) { host.disk.gate().open(); });
+  world_.run(Duration::milliseconds(1'500));
+  EXPECT_EQ(leases(), 1);
+}
+
+TEST_F(StoreOfThree, ARenewalSavesItsLeaseAlthoughItsCallerGivesUpBehindABacklog) {
+  write(kv::GrantLease{.lease = 7, .seconds = 2});
+  world_.run(Duration::milliseconds(1'200));
+  world_.each([](test::HostWorld& host) { host.disk.gate().close(); });
+  for (int count = 0; count < 200; ++count) propose(kv::KeepHistory{});
+  propose(kv::RenewLeases{{7}}, 100);
   world_.run(Duration::milliseconds(600));
   world_.each([](test::HostWorld& host) { host.disk.gate().open(); });
   world_.run(Duration::milliseconds(1'500));

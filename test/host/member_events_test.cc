@@ -179,6 +179,22 @@ TEST_F(MemberEvents, AnIdleLeaderHandsOverIfAQueryHangs) {
   EXPECT_NE(world_.leader(), leader);
 }
 
+// The next leader would get the same query.
+TEST_F(MemberEvents, ALeaderKeepsLeadingWhileTheCallerOfALongQueryWaits) {
+  const std::uint64_t leader = begin();
+  world_.run(Duration::seconds(5));
+  const raft::Term term = world_.peer(leader)->node().core().term();
+  world_.host(leader).worker_gate().close();
+  const auto ignore = [](const net::Reply&) {};
+  world_.host(leader).host().serve({.timeout_ms = 20'000, .body = net::Query{.group = "kv"}}, ignore);
+  world_.run(Duration::seconds(7));
+  world_.host(leader).host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", "x"}}, ignore);
+  world_.run(Duration::seconds(12));
+  EXPECT_EQ(world_.peer(leader)->node().core().term(), term);
+  world_.run(Duration::seconds(4));
+  EXPECT_NE(world_.leader(), leader);
+}
+
 TEST_F(MemberEvents, AQueryDoesNotBeginAfterItsConnectionHasClosed) {
   begin({1});
   world_.shelves(1).queried = 0;

@@ -75,6 +75,36 @@ TEST_F(HostSessions, AreOpenedUsedKeptAliveAndClosed) {
   EXPECT_FALSE(has_key("late"));
 }
 
+TEST_F(HostSessions, EndAtACloseWhoseCallerGivesUpBehindABacklog) {
+  const node::SessionId session = open(1, 60'000);
+  EXPECT_EQ(write(session, 1, put("lock", "x"), true), Code::ok);
+  world_.disk.gate().close();
+  const auto ignore = [](const net::Reply&) {};
+  for (int count = 0; count < 200; ++count) {
+    world_.host().serve({.timeout_ms = 60'000, .body = net::Propose{"kv", put("other", "x")}}, ignore);
+  }
+  world_.host().serve({.timeout_ms = 100, .body = net::CloseSession{"kv", session}}, ignore);
+  world_.run(Duration::seconds(1));
+  world_.disk.gate().open();
+  world_.run(Duration::seconds(1));
+  EXPECT_FALSE(has_key("lock"));
+}
+
+TEST_F(HostSessions, AKeepAliveDoesNotCancelAWriteThatItPasses) {
+  const node::SessionId session = open(1, 60'000);
+  world_.disk.gate().close();
+  const auto serve = [this](net::RequestBody body) {
+    world_.host().serve({.timeout_ms = 60'000, .body = std::move(body)}, [](const net::Reply&) {});
+  };
+  for (int count = 0; count < 200; ++count) serve(net::Propose{"kv", put("other", "x")});
+  serve(net::SessionWrite{.group = "kv", .session = session, .sequence = 1, .data = piece_of(put("mine", "x"))});
+  serve(net::KeepAlive{.group = "kv", .session = session, .acknowledged = 1});
+  world_.run(Duration::seconds(1));
+  world_.disk.gate().open();
+  world_.run(Duration::seconds(1));
+  EXPECT_TRUE(has_key("mine"));
+}
+
 TEST_F(HostSessions, AreInTheStatusAsSoonAsTheyAreOpen) {
   world_.run(Duration::seconds(1));
   const node::SessionId session = open(1, 30'000);

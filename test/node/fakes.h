@@ -75,6 +75,8 @@ class FakeMachine final : public Machine {
   FakeMachine(const FakeMachine&) = delete;
   FakeMachine& operator=(const FakeMachine&) = delete;
 
+  [[nodiscard]] bool is_vital(raft::EntryType, BytesView data, BytesView) const override { return data == "!"; }
+
   Result<> apply_into(const raft::Record& record, Outcome& outcome) override {
     if (record.type() != raft::EntryType::command && record.type() != raft::EntryType::session) return {};
     look_where();

@@ -103,6 +103,45 @@ TEST_F(QueuedWrites, AreRefusedBeforeTheirDeadlineAndNeverApplied) {
   EXPECT_EQ(machine.all, "abcdef");
 }
 
+TEST_F(QueuedWrites, KeepTheirPlaceAfterTheirDeadlineIfTheyAreVital) {
+  slow_down();
+  write_each("abcde");
+  write_each("x!", Duration::seconds(1));
+  write_all("y!", Duration::milliseconds(1));
+  write_each("f");
+  wait(15);
+  apply();
+  apply();
+  EXPECT_EQ(machine.all, "abcde!y!f");
+}
+
+TEST_F(QueuedWrites, DoNotWaitForEntriesThatCameAnotherWay) {
+  slow_down();
+  write_each("ab");
+  for (int count = 0; count < 20; ++count) node->propose("-", Instant::never(), [](const Reply&) {});
+  write_each("cdefg");
+  EXPECT_EQ(node->unapplied(), 25U);
+  apply();
+  EXPECT_TRUE(queue_->is_empty());
+}
+
+TEST_F(QueuedWrites, NeedTimeForAllCommandsBeforeThemIfTheMachineStaysSlow) {
+  queue_->on_applied(1, Duration::milliseconds(300));
+  write_each("abcd");
+  write_each("x", Duration::seconds(1));
+  EXPECT_FALSE(queue_->is_empty()) << "one slow command says little";
+  queue_->on_applied(1, Duration::milliseconds(300));
+  wait(1);
+  EXPECT_EQ(answer_to("x").error.code, Code::busy);
+}
+
+TEST_F(QueuedWrites, OfASlowMachineAreRefusedIfTheyFindRoomTooLate) {
+  for (int count = 0; count < 2; ++count) queue_->on_applied(1, Duration::milliseconds(300));
+  write_each("a");
+  write_each("x", Duration::milliseconds(500));
+  EXPECT_EQ(answer_to("x").error.code, Code::busy);
+}
+
 TEST_F(QueuedWrites, OfOneRequestGoInParts) {
   slow_down();
   write_all("abcdefg");

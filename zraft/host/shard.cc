@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "zraft/directories/log_check.h"
 #include "zraft/directories/lease_file.h"
+#include "zraft/directories/log_check.h"
 #include "zraft/directories/places.h"
 #include "zraft/host/creations.h"
 #include "zraft/net/peer_mesh.h"

@@ -503,7 +503,9 @@ void Shard::on(net::KeepAlive&& body, Instant deadline, Answer answer) {
   if (group == nullptr) return answer(refusal(body.group));
   auto limit = group->limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
-  group->keeper().keep_alive({body.session, body.acknowledged}, std::move(*limit), deadline,
+  // It passes the writes that wait, and the session would refuse those that it acknowledges.
+  const std::uint64_t acknowledged = group->writes().is_empty() ? body.acknowledged : 0;
+  group->keeper().keep_alive({body.session, acknowledged}, std::move(*limit), deadline,
                              reply_later(*group, without_data(std::move(answer))));
 }
 

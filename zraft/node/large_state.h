@@ -98,6 +98,7 @@ class LargeState {
   [[nodiscard]] virtual std::move_only_function<void()> take_chore() { return nullptr; }
   // False for commands that a full disk must still take, such as deletions.
   [[nodiscard]] virtual bool adds_data(BytesView /*command*/) const { return false; }
+  [[nodiscard]] virtual bool renews_leases(BytesView /*command*/) const { return false; }
 };
 
 }  // namespace zraft::node

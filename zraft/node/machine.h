@@ -78,6 +78,11 @@ class Machine {
   [[nodiscard]] virtual bool adds_data(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
     return false;
   }
+  // The same. True if the entry must be applied even after its caller has given up, because it ends a session or renews
+  // a lease.
+  [[nodiscard]] virtual bool is_vital(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
+    return false;
+  }
 
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };

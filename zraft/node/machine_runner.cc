@@ -486,12 +486,15 @@ void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t cou
   for (auto one = questions.begin(); one != questions.end() && asked.questions.size() < count_max; ++one) {
     asked.questions.push_back({std::move(one->query), nullptr, one->deadline, one->is_abandoned});
   }
+  asked_ = &questions;
+  *asked_at_ = 0;
   on_machine<Asked>(
       "query()", true,
-      [asked = std::move(asked), &loop = seams_.loop](Machine& machine) mutable {
+      [asked = std::move(asked), at = asked_at_, &loop = seams_.loop](Machine& machine) mutable {
         Instant now = loop.now();
         const Instant end = now + batch_time_on_worker;
         for (const Question& one : asked.questions) {
+          at->store(asked.results.size(), std::memory_order_relaxed);
           const bool is_dropped = is_unwanted(one.deadline, one.is_abandoned, now);
           asked.results.push_back(is_dropped ? waited_too_long() : guarded([&] { return machine.query(one.query); }));
           now = loop.now();
@@ -500,6 +503,7 @@ void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t cou
         return std::move(asked);
       },
       [this, &questions](Asked done) {
+        asked_ = nullptr;
         if (!is_sound()) return;
         std::vector<Answer> answers;
         for (; answers.size() < done.results.size(); questions.pop_front()) {
@@ -516,6 +520,12 @@ void MachineRunner::answer_on_worker(Queue<Question>& questions, std::size_t cou
           if (life.is_over()) return;
         }
       });
+}
+
+bool MachineRunner::runs_wanted_query() const {
+  if (asked_ == nullptr || state_ == State::stopped) return false;
+  const Question& one = (*asked_)[asked_at_->load(std::memory_order_relaxed)];
+  return !is_unwanted(one.deadline, one.is_abandoned, seams_.loop.now());
 }
 
 // --- snapshots ---

@@ -91,6 +91,10 @@ class MachineRunner {
   [[nodiscard]] bool adds_data(raft::EntryType type, BytesView data, BytesView command) const {
     return seams_.machine->adds_data(type, data, command);
   }
+  // See Machine::is_vital().
+  [[nodiscard]] bool is_vital(raft::EntryType type, BytesView data, BytesView command) const {
+    return seams_.machine->is_vital(type, data, command);
+  }
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
   // called if the runner stops first.
   void look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then);
@@ -125,6 +129,8 @@ class MachineRunner {
     Instant since;
   };
   [[nodiscard]] const std::optional<Call>& call() const { return call_; }
+  // True if that function is a query whose caller still waits.
+  [[nodiscard]] bool runs_wanted_query() const;
   [[nodiscard]] bool can_sync() const { return can_sync_; }
   // The end of the newest snapshot. If the machine can sync: of the newest one that this runner has written.
   [[nodiscard]] raft::Index saved() const { return can_sync_ ? written_ : snapshot_; }
@@ -208,6 +214,8 @@ class MachineRunner {
   raft::Index applied_;
   Span last_batch_;
   std::optional<Call> call_;
+  const Queue<Question>* asked_ = nullptr;  // the queue whose first questions the worker answers
+  const std::shared_ptr<std::atomic<std::size_t>> asked_at_ = std::make_shared<std::atomic<std::size_t>>();
   raft::Index snapshot_;  // the end of the newest one, or the last entry before the newest sync
   raft::Index written_;   // the end of the newest snapshot that this runner has written
   StateUsage saved_usage_;  // when the newest one was taken or restored

@@ -310,7 +310,11 @@ Instant Node::next_look_at_call() const {
 // Other calls take as long at the other members. And while nothing is written, nothing else shows that a query hangs.
 void Node::look_at_call() {
   looked_at_call_ = turn_began_;
-  if (runner_.call()->function == std::string_view("query()")) let_another_lead();
+  if (runner_.call()->function == std::string_view("query()") && !runner_.runs_wanted_query()) let_another_lead();
+}
+
+bool Node::runs_long_query() const {
+  return runner_.runs_wanted_query() && core_.config().election_timeout <= turn_began_ - runner_.call()->since;
 }
 
 void Node::turn() {
@@ -322,7 +326,7 @@ void Node::turn() {
   for (raft::Input& input : std::exchange(inputs_, {})) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
   }
-  if (next_tick() <= now && may_tick(now)) core_.step(now, raft::Tick{});
+  if (next_tick() <= now && may_tick(now)) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
   if (has_accepted()) commits_.note(core_.commit(), now);
   perform(core_.take_output());
   if (stopped_) return;

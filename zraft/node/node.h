@@ -209,6 +209,7 @@ class Node final : private MachineRunner::Owner {
   void let_another_lead();
   [[nodiscard]] Instant next_look_at_call() const;
   void look_at_call();
+  [[nodiscard]] bool runs_long_query() const;
   void want_turn();
   void turn();
   void perform(raft::Output output);

@@ -42,8 +42,9 @@ void Node::sweep() {
   for (auto& [index, request] : late) {
     tell_times(request, {.is_answered = false, .committed = commits_.of(index), .ended = now});
     const bool is_committed = index != raft::Index{} && index <= core_.commit();
-    const std::string why =
-        is_committed ? "the state machine of this member did not answer in time" : "no majority answered in time";
+    const std::string why = !is_committed             ? "no majority answered in time"
+                            : core_.durable() < index ? "the disk of this member did not answer in time"
+                                                      : "the state machine of this member did not answer in time";
     request.done(request.is_read ? refusal(Code::timeout, "no answer in time; nothing was changed", core_.leader())
                                  : refusal(Code::timeout_unknown_outcome,
                                            why + ": the write may or may not be applied", core_.leader()));

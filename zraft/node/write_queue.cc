@@ -20,6 +20,9 @@ constexpr const char* has_ended = "the leader was stopped or removed, and nothin
 constexpr const char* too_many =
     "too many writes wait for the leader (requests_max, uncommitted_bytes_max), and nothing was written: send less";
 
+// Even the smallest allowance takes too long, so a write that finds room may be too late.
+bool is_slow(Duration cost) { return unapplied_time_max < cost * static_cast<std::int64_t>(allowance_min); }
+
 }  // namespace
 
 // Makes one answer from those to the parts of a request. A part that is refused has results with the index 0.
@@ -65,7 +68,8 @@ WriteQueue::~WriteQueue() {
 }
 
 void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
-  if (waiting_.empty() && room() > 0) {
+  if (waiting_.empty() && room() > 0 && !is_slow(lasting_cost_)) {
+    note_next_entries(1);
     node_.propose(type, std::move(data), deadline, std::move(done), std::move(command));
     return;
   }
@@ -78,7 +82,8 @@ void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Don
 
 void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
                              Done done) {
-  if (sizes.empty() || (waiting_.empty() && room() >= sizes.size())) {
+  if (sizes.empty() || (waiting_.empty() && room() >= sizes.size() && !is_slow(lasting_cost_))) {
+    note_next_entries(sizes.size());
     node_.propose_all(type, std::move(data), std::move(sizes), deadline, std::move(done));
     return;
   }
@@ -91,8 +96,10 @@ void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::
 
 // Two batches are always allowed. Otherwise a machine with a slow commit() would never get larger ones.
 void WriteQueue::on_applied(std::size_t commands, Duration took) {
+  forget_applied();
   if (commands > 0) {
-    cost_ = took / static_cast<std::int64_t>(commands);
+    const Duration before = std::exchange(cost_, took / static_cast<std::int64_t>(commands));
+    lasting_cost_ = std::min(before, cost_);
     const auto in_time = static_cast<std::size_t>(unapplied_time_max.ns / std::max<std::int64_t>(cost_.ns, 1));
     allowance_ = std::max({std::min(in_time, allowance_ + (commands * allowance_growth)), 2 * commands, allowance_min});
   }
@@ -104,24 +111,56 @@ void WriteQueue::on_applied(std::size_t commands, Duration took) {
   });
 }
 
+// If the node refuses the entries, the next ones count in their place.
+void WriteQueue::note_next_entries(std::size_t count) {
+  const raft::Index end = node_.runner().applied() + node_.unapplied();
+  if (runs_.empty() || runs_.back().last < end) runs_.push_back({.after = end, .last = end});
+  raft::Index& last = runs_.back().last;
+  if (end + count <= last) return;
+  in_runs_ += end + count - last;
+  last = end + count;
+}
+
+void WriteQueue::forget_applied() {
+  const raft::Index applied = node_.runner().applied();
+  for (; !runs_.empty() && runs_.front().after < applied; runs_.pop_front()) {
+    Run& first = runs_.front();
+    in_runs_ -= std::min(applied, first.last) - first.after;
+    first.after = applied;
+    if (applied < first.last) return;
+  }
+}
+
 // A member that does not lead refuses all writes itself.
 std::size_t WriteQueue::room() const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
-  return allowance_ - std::min(allowance_, node_.unapplied());
+  return allowance_ - std::min(allowance_, unapplied());
 }
 
-// For an entry that enters the log now, with a margin. One slow command must not make the leader refuse patient ones.
-// An idle machine always gets a write, because only that corrects `cost_`.
+// For an entry that enters the log now, with a margin. One slow command must not make the leader refuse patient ones,
+// but two may. An idle machine always gets a write, because only that corrects `cost_`.
 Instant WriteQueue::earliest_answer() const {
-  if (node_.unapplied() == 0) return loop_.now();
-  const Duration wait = cost_ * static_cast<std::int64_t>(node_.unapplied() + 1) * 3 / 2;
-  return loop_.now() + std::min(wait, unapplied_time_max * 2);
+  if (unapplied() == 0) return loop_.now();
+  const auto wait = [this](Duration cost) { return cost * static_cast<std::int64_t>(unapplied() + 1) * 3 / 2; };
+  return loop_.now() + std::max(std::min(wait(cost_), unapplied_time_max * 2), wait(lasting_cost_));
+}
+
+// A request is vital if one of its entries is.
+bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
+  if (write.is_vital || earliest < write.deadline) return false;
+  const MachineRunner& runner = node_.runner();
+  write.is_vital = write.sizes.empty() && runner.is_vital(write.type, write.data, write.command.bytes);
+  std::size_t byte = write.proposed_bytes;
+  for (std::size_t at = write.proposed; at < write.sizes.size() && !write.is_vital; byte += write.sizes[at++]) {
+    write.is_vital = runner.is_vital(write.type, BytesView(write.data).substr(byte, write.sizes[at]), {});
+  }
+  return !write.is_vital;
 }
 
 void WriteQueue::keep(Waiting write) {
   const bool is_full =
       waiting_.size() >= node_.requests_max() || waiting_bytes_ >= node_.core().config().uncommitted_bytes_max;
-  if (is_full || write.deadline <= earliest_answer()) {
+  if (is_full || is_too_late(write, earliest_answer())) {
     refuse(std::move(write), is_full ? too_many : too_late);
     return;
   }
@@ -145,7 +184,7 @@ void WriteQueue::release() {
   while (!waiting_.empty() && room() > 0) {
     Waiting& first = waiting_.front();
     const std::size_t bytes = first.bytes();
-    if (first.deadline <= earliest_answer()) {
+    if (is_too_late(first, earliest_answer())) {
       refuse(std::move(first), too_late);
     } else if (!pass_on(first, room())) {
       return;
@@ -156,6 +195,7 @@ void WriteQueue::release() {
 }
 
 bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
+  note_next_entries(std::clamp<std::size_t>(write.sizes.size() - write.proposed, 1, count_max));
   if (write.sizes.empty()) {
     node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command));
     return true;
@@ -191,7 +231,7 @@ void WriteQueue::arm() {
 
 void WriteQueue::sweep() {
   const Instant earliest = earliest_answer();
-  const auto is_late = [earliest](const Waiting& write) { return write.deadline <= earliest; };
+  const auto is_late = [&](Waiting& write) { return is_too_late(write, earliest); };
   if (std::ranges::none_of(waiting_, is_late)) return;
   for (Waiting& write : std::exchange(waiting_, {})) {
     if (is_late(write)) {

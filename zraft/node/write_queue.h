@@ -6,10 +6,12 @@
 //
 // The allowance follows the speed of the last batch. It falls at once, and rises with the number of commands that were
 // applied, because a few quick ones say little about the next thousand. A fast machine never reaches it.
+// Entries that do not come through this queue, such as keep-alives, do not count.
 //
 // Everything runs on the loop. No callback runs before the function that received it returns.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -34,7 +36,8 @@ class WriteQueue {
   WriteQueue(WriteQueue&&) = delete;
   WriteQueue& operator=(WriteQueue&&) = delete;
 
-  // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline.
+  // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
+  // (Machine::is_vital).
   void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
   void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
 
@@ -56,12 +59,23 @@ class WriteQueue {
     std::shared_ptr<Parts> parts = nullptr;
     std::size_t proposed = 0;
     std::size_t proposed_bytes = 0;
+    bool is_vital = false;  // known only once it is late
 
     [[nodiscard]] std::size_t bytes() const { return data.size() + command.bytes.size(); }
   };
 
+  // Entries that follow each other in the log.
+  struct Run {
+    raft::Index after;
+    raft::Index last;
+  };
+
+  [[nodiscard]] std::size_t unapplied() const { return std::min(in_runs_, node_.unapplied()); }
   [[nodiscard]] std::size_t room() const;
   [[nodiscard]] Instant earliest_answer() const;
+  [[nodiscard]] bool is_too_late(Waiting& write, Instant earliest) const;
+  void note_next_entries(std::size_t count);
+  void forget_applied();
   void keep(Waiting write);
   void refuse(Waiting write, const char* why);
   void release();
@@ -74,6 +88,9 @@ class WriteQueue {
   Node& node_;
   std::size_t allowance_ = allowance_first;  // of unapplied entries
   Duration cost_;                            // of a command of the last batch
+  Duration lasting_cost_;                    // the lower one of the last two batches
+  Queue<Run> runs_;                          // the unapplied entries that came through here
+  std::size_t in_runs_ = 0;
   Queue<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
   bool is_release_posted_ = false;

@@ -140,6 +140,15 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
   return admit_command(command.empty() ? write.command : command);
 }
 
+bool SessionMachine::is_vital(raft::EntryType type, BytesView data, BytesView command) const {
+  const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->renews_leases(any); };
+  if (type != raft::EntryType::session) return type == raft::EntryType::command && renews(data);
+  const BytesView bytes = split(data).entry;
+  if (Write write; decode_write(bytes, write)) return renews(command.empty() ? write.command : command);
+  const auto entry = decode_entry(bytes);
+  return entry && std::holds_alternative<Close>(*entry);
+}
+
 // A new leader may not have applied the entry with the version yet, so the client tries again.
 Result<> SessionMachine::admit_command(BytesView command) const {
   const raft::Version needed = machine_->version_needed(command);

@@ -62,6 +62,7 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] node::LargeState* large_state() override { return large_state_; }
   [[nodiscard]] bool is_long(const raft::Record& record) const override;
   [[nodiscard]] bool adds_data(raft::EntryType type, BytesView data, BytesView command) const override;
+  [[nodiscard]] bool is_vital(raft::EntryType type, BytesView data, BytesView command) const override;
   [[nodiscard]] node::Sessions sessions(ClusterTime now) const override { return table_.look(now); }
 
   // What the state machine had on its disk when it was opened; see Stored.

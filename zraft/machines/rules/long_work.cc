@@ -137,6 +137,13 @@ bool LongWork::adds_data(BytesView command) const {
   return operations != nullptr ? has_put(*operations) : decoded && std::holds_alternative<kv::GrantLease>(*decoded);
 }
 
+bool LongWork::renews_leases(BytesView command) const {
+  command = kv::split_signed(command).message;
+  if (kv::view_put(command) || !kv::is_revision_command(command)) return false;
+  const auto decoded = kv::decode_revision_command_without_values(command);
+  return decoded && std::holds_alternative<kv::RenewLeases>(*decoded);
+}
+
 std::move_only_function<void()> LongWork::take_chore() {
   auto files = disk_->take_retired();
   if (files.empty()) return nullptr;

@@ -42,6 +42,7 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] std::move_only_function<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
+  [[nodiscard]] bool renews_leases(BytesView command) const override;
 
  private:
   [[nodiscard]] bool has_many_steps(BytesView command) const;
