@@ -546,6 +546,32 @@ TEST_F(PeerMeshTest, AMemberIsAliveWhileBeatsOfItsHostArrive) {
   EXPECT_EQ(mesh_->beat(), the_group) << "the host is back";
 }
 
+// Otherwise the group would lose the host between two of its beats, and elect another leader each time.
+TEST_F(PeerMeshTest, AGroupDoesNotQuiesceWithAHostWhoseBeatsAreRare) {
+  start({.name = "me", .run = 5});
+  connect_to_b();
+  agree_as(b(), 7);
+  std::uint64_t reviews = 0;
+  // The other host sends a beat at one of so many reviews.
+  const auto count_offers = [&](std::uint64_t one_of) {
+    int offers = 0;
+    for (int count = 0; count < 20; ++count) {
+      if (++reviews % one_of == 0) mesh_->heard_beat({.run = 7, .number = reviews});
+      loop_.advance(Duration::milliseconds(100));
+      static_cast<void>(mesh_->beat());
+      transport_->send({.from = self, .to = NodeId{2}, .term = Term{3}, .body = raft::Heartbeat{.may_quiesce = true}});
+      loop_.run_posted();
+      BytesView body = b().sent.back().body;
+      const bool is_shared = b().sent.back().kind == FrameKind::peers;
+      const auto frame = decode_peer_frame(std::make_shared<const Bytes>(is_shared ? take_message(body) : body));
+      offers += std::get<raft::Heartbeat>(frame.value().message.body).may_quiesce ? 1 : 0;
+    }
+    return offers;
+  };
+  EXPECT_EQ(count_offers(3), 0);
+  EXPECT_GE(count_offers(1), 15);
+}
+
 // On a busy machine, this process may get no processor for a while. The beats of the others have arrived, but are not
 // read yet.
 TEST_F(PeerMeshTest, ALateLoopReadsBeforeItTakesAHostForLost) {

@@ -97,6 +97,8 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   [[nodiscard]] bool review();
   // Returns nothing if the host was lost at the last review().
   [[nodiscard]] std::optional<Instant> heard() const;
+  // False if its beats are too rare to replace heartbeats, because its election timeout is much longer than this one.
+  [[nodiscard]] bool beats_often() const { return often_from_ <= mesh_.loop_.now(); }
 
  private:
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
@@ -135,6 +137,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   std::uint64_t run_ = 0;            // `run` of the process at the other side, while the link is up
   std::uint16_t version_ = 0;        // the latest that the other side supports, while the link is up
   std::uint64_t lives_as_ = 0;       // `run` of the process that was alive at the last review(); 0: none
+  Instant often_from_;
   std::optional<node::Room> room_;  // of that process, or of the last one that was alive
   std::optional<std::string> told_;  // the last reported failure
   // Number of rejected messages since the link came up, by group, sender and receiver.
@@ -322,6 +325,10 @@ bool PeerMesh::HostLink::review() {
   const auto beat = mesh_.heard_.find(run_);
   const bool lives = run_ != 0 && beat != mesh_.heard_.end() &&
                      mesh_.loop_.now() - beat->second.when < mesh_.settings_.lost_after;
+  const Duration lost_after = mesh_.settings_.lost_after;
+  if (!lives || lost_after / 2 <= mesh_.loop_.now() - beat->second.when) {
+    often_from_ = mesh_.loop_.now() + lost_after * 3 / 2;
+  }
   if (lives) room_ = beat->second.room.value_or(node::Room{});
   const std::uint64_t before = std::exchange(lives_as_, lives ? run_ : 0);
   return before != lives_as_;
@@ -408,7 +415,13 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
     });
     return;
   }
-  if (HostLink* link = link_to(to)) link->send({self_.first, std::move(message)});
+  HostLink* const link = link_to(to);
+  if (link == nullptr) return;
+  auto* const heartbeat = std::get_if<raft::Heartbeat>(&message.body);
+  if (heartbeat != nullptr && heartbeat->may_quiesce) heartbeat->may_quiesce = link->beats_often();
+  auto* const reply = std::get_if<raft::HeartbeatReply>(&message.body);
+  if (reply != nullptr && reply->quiesces) reply->quiesces = link->beats_often();
+  link->send({self_.first, std::move(message)});
 }
 
 PeerMesh::HostLink* PeerMesh::GroupTransport::link_to(raft::NodeId member) const {
