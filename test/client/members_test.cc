@@ -49,6 +49,7 @@ class MembersTest : public SessionBench {
       const std::string host = asked();
       if (!host.empty()) {
         const net::Request request = requests_at(host).back();
+        last_id_ = request.id;
         if (silent_ && silent_(request.body)) continue;
         net::Reply reply = answer_of(host, request.body);
         reply.id = request.id;
@@ -158,6 +159,7 @@ class MembersTest : public SessionBench {
   bool do_learners_catch_up_ = true;
   int looks_ = 0;
   std::function<bool(const net::RequestBody&)> silent_;
+  std::uint64_t last_id_ = 0;  // of a request
   std::set<std::string> dead_;
   std::string misnamed_;  // this host does not have the name that its peers have
   std::map<std::string, raft::NodeId> running_;
@@ -456,6 +458,21 @@ TEST_F(MembersTest, TransfersLeadershipToTheTargetOrTheMostSuitableMember) {
   EXPECT_EQ(leaders_[2].value(), "y@b:1");
   transfer("w@d:1");
   EXPECT_EQ(leaders_[3].error().code, Code::bad_request);
+}
+
+TEST_F(MembersTest, LeavesTheLeaderTimeForWritesBetweenTwoFailedTransfers) {
+  int attempts = 0;
+  silent_ = [&](const net::RequestBody& body) {
+    if (!std::holds_alternative<net::TransferLeadership>(body)) return false;
+    ++attempts;
+    loop_.advance(Duration::milliseconds(300));
+    const net::Reply reply{.id = last_id_, .error = {Code::timeout, "no member took over"}};
+    network_.link("a:1").bring(node::FrameKind::reply, net::encode(reply));
+    return true;
+  };
+  transfer("z@c:1", Duration::milliseconds(4'500));
+  EXPECT_EQ(attempts, 4);
+  EXPECT_NE(leaders_.at(0).error().text.find("no member took over"), std::string::npos);
 }
 
 TEST_F(MembersTest, RefusesToTransferTheLeadershipOfTheOnlyVoter) {

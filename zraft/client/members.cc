@@ -60,12 +60,12 @@ class Looking : public std::enable_shared_from_this<Looking> {
   virtual void on_leader(const Rows& rows, const MemberStatus& leader) = 0;
   virtual void end(Error why) = 0;
 
-  void look_again(const std::string& why) {
+  void look_again(const std::string& why, Duration pause = pause_between_looks) {
     waits_for_ = why;
-    if (deadline_ <= loop_.now() + pause_between_looks) {
+    if (deadline_ <= loop_.now() + pause) {
       return end({Code::timeout, "not complete in time: " + waits_for_ + "; it may still complete"});
     }
-    loop_.wake_at(loop_.now() + pause_between_looks, [self = shared_from_this()] { self->look(); });
+    loop_.wake_at(loop_.now() + pause, [self = shared_from_this()] { self->look(); });
   }
 
   void ask_leader(const MemberStatus& leader, net::RequestBody body, std::function<void(const net::Reply&)> then) {
@@ -435,10 +435,13 @@ class Transferring final : public Looking {
     if (!is_asked_) first_leader_ = leader.peer;
     is_asked_ = true;
     ask_leader(leader, net::TransferLeadership{group_, target == nullptr ? raft::NodeId{} : target->id},
-               [this](const net::Reply& reply) {
+               [this, asked = loop_.now()](const net::Reply& reply) {
                  const Code code = reply.error.code;
                  if (code == Code::bad_request || code == Code::denied) return end(reply.error);
-                 look_again(code == Code::ok ? "the new leader is being elected" : reply.error.text);
+                 if (code == Code::ok) return look_again("the new leader is being elected");
+                 // The leader takes no writes during an attempt, so it gets time for them before the next one.
+                 const Duration pause = code == Code::timeout ? (loop_.now() - asked) * 3 : Duration{};
+                 look_again(reply.error.text, std::max(pause, pause_between_looks));
                });
   }
   void end(Error why) override { std::exchange(done_, nullptr)(std::unexpected(std::move(why))); }
