@@ -112,7 +112,7 @@ class Key {
     const auto& [id, hard_state, truncate_from, base, entries] = write;  // the id follows from its place
     put(hard_state, truncate_from, base, entries);
   }
-  void add(const Recovered& disk) { put(disk.hard_state, disk.base, disk.entries, disk.snapshot); }
+  void add(const Recovered& disk) { put(disk.hard_state, disk.base, disk.entries, disk.snapshot, disk.applied); }
   void add(const Fetch& fetch) {
     const auto& [from, last, term] = fetch;
     put(from, last, term);

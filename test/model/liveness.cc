@@ -125,7 +125,29 @@ std::string_view Liveness::reason_to_wait(const Run& run, std::size_t& leader) c
     if (has_waiting_reads(core)) return "a read gets no answer";
     if (std::ranges::binary_search(leading->membership().promoting, one.id)) return "a learner is not promoted";
   }
+  for (std::size_t member = 0; member < steps_.bounds().members; ++member) {
+    // It can ask only the voters that it knows.
+    const raft::Membership& its = member_at(member).core->membership();
+    const bool can_learn = its.find({member + 1}) != nullptr && its.is_voter(leading->config().self);
+    const bool is_removed = std::ranges::count(leading->membership().removed, raft::NodeId{member + 1}) > 0;
+    if (is_removed && can_learn && runs(run, member) && !has(static_cast<Set>(run.stalled), member)) {
+      return "a removed member does not stop";
+    }
+  }
   return {};
+}
+
+// Such a member has not applied the new command. Its leader has two election timeouts to see that.
+bool Liveness::can_get_the_lead_while_hanging(Run run) {
+  const std::size_t members = steps_.bounds().members;
+  for (std::size_t member = 0; member < members; ++member) {
+    if (!runs(run, member) || !steps_.member(run.members[member]).hangs) continue;
+    for (int count = 0; count < 4; ++count) pass_moment(run);
+    for (std::size_t asked = 0; asked < members; ++asked) give(run, asked, Kind::transfer, static_cast<Id>(member + 1));
+    deliver_all(run);
+    if (steps_.facts(run.members[member]).is_leader) return true;
+  }
+  return false;
 }
 
 std::string_view Liveness::check(const Group& group, Failure failure) {
@@ -148,7 +170,10 @@ std::string_view Liveness::check(const Group& group, Failure failure) {
     reason = reason_to_wait(run, leader);
     if (!reason.empty()) continue;
     const raft::LogWindow& log = steps_.member(run.members[leader]).core->log();
-    if (run.awaited != 0 && run.awaited <= log.last().index.value) break;
+    if (run.awaited != 0 && run.awaited <= log.last().index.value) {
+      if (can_get_the_lead_while_hanging(run)) reason = "a member whose state machine hangs is given the lead";
+      break;
+    }
     reason = "the group does not apply a new command";
     run.awaited = static_cast<Id>(log.last().index.value + 1);
     give(run, leader, Kind::propose);

@@ -3,8 +3,9 @@
 // Checks that a group can go on from a state. All messages in flight are lost, and some members may fail. From then on
 // nothing else fails: time passes evenly, and each message arrives. The bounds of the search do not hold any more.
 //
-// Without any request, the group must settle: it has a leader, no change or read is in progress, and all members that
-// run are complete and have applied the leader's log. Then it must apply a new command.
+// Without any request, the group must settle: it has a leader, no change or read is in progress, all members that
+// run are complete and have applied the leader's log, and removed ones have stopped. Then it must apply a new command,
+// and refuse to hand over to a member whose state machine hangs.
 #pragma once
 
 #include <cstdint>
@@ -55,6 +56,7 @@ class Liveness {
   void deliver_all(Run& run);
   void pass_moment(Run& run);
   [[nodiscard]] std::string_view reason_to_wait(const Run& run, std::size_t& leader) const;
+  [[nodiscard]] bool can_get_the_lead_while_hanging(Run run);
 
   Steps& steps_;
   std::unordered_set<Run, HashOfBytes> good_;

@@ -31,9 +31,9 @@ Exits with 1 if a law is broken, and with 3 if a limit has stopped a search.
 
 sigjmp_buf aborted;
 
-// A failed CHECK aborts in the middle of a step of the core. That step works on a copy, and leaves the search intact.
+// A failed CHECK or a null pointer ends a step of the core. That step works on a copy, and leaves the search intact.
 void on_abort(int /*signal*/) {
-  siglongjmp(aborted, 1);  // NOLINT(bugprone-signal-handler): the signal comes from our own call of abort()
+  siglongjmp(aborted, 1);  // NOLINT(bugprone-signal-handler): the signal is caused by this thread
 }
 
 double seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
@@ -46,7 +46,7 @@ double gigabytes() {
 }
 
 Search::End run_to_end(Search& search, const std::function<bool()>& must_stop) {
-  std::signal(SIGABRT, on_abort);
+  for (const int signal : {SIGABRT, SIGSEGV}) std::signal(signal, on_abort);
   if (sigsetjmp(aborted, 1) != 0) return Search::End::failed;
   return search.run(must_stop);
 }

@@ -50,7 +50,7 @@ class Turn {
       case Kind::pass: member_.now = member_.now + moment * details.number; return true;
       case Kind::wait: member_.now = member_.now + core().config().election_timeout; return true;
       case Kind::wake: return core().is_quiesced() && give(raft::Wake{});
-      case Kind::deliver: return give(raft::Receive{*details.message});
+      case Kind::deliver: return deliver(*details.message);
       case Kind::tick: return core().deadline() <= member_.now && give(raft::Tick{});
       case Kind::timeout: return time_out();
       case Kind::written: return complete_write();
@@ -79,9 +79,53 @@ class Turn {
   }
 
   bool give(raft::Input input) {
+    const raft::Term led = core().is_leader() ? core().term() : raft::Term{};
     step(std::move(input));
     drain();
+    if (led != raft::Term{} && led == core().term() && core().is_removed()) {
+      const auto tells = [&](const raft::Message& one) {
+        const auto* heartbeat = std::get_if<raft::Heartbeat>(&one.body);
+        return heartbeat != nullptr && core().log().membership_index() <= heartbeat->commit;
+      };
+      expect(std::ranges::any_of(effects.sent, tells), "a leader stops, and nobody learns that it was removed");
+    }
     return true;
+  }
+
+  // The laws here are those of elections that cost only time, which the check of progress does not measure.
+  bool deliver(const raft::Message& message) {
+    const raft::Term term = core().term();
+    const Instant due = core().deadline();
+    const bool was_quiesced = core().is_quiesced();
+    give(raft::Receive{message});
+    if (const auto* answer = std::get_if<raft::PreVote>(&message.body)) {
+      expect(core().term() <= std::max({term, message.term, answer->proposed}), "a pre-vote counts for a later term");
+    } else if (const auto* request = std::get_if<raft::RequestPreVote>(&message.body)) {
+      expect(!grants<raft::PreVote>() || core().log().last() <= request->last, "an outdated log gets a pre-vote");
+    } else if (std::holds_alternative<raft::RequestVote>(message.body)) {
+      const bool is_refused = term == core().term() && core().hard_state().vote != message.from;
+      expect(!is_refused || was_quiesced || core().deadline() <= due, "a refused candidate delays an election");
+    }
+    if (grants<raft::Vote>() || (bounds_.has_slow_disks && std::holds_alternative<raft::Append>(message.body))) {
+      try_repetition(message);
+    }
+    return true;
+  }
+
+  template <class Answer>
+  [[nodiscard]] bool grants() const {
+    return std::ranges::any_of(effects.sent, [](const raft::Message& one) {
+      return std::holds_alternative<Answer>(one.body) && std::get<Answer>(one.body).granted;
+    });
+  }
+
+  void try_repetition(const raft::Message& message) {
+    Member copy = member_;
+    const OnOutput silent = nullptr;
+    Turn again(copy, bounds_, silent);
+    again.give(raft::Receive{message});
+    expect(again.grants<raft::Vote>() == grants<raft::Vote>(), "a repeated request loses its vote");
+    expect(held_promises(*copy.core) <= held_promises(core()), "a repeated message takes memory");
   }
 
   // A refused request counts as possible only if it has woken the member.
@@ -95,7 +139,9 @@ class Turn {
     const raft::Index before = core().log().membership_index();
     const bool was_quiesced = core().is_quiesced();
     give(raft::Reconfigure{id, before, bounds_.changes[number]});
-    return was_quiesced || before < core().log().membership_index();
+    if (before == core().log().membership_index()) return was_quiesced;
+    expect(core().log().term_at(core().commit()) == core().term(), "a change begins before a commit in this term");
+    return true;
   }
 
   void drain() {
@@ -108,11 +154,31 @@ class Turn {
       }
       for (const raft::Record& record : output.apply) {
         expect(is_durable(record.position()), "an entry is applied before it is durable here");
+        expect(member_.disk.applied < record.index(), "an entry is applied twice");
+        if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.index();
       }
       if (output.fetch) member_.fetch = output.fetch;
       if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().index()});
       if (output.write) member_.writes.push_back(std::move(*output.write));
       if (output.write && !bounds_.has_slow_disks) write_oldest();
+    }
+    check_log();
+  }
+
+  void check_log() {
+    const raft::LogWindow& log = core().log();
+    const raft::Term term = log.term_at(core().durable()).value_or(raft::Term{});
+    expect(is_durable({term, core().durable()}), "an entry counts as durable, and is not");
+    const raft::Index newest = log.membership_index();
+    const bool is_there = newest <= log.base().last.index ||
+                          (newest <= log.last().index && log.at(newest).type() == raft::EntryType::membership);
+    expect(is_there, "a membership is in force that is not in the log");
+    const auto* leader = std::get_if<raft::Leader>(&core().role());
+    if (leader == nullptr) return;
+    for (const raft::Progress& one : leader->progresses) {
+      const bool fetches = one.state() == raft::Progress::State::snapshot && member_.now - one.heard() < base_timeout;
+      expect(!fetches || log.base().last.index <= one.snapshot().index || !has_saved_,
+             "the entries after a snapshot are dropped while it travels");
     }
   }
 
@@ -181,13 +247,16 @@ class Turn {
     if (meta.last.index <= member_.disk.snapshot.last.index) return false;
     expect(meta.membership_index <= meta.last.index, "a snapshot has a membership that it does not cover");
     member_.disk.snapshot = meta;
+    has_saved_ = true;
     return meta.last.index <= core().applied() ? give(raft::SnapshotSaved{meta}) : give(raft::SnapshotInstalled{meta});
   }
 
   bool install(const raft::SnapshotMeta& meta) {
     const std::optional<raft::Fetch> wanted = std::exchange(member_.fetch, std::nullopt);
     if (!wanted || member_.hangs || meta.last.index < wanted->last.index || wanted->term < meta.last.term) return false;
-    static_cast<void>(save(meta));
+    // A snapshot of its own was in progress, and is finished afterwards.
+    const raft::SnapshotMeta late = core().log().meta_at(core().applied());
+    if (save(meta) && late.last < meta.last) give(raft::SnapshotSaved{late});
     return true;
   }
 
@@ -219,6 +288,7 @@ class Turn {
   const Bounds& bounds_;
   const OnOutput& on_output_;
   bool is_refused_ = false;
+  bool has_saved_ = false;  // a snapshot
 };
 
 }  // namespace

@@ -19,6 +19,14 @@ constexpr std::string_view diverged =
 constexpr std::string_view deposed = "timeout 1,settle,copy 2,timeout 3,settle 2 3";
 // The copy of the disk of member 1 has an entry that was overwritten since.
 constexpr std::string_view overwritten = "timeout 1,settle,propose 1,copy 1,timeout 2,settle 2 3,settle";
+// Member 1 leads term 2, and has an entry that it has neither written nor sent.
+constexpr std::string_view proposing = "timeout 1,settle,propose 1";
+// Member 1 leads term 2, and has begun a change that nobody else knows.
+constexpr std::string_view changing = "timeout 1,settle,change 1 0";
+// Member 3 lacks the last entry.
+constexpr std::string_view unequal = "wait 2,wait 3,timeout 1,settle,propose 1,settle 1 2,crash 1,wait 1,wait 2,wait 3";
+// Member 2 has forgotten what is committed.
+constexpr std::string_view restarted = "timeout 1,settle,crash 2";
 constexpr std::string_view without_3 = "stop 3,timeout 1,settle";
 constexpr std::string_view without_5 = "stop 5,timeout 1,settle";
 // Members 1 to 3 are in term 2. Member 4 is a candidate of term 3, and has the vote of 5, whose copy lacks that vote.
@@ -30,12 +38,15 @@ constexpr std::string_view idle = "timeout 1,settle,pass,settle 1 2,pass,settle 
 
 constexpr auto all = std::to_array<Profile>({
     {"elections", "terms=2 clocks=own length=1 crash=1 depth=8", ""},
+    {"pre_votes", "terms=4 clocks=own depth=7", unequal},
     {"old_messages", "terms=4 old_messages depth=9", led},
     {"replication", "terms=3 propose=1", led},
     {"figure_3_7", "terms=4 singly depth=12", diverged},
     {"crashes", "terms=2 propose=2 crash=2", led},
+    {"machines_on_disk", "terms=2 propose=1 crash=1 snapshot=1 machines_on_disk", led},
     {"slow_disks", "terms=3 slow_disks depth=12", led},
     {"slow_writes", "terms=2 slow_disks propose=1 crash=1", led},
+    {"overwritten_writes", "terms=3 slow_disks depth=9", proposing},
     {"lost_entry", "terms=2 propose=1 lose=1 length=4 attempts=1", led},
     {"lost_vote", "terms=3 restore=1 length=4 depth=13", deposed},
     {"old_copy", "terms=3 restore=1 unnoticed propose=1 snapshot=1 length=4", overwritten},
@@ -44,13 +55,19 @@ constexpr auto all = std::to_array<Profile>({
     {"lost_vote_of_five", "members=12345 terms=3 length=4 depth=9", half_elected},
     {"joint", "terms=3 change=1 to=23 to=1 depth=9", led},
     {"learners", "members=12 terms=2 change=1 to=12>3 depth=14", led},
+    {"two_changes", "members=12+3 terms=3 change=2 to=12 to=12+3 to=12+4 depth=7", led},
+    {"undone_change", "terms=3 to=123+4 snapshot=1 depth=7", changing},
+    {"removal", "terms=3 change=1 to=12 depth=9", led},
+    {"dead_learner", "members=1>2 terms=3", "stop 2,timeout 1,settle"},
     {"dead_voter", "terms=3 change=1 to=23 transfer=1", without_3},
     {"handover", "terms=3 transfer=1 depth=11", led},
     {"priorities", "terms=2 priorities=1,2,0 propose=1 hang=1", led},
     {"hung_machine", "terms=2 propose=1 hang=1", led},
     {"snapshots", "terms=2 propose=2 snapshot=2 crash=1", led},
     {"reads", "terms=2 propose=1 read=2 depth=8", led},
+    {"two_reads", "members=12 terms=2 propose=1 read=2", led},
     {"deposed_reads", "terms=3 read=1", deposed},
+    {"first_reads", "terms=3 read=1 depth=7", restarted},
     {"quiescence", "terms=2 clocks=common quiescence pass=2 propose=1 heartbeats", led},
     {"idle", "terms=2 clocks=common quiescence pass=1 lose=1 length=3", idle},
     {"idle_dead_voter", "terms=2 clocks=common quiescence change=2 to=23",
@@ -72,6 +89,9 @@ constexpr auto all = std::to_array<Profile>({
     {"joint_large", "terms=3 change=1 to=23", led},
     {"joint_loss_large", "terms=2 change=1 to=23 lose=1 length=5 attempts=1 depth=13", led},
     {"learners_large", "members=12 terms=2 change=1 to=12>3", led},
+    {"two_changes_large", "members=12+3 terms=2 change=2 to=12 to=12+3 to=12+4", led},
+    {"undone_change_large", "terms=3 to=123+4 snapshot=1 depth=12", changing},
+    {"removal_large", "terms=3 change=1 to=12", led},
     {"handover_large", "terms=3 transfer=1 wait=1", led},
     {"snapshots_large", "terms=3 snapshot=2", led},
     {"reads_large", "terms=3 read=1 depth=13", led},

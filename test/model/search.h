@@ -40,7 +40,7 @@ class Search {
   // has broken a law. It may have been left by a failed CHECK. Requires: Networks::exact.
   [[nodiscard]] std::string transcript();
 
-  [[nodiscard]] std::string broken() const { return broken_.empty() ? "a CHECK fails" : broken_; }
+  [[nodiscard]] std::string broken() const { return broken_.empty() ? "the core crashes" : broken_; }
   [[nodiscard]] std::size_t states() const { return states_.size(); }
   // All states that are this many steps away were checked.
   [[nodiscard]] std::size_t depth() const { return depth_; }

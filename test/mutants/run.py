@@ -137,7 +137,7 @@ def model_checker(patch, source):
         apply(patch, source, "-R")
     (SCRATCH / f"{patch.stem}.txt").write_text(run.stdout)
     failed = re.findall(r"^(\w+)[^:\n]*: FAILED \((.*)\)", run.stdout, re.M)
-    return "`{}`: {}".format(*failed[-1]) if run.returncode == 1 else ""
+    return "`{}`: {}".format(*failed[-1]).replace("BROKEN: ", "") if run.returncode == 1 else ""
 
 
 def try_one(patch, source, options):
