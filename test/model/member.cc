@@ -115,7 +115,8 @@ class Turn {
   template <class Answer>
   [[nodiscard]] bool grants() const {
     return std::ranges::any_of(effects.sent, [](const raft::Message& one) {
-      return std::holds_alternative<Answer>(one.body) && std::get<Answer>(one.body).granted;
+      const auto* answer = std::get_if<Answer>(&one.body);
+      return answer != nullptr && answer->granted;
     });
   }
 
