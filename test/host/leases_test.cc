@@ -157,6 +157,26 @@ TEST_F(StoreOfThree, ALeaseEndsWhileAuthenticationIsOn) {
   EXPECT_EQ(leases(), 0);
 }
 
+// The member itself confirms the right. AddressSanitizer notices if it is destroyed while it does so.
+TEST_F(StoreOfThree, RootDestroysAMemberWhileAuthenticationIsOn) {
+  write(kv::ChangeAccounts{kv::AddUser{"root", "hash"}});
+  write(kv::ChangeAccounts{kv::GrantRole{"root", "root"}});
+  write(kv::ChangeAccounts{kv::SetAuthentication{true}});
+  world_.run(Duration::seconds(1));
+  const auto destroy_as = [this](const std::string& user) {
+    std::optional<Code> code;
+    const auto client = std::make_shared<node::Principal>(node::Principal{.names = {}, .common_name = user});
+    world_.host(1).host().serve({.body = net::DestroyPeer{"kv", {77}, world_.member(1).id}, .outsider = client},
+                                [&code](const net::Reply& reply) { code = reply.error.code; });
+    EXPECT_TRUE(world_.wait([&code] { return code.has_value(); }));
+    return code;
+  };
+  EXPECT_EQ(destroy_as("nobody"), Code::denied);
+  EXPECT_EQ(destroy_as("root"), Code::ok);
+  world_.run(Duration::seconds(5));
+  EXPECT_NE(world_.host(1).told(net::Propose{"kv", as_node(kv::RevisionCommand(kv::KeepHistory{}))}).error, Error{});
+}
+
 TEST_F(StoreOfThree, AnAlarmIsReportedButNoOrdinaryWrite) {
   world_.run(Duration::seconds(1));
   await_status(follower());

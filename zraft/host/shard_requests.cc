@@ -111,11 +111,19 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
     const auto needs = sign_for_store(group->node().runner().usage(), *outsider, request.body);
     if (!needs) return answer(reply_of(needs.error()));
     if (*needs) {
+      const bool ends_member =
+          std::holds_alternative<net::DestroyPeer>(request.body) || std::holds_alternative<net::UndoPeer>(request.body);
+      auto go_on = [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
+                    link](const Result<>& may) mutable {
+        if (life.is_over()) return;
+        may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
+      };
+      if (!ends_member) return ask_store(group->node(), *outsider, **needs, deadline, std::move(go_on));
+      // The member answers within its turn, which it must outlive. Other requests go on at once, so that no change of
+      // the rights comes between the check and a watch.
       return ask_store(group->node(), *outsider, **needs, deadline,
-                       [this, life = lifetime_.watch(), request = std::move(request), answer = std::move(answer),
-                        link](const Result<>& may) mutable {
-                         if (life.is_over()) return;
-                         may ? serve(std::move(request), std::move(answer), link) : answer(reply_of(may.error()));
+                       [&loop = seams_.loop, go_on = std::move(go_on)](Result<> may) mutable {
+                         loop.post([go_on = std::move(go_on), may = std::move(may)]() mutable { go_on(may); });
                        });
     }
   }
