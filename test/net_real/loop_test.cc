@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <fcntl.h>
+#include <linux/sched.h>  // CLONE_NEWTIME, which the C library has only since glibc 2.36
 #include <pthread.h>
 #include <sched.h>
 #include <sys/wait.h>
@@ -229,6 +230,23 @@ TEST(EventLoop, KeepsTasksThatWerePostedAfterAStopUntilItIsDestroyed) {
     EXPECT_EQ(token.use_count(), 2);
   }
   EXPECT_EQ(token.use_count(), 1);
+}
+
+TEST(EventLoop, DestroysTheCallbacksOfDescriptorsWhichMayStillCallIt) {
+  const auto token = std::make_shared<int>(0);
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::pipe(ends.data()), 0);
+  {
+    const auto loop = *EventLoop::open();
+    const auto calls_back = [&ends, token, alive = loop.get()](void*) {
+      alive->forget(ends[1]);
+      alive->post([token] {});
+    };
+    ASSERT_TRUE(loop->on_readable(ends[0], [last = std::shared_ptr<void>(nullptr, calls_back)] {}));
+    ASSERT_TRUE(loop->on_readable(ends[1], [token] {}));
+  }
+  EXPECT_EQ(token.use_count(), 1);
+  for (const int end : ends) ::close(end);
 }
 
 // The kernel interrupts the wait when an operation of io_uring is complete.

@@ -233,7 +233,8 @@ void EventLoop::Impl::read_signals() {
   for (char signal = 0; !is_stopped && ::read(signals[0], &signal, 1) == 1;) on_signal(signal);
 }
 
-// Destructors of tasks may post tasks and set or cancel timers, so repeat until nothing is left.
+// Destructors of tasks and callbacks may call the loop, which they cannot while it destroys its members. They may also
+// add tasks, so repeat until nothing is left.
 void EventLoop::Impl::destroy_tasks() {
   for (;;) {
     std::vector<node::Task> tasks;
@@ -242,7 +243,11 @@ void EventLoop::Impl::destroy_tasks() {
       tasks.swap(inbox);
     }
     const auto old_timers = std::exchange(timers, {});
-    if (tasks.empty() && old_timers.empty()) return;
+    if (!tasks.empty() || !old_timers.empty()) continue;
+    if (forgotten.empty() && watches.empty() && on_signal == nullptr) return;
+    const auto old_on_signal = std::exchange(on_signal, nullptr);
+    destroy_forgotten();
+    const auto old_watches = std::exchange(watches, {});
   }
 }
 
