@@ -3,6 +3,8 @@
 // See heap_trimmer.h.
 #include "server/heap_trimmer.h"
 
+#include <sys/prctl.h>
+
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -71,6 +73,8 @@ struct HeapTrimmer::Running {
 
   void run(std::uint64_t memory);
 };
+
+void refuse_huge_pages() { ::prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL); }
 
 std::size_t IdleHeap::take_sample(std::size_t free_bytes) {
   const std::size_t excess = free_bytes - std::min(free_bytes, free_bytes_max_);

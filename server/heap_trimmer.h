@@ -3,9 +3,6 @@
 // Returns free memory to the system. The allocator itself does so only while other memory is freed, and slowly. A busy
 // process needs most of its free memory again soon, and would pay a page fault for each page. So only memory that has
 // stayed free for a while is returned, and what exceeds a small part of the memory of the node.
-//
-// The heap asks for no huge pages. On a virtual machine, they make puts of 64 KiB a tenth faster and those of 4 KiB a
-// tenth slower, and the kernel would fill the holes that trimming has made.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +10,10 @@
 #include <memory>
 
 namespace zraft::server {
+
+// Keeps transparent huge pages out of this process, also where the kernel gives them unasked, as Debian's does. It
+// would fill the holes that trimming has made, and so use memory that the node believes free.
+void refuse_huge_pages();
 
 // Decides how much of the free heap to return, from regular samples.
 class IdleHeap {

@@ -275,6 +275,7 @@ int rehearse(const CommandLine& asked, std::uint64_t memory) {
 
 int main(int argc, char** argv) {
   net::reserve_standard_descriptors();
+  server::refuse_huge_pages();
   std::vector<std::string> arguments(argv + 1, argv + argc);
   std::optional<std::uint64_t> memory_of_etcd;
   if (!arguments.empty() && arguments.front() == "rehearse") {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The interface for scripts: three nodes, every command of zraft, its output and its exit status.
+import pathlib
 import unittest
 
 import wait
@@ -34,6 +35,10 @@ class Serving(SystemTest):
             self.assertEqual(self.zraft("put", node.name, "x", hosts=[node.address]).returncode, 0)
         for node in nodes:
             self.assertEqual(self.zraft("count", "", hosts=[node.address]).stdout, "3\n")
+
+    def test_a_node_refuses_huge_pages(self):
+        status = pathlib.Path(f"/proc/{self.start_group()[0].started().pid}/status").read_text()
+        self.assertRegex(status, r"THP_enabled:\s0")
 
     def test_status_shows_every_member_with_one_leader(self):
         self.start_group()
