@@ -33,7 +33,7 @@ WORDS = [
     (re.compile(r"#include\s*<format>"), "<format> is not in libstdc++ 12"),
     (re.compile(r"\bco_(await|return|yield)\b"), "a coroutine: GCC 12.2 miscompiles some"),
     (re.compile(r"^\s*throw\b"), "we throw nothing: give a Result"),
-    (re.compile(r"#define (?!CHECK\(|UNREACHABLE\(|TOML_UNREACHABLE return false$|TOML_ASSERT_ASSUME)"),
+    (re.compile(r"#define (?!CHECK\(|UNREACHABLE\(|TOML_ASSERT\()"),
      "macros are CHECK and UNREACHABLE only"),
     (re.compile(r"(?<!static_)\bassert\("), "CHECK, not assert: it is always on"),
     (re.compile(r"\busing namespace std;|std::endl"), "not `using namespace std`, not std::endl"),

@@ -50,6 +50,26 @@ TEST(SettingsBytes, NonAsciiCharactersAreAllowedInStringsAndComments) {
   }
 }
 
+TEST(SettingsBytes, EveryCharacterOfAStringArrivesUnchanged) {
+  std::string all;
+  const auto add = [&all](unsigned mark, unsigned bits) { all += static_cast<char>(mark | (bits & 0x3F)); };
+  for (unsigned code = 0xA0; code <= 0xFFFF; ++code) {
+    if (code >= 0xD800 && code <= 0xDFFF) continue;  // not characters
+    if (code >= 0x800) add(0xE0, code >> 12);
+    add(code >= 0x800 ? 0x80 : 0xC0, code >> 6);
+    add(0x80, code);
+  }
+  all += "\U0001F600\U0010FFFD";
+  for (const char* quotes : {"'", "\"", "'''", "\"\"\""}) {
+    Settings settings;
+    EXPECT_EQ(read_toml("data = " + (quotes + all) + quotes, "file", settings), Problems{});
+    EXPECT_TRUE(settings.host.data_dir == all) << quotes;
+  }
+  EXPECT_TRUE(problems_of_file("\"cl\u00e9\" = 1").at(0).contains("\"cl\u00e9\""));
+  EXPECT_TRUE(problems_of_file("data =\u00a0'a'").at(0).contains("\\u00A0"));
+  EXPECT_TRUE(problems_of_file("data = '\xe9t\xc3'").at(0).contains("utf-8"));
+}
+
 TEST(SettingsBytes, TheCorpusOfTheFuzzerContainsSettingsFiles) {
   Settings settings;
   settings.host.host.name = "n1";
