@@ -11,6 +11,7 @@
 #include "cli/backup_all.h"
 #include "cli/bench.h"
 #include "cli/certs.h"
+#include "cli/help_text.h"
 #include "cli/literal_words.h"
 #include "cli/number_range.h"
 #include "cli/recover.h"
@@ -542,7 +543,7 @@ std::variant<Command, Instead> parse(std::vector<std::string> arguments, const s
   try {
     grammar.parse(arguments);
   } catch (const CLI::CallForHelp&) {
-    return Instead{grammar.innermost().help()};
+    return Instead{help_text(grammar.innermost())};
   } catch (const CLI::CallForVersion& version_asked) {
     return Instead{std::string(version_asked.what()) + "\n"};
   } catch (const CLI::ParseError& error) {

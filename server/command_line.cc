@@ -15,6 +15,7 @@
 #include <memory>
 #include <utility>
 
+#include "cli/help_text.h"
 #include "server/etcd_flags/translation.h"
 #include "server/handshake_checks.h"
 
@@ -40,7 +41,7 @@ std::string with_underscores(std::string argument) {
 
 std::vector<std::string> read_file(const std::string& path, Settings& settings) {
   // A std::ifstream would take a directory, or the part before a disk error, for the whole file.
-  const std::unique_ptr<std::FILE, decltype(&std::fclose)> file(std::fopen(path.c_str(), "re"), std::fclose);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
   std::string text;
   std::array<char, 4096> part{};
   for (std::size_t count = 1; file && count > 0;) {
@@ -100,7 +101,7 @@ CommandLine parse_own_flags(std::vector<std::string> arguments) {
     app.parse(arguments);
   } catch (const CLI::CallForHelp&) {
     asked.action = CommandLine::Action::show_help;
-    asked.help = app.help();
+    asked.help = cli::help_text(app);
     return asked;
   } catch (const CLI::ParseError& error) {
     asked.problems.push_back(std::string(error.what()) + "; see zraftd --help");

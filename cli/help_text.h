@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The text of --help, for zraft and zraftd. Each version of CLI11 has another layout, but the man pages and the
+// completions are made of this text (tools/help_pages.py). So CLI11 only supplies the facts.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <vector>
+
+namespace zraft::cli {
+
+inline std::string help_row(const std::string& term, const std::string& description) {
+  constexpr std::size_t column = 30;
+  const std::string next_line = '\n' + std::string(column, ' ');
+  std::string row = "  " + term;
+  if (row.size() >= column && !description.empty()) row += next_line;
+  row.resize(std::max(row.size(), column), ' ');
+  for (const char letter : description) row += letter == '\n' ? next_line : std::string(1, letter);
+  return row + '\n';
+}
+
+inline std::string help_list(const std::string& label, const auto& options) {
+  std::vector<std::string> names;
+  for (const CLI::Option* option : options) names.push_back(option->get_name());
+  std::ranges::sort(names);
+  std::string list = names.empty() ? "" : label;
+  for (const std::string& name : names) list += ' ' + name;
+  return list;
+}
+
+// What follows the name of an option: its value, and its relations.
+inline std::string help_details(const CLI::Option& option) {
+  if (!option.get_option_text().empty()) return ' ' + option.get_option_text();
+  std::string details;
+  if (option.get_type_size() != 0) {
+    if (!option.get_type_name().empty()) details += ' ' + option.get_type_name();
+    if (!option.get_default_str().empty()) details += '=' + option.get_default_str();
+    if (option.get_expected_max() > 1) details += " ...";
+    if (option.get_required()) details += " REQUIRED";
+  }
+  if (!option.get_envname().empty()) details += " (Env:" + option.get_envname() + ')';
+  return details + help_list(" Needs:", option.get_needs()) + help_list(" Excludes:", option.get_excludes());
+}
+
+inline std::string help_text(const CLI::App& app) {
+  std::string usage = "Usage: " + app.get_name() + " [OPTIONS]";
+  std::string positionals;
+  std::string options;
+  for (const CLI::Option* option : app.get_options()) {
+    const bool is_positional = option->get_positional();
+    std::string name = is_positional ? option->get_name(true) : "--" + option->get_lnames().at(0);
+    for (const std::string& letter : option->get_snames()) name.insert(0, '-' + letter + ',');
+    (is_positional ? positionals : options) += help_row(name + help_details(*option), option->get_description());
+    if (!is_positional) continue;
+    if (!option->get_option_text().empty()) {
+      name = option->get_option_text();
+    } else if (option->get_expected_max() > 1) {
+      name += "...";
+    }
+    usage += option->get_required() ? ' ' + name : " [" + name + ']';
+  }
+  std::string commands;
+  for (const CLI::App* command : app.get_subcommands({})) {
+    commands += help_row(command->get_name(), command->get_description());
+  }
+  if (!commands.empty()) usage += app.get_require_subcommand_min() > 0 ? " SUBCOMMAND" : " [SUBCOMMAND]";
+
+  const auto section = [](const std::string& title, const std::string& rows) {
+    return rows.empty() ? "" : '\n' + title + ":\n" + rows;
+  };
+  return app.get_description() + '\n' + usage + '\n' + section("Positionals", positionals) +
+         section("Options", options) + section("Subcommands", commands) + '\n' + app.get_footer() +
+         (app.get_footer().empty() ? "" : "\n");
+}
+
+}  // namespace zraft::cli
