@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Common tasks. Each target installs the Debian packages that it needs (tools/install_deps.sh), so it works on a fresh
-# Debian 12. CMake does the building (CMakePresets.json).
+# Debian 12 or 13. CMake does the building (CMakePresets.json). With ZRAFT_WERROR=ON, a warning stops it.
 SHELL := /bin/bash
 JOBS ?= $(shell nproc)
 MINUTES ?= 2
@@ -38,16 +38,17 @@ help:
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
 	@echo "make clean         remove build/"
 
-# A first configuration excludes the tests. An existing one stays, unless it is the demo's.
-CACHE = build/release/CMakeCache.txt
-CONFIGURE = if [ ! -f $(CACHE) ]; then cmake --preset release -DZRAFT_TESTS=OFF; \
-	elif grep -q '^ZRAFT_QUICK:BOOL=ON' $(CACHE); then cmake --preset release; fi >/dev/null
+# A first configuration excludes the tests. An existing one stays, unless it is the demo's. One that has failed, because
+# a library was missing, has written no build.ninja.
+IS_CONFIGURED = test -f build/release/build.ninja
+CONFIGURE = if ! $(IS_CONFIGURED); then cmake --preset release -DZRAFT_TESTS=OFF; \
+	elif grep -q '^ZRAFT_QUICK:BOOL=ON' build/release/CMakeCache.txt; then cmake --preset release; fi >/dev/null
 
 # Without a release, the demo makes a quick build, which all other targets replace. zraft_c is built too, so that the
 # result can be installed.
 demo:
 	@tools/install_deps.sh build
-	@test -f $(CACHE) || cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON -DZRAFT_WERROR=OFF >/dev/null
+	@$(IS_CONFIGURED) || cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@ONCE=$(ONCE) tools/demo.sh
 

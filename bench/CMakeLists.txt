@@ -10,8 +10,11 @@ endif()
 # For bench/sqlite_costs.py. A build with tests has this program already.
 find_package(SQLite3 QUIET)
 if(SQLite3_FOUND AND NOT TARGET example_sqlite)
+  if(NOT TARGET SQLite3::SQLite3)  # its name since CMake 4.3
+    add_library(SQLite3::SQLite3 ALIAS SQLite::SQLite3)
+  endif()
   add_executable(example_sqlite ../examples/sqlite/main.cc)
-  target_link_libraries(example_sqlite PRIVATE zraft::host zraft::client SQLite::SQLite3)
+  target_link_libraries(example_sqlite PRIVATE zraft::host zraft::client SQLite3::SQLite3)
 endif()
 
 add_executable(embedded embedded.cc)

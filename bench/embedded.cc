@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "bench/drivers/tally.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/host/embed.h"
 #include "zraft/kv/messages.h"
@@ -62,7 +63,7 @@ class Cluster {
   [[nodiscard]] std::size_t groups() const { return leaders_.size(); }
 
   // As EmbeddedHost::propose(), without blocking. `done` runs on a thread of the leader's host.
-  void propose(std::size_t group, Bytes command, std::move_only_function<void(net::Reply)> done) {
+  void propose(std::size_t group, Bytes command, MoveOnlyFunction<void(net::Reply)> done) {
     leaders_[group].load()->submit(net::Propose{std::to_string(group), std::move(command)}, timeout, std::move(done));
   }
 

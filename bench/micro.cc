@@ -12,6 +12,7 @@
 #include "test/storage/memory_files.h"
 #include "zraft/base/check.h"
 #include "zraft/base/checksum.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/net/frame.h"
@@ -166,7 +167,7 @@ class DiscardingFiles final : public test::MemoryFiles {
   class DiscardingFile final : public storage::File {
    public:
     DiscardingFile(node::Loop& loop, std::unique_ptr<File> file) : loop_(loop), file_(std::move(file)) {}
-    void write(std::uint64_t, Pieces, bool, std::move_only_function<void(Result<>)> done) override {
+    void write(std::uint64_t, Pieces, bool, MoveOnlyFunction<void(Result<>)> done) override {
       loop_.post([done = std::move(done)]() mutable { done({}); });
     }
     Result<Bytes> read(std::uint64_t offset, std::size_t length) override { return file_->read(offset, length); }

@@ -52,11 +52,11 @@ endfunction()
 
 # zraft_use_tcmalloc(target) links the allocator of gperftools. With it, a cluster handles about a fifth more writes. It
 # needs 36 MB of memory from the start, so it is not for short commands. Sanitizers need their own allocator.
-# jemalloc and mimalloc are slower. Huge pages for all memory make new nodes faster, but writes to a million keys 40 %
-# slower after an idle node has returned free memory.
+# jemalloc and mimalloc are slower.
 function(zraft_use_tcmalloc target)
-  if(NOT ZRAFT_SANITIZE)
+  if(zraft_has_server AND NOT ZRAFT_SANITIZE)
     target_compile_definitions(${target} PRIVATE ZRAFT_TCMALLOC)
-    target_link_libraries(${target} PUBLIC tcmalloc_minimal)
+    zraft_find_library(tcmalloc tcmalloc_minimal)
+    target_link_libraries(${target} PUBLIC ${tcmalloc})
   endif()
 endfunction()

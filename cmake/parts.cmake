@@ -4,38 +4,78 @@
 # With ZRAFT_SERVER, all other parts are required. Otherwise a part exists if its packages are installed, so that a
 # program needs only the packages of what it links.
 
-# zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ...) sets zraft_has_<name>. Each header
-# stands for the Debian package after it. The property zraft_lacks_<target> lists the packages that a target lacks.
-function(zraft_part name)
-  cmake_parse_arguments(ARG "" "" "NEEDS;TARGETS;HEADERS" ${ARGN})
+# Sets `result` to whether the header exists. zraft's own sources then find it, also outside the compiler's folders.
+function(zraft_find_header result header)
   get_directory_property(inherited INCLUDE_DIRECTORIES)
+  unset(zraft_folder)
+  find_path(zraft_folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} ${inherited} ${OPENSSL_INCLUDE_DIR}
+    ${OPENSSL_ROOT_DIR}/include ${Protobuf_INCLUDE_DIRS} ${YAML_INCLUDE_DIR} ${NGHTTP2_INCLUDE_DIR} NO_CACHE)
+  set(${result} ${zraft_folder} PARENT_SCOPE)
+  if(zraft_folder AND NOT zraft_folder IN_LIST inherited)
+    include_directories(SYSTEM ${zraft_folder})
+  endif()
+endfunction()
+
+# Sets `result` to what a target links for this library: its path, but only if the linker would not find it. The plain
+# name is right on other machines too, and also names a target of the parent project.
+function(zraft_find_library result name)
+  set(${result} ${name} PARENT_SCOPE)
+  unset(zraft_file)
+  find_library(zraft_file ${name} NO_CACHE)
+  cmake_path(GET zraft_file PARENT_PATH folder)
+  if(zraft_file AND NOT TARGET ${name} AND NOT folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
+    set(${result} "$<BUILD_INTERFACE:${zraft_file}>$<INSTALL_INTERFACE:${name}>" PARENT_SCOPE)
+  endif()
+endfunction()
+
+# zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ... [PROGRAMS program package ...]) sets
+# zraft_has_<name>. Each file stands for the Debian package after it. The property zraft_lacks_<target> lists the files
+# that a target lacks, each as file=package.
+function(zraft_part name)
+  cmake_parse_arguments(ARG "" "" "NEEDS;TARGETS;HEADERS;PROGRAMS" ${ARGN})
   set(lacks "")
   foreach(part ${ARG_NEEDS})
     list(APPEND lacks ${zraft_lacks_${part}})
   endforeach()
-  while(ARG_HEADERS AND NOT ZRAFT_SERVER)
+  while(ARG_HEADERS)
     list(POP_FRONT ARG_HEADERS header package)
-    unset(folder)
-    find_path(folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} ${inherited} ${OPENSSL_INCLUDE_DIR}
-      ${OPENSSL_ROOT_DIR}/include ${Protobuf_INCLUDE_DIRS} NO_CACHE)
+    zraft_find_header(is_found ${header})
     # The parent project may build a library such as rocksdb itself.
     string(REGEX REPLACE "^lib|-dev$" "" library ${package})
-    if(NOT folder AND NOT TARGET ${library})
-      list(APPEND lacks ${package})
+    if(NOT is_found AND NOT TARGET ${library})
+      list(APPEND lacks ${header}=${package})
+    endif()
+  endwhile()
+  while(ARG_PROGRAMS)
+    list(POP_FRONT ARG_PROGRAMS program package)
+    if(NOT TARGET ${program})
+      string(REGEX REPLACE ".*::" "" program ${program})
+      list(APPEND lacks ${program}=${package})
     endif()
   endwhile()
   list(REMOVE_DUPLICATES lacks)
   set(zraft_lacks_${name} ${lacks} PARENT_SCOPE)
   if(lacks)
     set(zraft_has_${name} FALSE PARENT_SCOPE)
-    list(JOIN lacks " " packages)
+    list(TRANSFORM lacks REPLACE ".*=" "" OUTPUT_VARIABLE packages)
+    list(JOIN packages " " packages)
     message(STATUS "zraft: leaves out the part ${name}, which needs ${packages}")
     foreach(target ${ARG_TARGETS})
-      set_property(GLOBAL PROPERTY zraft_lacks_${target} ${packages})
+      set_property(GLOBAL PROPERTY zraft_lacks_${target} ${lacks})
     endforeach()
   else()
     set(zraft_has_${name} TRUE PARENT_SCOPE)
   endif()
+endfunction()
+
+# Ends the configuration. `lacks` is a list of file=package.
+function(zraft_refuse what lacks)
+  list(TRANSFORM lacks REPLACE "=.*" "" OUTPUT_VARIABLE files)
+  list(TRANSFORM lacks REPLACE ".*=" "" OUTPUT_VARIABLE packages)
+  list(JOIN files "\n  " files)
+  list(JOIN packages " " packages)
+  message(FATAL_ERROR "${what} more libraries. Install the packages that have these files:\n  ${files}\n"
+    "On Debian, install: ${packages}\nFor libraries in another place, set CMAKE_PREFIX_PATH.")
 endfunction()
 
 # Sets `result` to the targets of `directory` and of all directories below it.
@@ -63,10 +103,10 @@ function(zraft_compile_only_what_is_linked)
       if(NOT library MATCHES "zraft(::|_)([a-z_]+)")
         continue()
       endif()
-      get_property(packages GLOBAL PROPERTY zraft_lacks_${CMAKE_MATCH_2})
+      get_property(lacks GLOBAL PROPERTY zraft_lacks_${CMAKE_MATCH_2})
       # A generator expression may link the library only under a condition.
-      if(packages AND library STREQUAL CMAKE_MATCH_0)
-        message(FATAL_ERROR "${target} links ${library}, which needs more libraries. On Debian, install: ${packages}")
+      if(lacks AND library STREQUAL CMAKE_MATCH_0)
+        zraft_refuse("${target} links ${library}, which needs" "${lacks}")
       endif()
       set_target_properties(${ours} PROPERTIES EXCLUDE_FROM_ALL TRUE)
     endforeach()
@@ -74,32 +114,35 @@ function(zraft_compile_only_what_is_linked)
 endfunction()
 
 zraft_part(host TARGETS storage net snapshots directories roles monitoring host client c simworld testing
-  HEADERS openssl/ssl.h libssl-dev liburing.h liburing-dev nlohmann/json.hpp nlohmann-json3-dev)
+  HEADERS openssl/ssl.h libssl-dev nlohmann/json.hpp nlohmann-json3-dev)
 zraft_part(backup NEEDS host TARGETS backup HEADERS zstd.h libzstd-dev)
 zraft_part(rocksdb TARGETS rocksdb HEADERS rocksdb/db.h librocksdb-dev)
 
 # A build that is installed compiles all its targets, so it has the server only if that was asked for.
 if(ZRAFT_SERVER OR NOT (PROJECT_IS_TOP_LEVEL OR ZRAFT_INSTALL))
   zraft_part(http NEEDS host TARGETS http HEADERS zlib.h zlib1g-dev brotli/decode.h libbrotli-dev)
+  # Since version 22, only the package file of protobuf knows what else to link. The parent project may have chosen.
+  foreach(mode CONFIG MODULE)
+    if(NOT TARGET protobuf::libprotobuf)
+      find_package(Protobuf ${mode} QUIET)
+    endif()
+  endforeach()
   zraft_part(server NEEDS http backup rocksdb TARGETS etcd etcd_group etcd_messages server cli
     HEADERS google/protobuf/message.h libprotobuf-dev nghttp2/nghttp2.h libnghttp2-dev crypt.h libcrypt-dev
       yaml.h libyaml-dev CLI/CLI.hpp libcli11-dev toml++/toml.h libtomlplusplus-dev
-      gperftools/malloc_extension.h libgoogle-perftools-dev)
-  if(zraft_has_server AND NOT ZRAFT_SERVER)
-    find_package(Protobuf QUIET)
-    if(NOT TARGET protobuf::protoc OR NOT TARGET protobuf::libprotobuf)
-      message(STATUS "zraft: leaves out the part server, which needs protobuf-compiler")
-      set(zraft_has_server FALSE)
-    endif()
-  endif()
+      gperftools/malloc_extension.h libgoogle-perftools-dev
+    PROGRAMS protobuf::protoc protobuf-compiler)
 else()
   set(zraft_has_http FALSE)
   set(zraft_has_server FALSE)
 endif()
 
-if(ZRAFT_INSTALL AND NOT zraft_has_host)
-  get_property(packages GLOBAL PROPERTY zraft_lacks_host)
-  message(FATAL_ERROR "The installed libraries of zraft need more libraries. On Debian, install: ${packages}")
+if(ZRAFT_SERVER AND NOT zraft_has_server)
+  zraft_refuse("The server of zraft needs" "${zraft_lacks_server}")
+elseif(ZRAFT_INSTALL AND NOT zraft_has_host)
+  zraft_refuse("The installed libraries of zraft need" "${zraft_lacks_host}")
+elseif(ZRAFT_TESTS AND NOT zraft_has_backup)
+  zraft_refuse("The tests of zraft need" "${zraft_lacks_backup}")
 endif()
 if(NOT (ZRAFT_SERVER OR PROJECT_IS_TOP_LEVEL OR ZRAFT_INSTALL))
   set_property(GLOBAL PROPERTY zraft_source_dir ${PROJECT_SOURCE_DIR})

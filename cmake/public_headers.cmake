@@ -9,6 +9,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/base/codec.h
   zraft/base/key_access.h
   zraft/base/log_sink.h
+  zraft/base/move_only_function.h
   zraft/base/random.h
   zraft/base/result.h
   zraft/base/time.h

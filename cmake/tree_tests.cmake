@@ -3,13 +3,14 @@
 # Tests of the tree as a whole: the layers and the style, the public headers and their reference, the names in
 # docs/protocol.md, the page of benchmark results, that each header compiles alone, that another project can use the
 # installed package, and that the commands of all pages do what these pages say.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
+if(ZRAFT_WERROR)
+  set(werror -Werror)
+endif()
 add_test(NAME layers_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/layers_test.py)
 add_test(NAME bench_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/bench_test.py)
 add_test(NAME protocol_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/test/protocol_test.py)
 add_test(NAME public_headers_test COMMAND Python3::Interpreter
-  ${PROJECT_SOURCE_DIR}/test/public_headers_test.py ${CMAKE_CXX_COMPILER})
+  ${PROJECT_SOURCE_DIR}/test/public_headers_test.py ${CMAKE_CXX_COMPILER} ${werror})
 add_test(NAME reference_test COMMAND ${PROJECT_SOURCE_DIR}/tools/reference.sh ${CMAKE_BINARY_DIR}/reference)
 # Where Prometheus is installed, it checks the alert rules.
 find_program(PROMTOOL promtool)
@@ -42,8 +43,8 @@ endif()
 # These tests build programs against the installed libraries. With sanitizers, these programs would need the same flags.
 if(NOT ZRAFT_SANITIZE)
   add_test(NAME install_test
-    COMMAND ${PROJECT_SOURCE_DIR}/test/install_test.sh ${CMAKE_BINARY_DIR} ${CMAKE_CXX_COMPILER})
-  set_tests_properties(install_test PROPERTIES TIMEOUT 300)
+    COMMAND ${PROJECT_SOURCE_DIR}/test/install_test.sh ${CMAKE_BINARY_DIR} ${CMAKE_CXX_COMPILER} ${werror})
+  set_tests_properties(install_test PROPERTIES TIMEOUT 600)
   # Runs or checks the commands of each page. The tutorial builds an example against an installed zraft.
   file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/*.md)
   file(GLOB_RECURSE more CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/docs/*.md

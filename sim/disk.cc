@@ -104,7 +104,7 @@ void Disk::Inode::clean_from(std::uint64_t sector) {
 }
 
 void Disk::write_async(InodePtr inode, Process process, std::uint64_t offset, Bytes bytes, bool is_durable,
-                       std::move_only_function<void(Result<>)> done) {
+                       MoveOnlyFunction<void(Result<>)> done) {
   ++counts_.writes;
   counts_.bytes += bytes.size();
   const Duration mean = settings_.latency_mean * settings_.slowness;

@@ -21,6 +21,7 @@
 
 #include "sim/gate.h"
 #include "sim/world.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/storage/file.h"
 
 namespace zraft::sim {
@@ -125,7 +126,7 @@ class Disk {
 
   void write(Inode& inode, std::uint64_t offset, BytesView bytes);  // to memory
   void write_async(InodePtr inode, Process process, std::uint64_t offset, Bytes bytes, bool is_durable,
-                   std::move_only_function<void(Result<>)> done);
+                   MoveOnlyFunction<void(Result<>)> done);
   void flush(Inode& inode);        // makes all written data durable
   void sync(Inode& inode);         // like flush, and later reads return the data on disk
   void flush_badly(Inode& inode);  // makes only some of it durable; the rest is never written

@@ -7,6 +7,7 @@
 
 #include "sim/disk.h"
 #include "sim/mirror.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/storage/snapshot_format.h"
 
@@ -40,8 +41,7 @@ class SimFile : public File {
   SimFile(Disk& disk, Process process, Disk::InodePtr inode, std::string path)
       : disk_(disk), process_(process), inode_(std::move(inode)), path_(std::move(path)) {}
 
-  void write(std::uint64_t offset, Pieces pieces, bool durable,
-             std::move_only_function<void(Result<>)> done) override {
+  void write(std::uint64_t offset, Pieces pieces, bool durable, MoveOnlyFunction<void(Result<>)> done) override {
     Bytes joined;
     joined.reserve(size_of(pieces));
     for (const Piece& piece : pieces) joined.append(piece.bytes);

@@ -10,6 +10,7 @@
 #include "sim/distributions.h"
 #include "sim/revision_messages.h"
 #include "zraft/base/check.h"
+#include "zraft/base/move_only_function.h"
 
 namespace zraft::sim {
 
@@ -113,7 +114,7 @@ void KvClient::begin() {
 
 void KvClient::send(const Operation& op, Instant deadline) {
   auto done = [this, id = current_->id](const client::Outcome& outcome) { on_outcome(id, outcome); };
-  std::move_only_function<void()> cancel;
+  MoveOnlyFunction<void()> cancel;
   if (op.kind == Kind::get) {
     const net::Consistency consistency = options_.reads[draw_index(random_, options_.reads.size())];
     const auto request = session_.query(current_->data, consistency, deadline, std::move(done));

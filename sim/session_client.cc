@@ -223,7 +223,7 @@ void SessionClient::read() {
   draw_cancel([this, number] { life_->light.cancel(number); });
 }
 
-void SessionClient::draw_cancel(std::move_only_function<void()> cancel) {
+void SessionClient::draw_cancel(MoveOnlyFunction<void()> cancel) {
   if (options_.cancel_ppm == 0 || !random_.chance(options_.cancel_ppm)) return;
   const Instant when = life_->loop.now() + draw_exponential(random_, options_.timeout / 8);
   life_->loop.wake_at(when, [this, cancel = std::move(cancel)]() mutable {

@@ -25,6 +25,7 @@
 #include "sim/network.h"
 #include "sim/session_checker.h"
 #include "sim/world.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_session.h"
 
 namespace zraft::sim {
@@ -106,7 +107,7 @@ class SessionClient {
   void close();
   void write();
   void read();
-  void draw_cancel(std::move_only_function<void()> cancel);
+  void draw_cancel(MoveOnlyFunction<void()> cancel);
   void on_written(std::uint64_t id, const client::Outcome& outcome);
   void on_read(std::uint64_t id, const client::Outcome& outcome);
   [[nodiscard]] Operation draw_write();

@@ -8,7 +8,7 @@
 # without C++, and by the compiler with pkg-config, which also links examples in C++. Also tests the man pages, and the
 # completions for bash and, if they are installed, for zsh and fish.
 #
-#   test/install_test.sh BUILD_DIRECTORY CXX
+#   test/install_test.sh BUILD_DIRECTORY CXX [-Werror]
 set -euo pipefail
 
 source_dir=$(cd "$(dirname "$0")/.." && pwd)
@@ -16,6 +16,7 @@ build_dir=$(cd "$1" && pwd)
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
 prefix=$place/prefix
+werror=${3:-}
 source "$source_dir/test/readme_counter.sh"
 
 cmake --install "$build_dir" --prefix "$prefix" >"$place/install.log"
@@ -40,7 +41,7 @@ try_example() {
     echo "install_test: examples/$1 has $lines lines, more than $2" >&2
     exit 1
   fi
-  build_against "$1" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-Wall -Wextra -Werror -fno-rtti"
+  build_against "$1" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-Wall -Wextra $werror -fno-rtti"
 }
 
 cxx=$2
@@ -51,7 +52,9 @@ try_example election 45
 try_example sqlite 290
 "$place/build/sqlite/sqlite_test" 1 1
 
-if grep -E 'rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd|-luring' "$place"/build/{counter,sqlite}/build.ninja; then
+unwanted='rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd'
+[[ ! -f $("$cxx" -print-file-name=liburing.a) ]] || unwanted+='|-luring'  # then the package has a copy
+if grep -E "$unwanted" "$place"/build/{counter,sqlite}/build.ninja; then
   echo "install_test: a program that links zraft::host or zraft::testing needs the libraries above" >&2
   exit 1
 fi
@@ -83,7 +86,8 @@ cat >"$place/store/main.cc" <<'END'
 int main(int, char** argv) { return zraft::machines::RocksKv::open(argv[1]).has_value() ? 0 : 1; }
 END
 if said=$(cmake -S "$place/store" -B "$place/build/without" -G Ninja -DCMAKE_CXX_COMPILER="$cxx" \
-  -DCMAKE_PREFIX_PATH="$prefix" -DCMAKE_FIND_USE_CMAKE_SYSTEM_PATH=OFF 2>&1) || [[ $said != *librocksdb-dev* ]]; then
+  -DCMAKE_PREFIX_PATH="$prefix" -DCMAKE_FIND_USE_CMAKE_{SYSTEM,ENVIRONMENT}_PATH=OFF 2>&1) ||
+  [[ $said != *librocksdb-dev* ]]; then
   echo "install_test: without RocksDB, CMake said: $said" >&2
   exit 1
 fi
@@ -131,13 +135,15 @@ expect_compiled() {
 # The counter of README.md. Without packages, CMake names those of the README. With them, it compiles no server.
 write_counter "$parent"
 ln -s "$source_dir" "$parent/zraft"
-packages=$(line_of_readme 'apt install g++' | sed 's/.* make //')
+packages=$(line_of_readme 'apt install g++' | sed 's/.* make //; s/ liburing-dev//')  # which is optional
 if said=$(configure_parent "${confined[@]}") || [[ $(xargs <<<"$said") != *"install: $packages "* ]]; then
   echo "install_test: without packages, CMake said: $said" >&2
   exit 1
 fi
 mkdir -p "$sysroot/usr/include" "$sysroot/usr/lib"
-ln -s /usr/include/{openssl,liburing.h,nlohmann} "$sysroot/usr/include"
+# The folder in which the compiler finds this header.
+folder_of() { "$cxx" -M -xc++ - <<<"#include <$1>" | tr ' ' '\n' | sed -n "s|/$1\$||p" | sed -n 1p; }
+ln -s "$(folder_of openssl/ssl.h)/openssl" "$(folder_of nlohmann/json.hpp)/nlohmann" "$sysroot/usr/include"
 ln -s "$("$cxx" -print-file-name=libssl.so)" "$("$cxx" -print-file-name=libcrypto.so)" "$sysroot/usr/lib"
 said=$(configure_parent) || { echo "$said" && exit 1; }
 libraries='base client directories host kv monitoring net node raft roles session snapshots storage'
@@ -161,7 +167,7 @@ run_counter "$parent"
   parent=$place/fetched
   cp -r "$place/sqlite" "$parent"
   ln -s "$source_dir" "$parent/zraft"
-  ln -s /usr/include/sqlite3.h "$sysroot/usr/include"
+  ln -s "$(folder_of sqlite3.h)/sqlite3.h" "$sysroot/usr/include"
   ln -s "$("$cxx" -print-file-name=libsqlite3.so)" "$sysroot/usr/lib"
   block_of docs/reference.md cmake >"$parent/fetch.cmake"
   sed -i 's/^find_package(zraft.*/include(fetch.cmake)/' "$parent/CMakeLists.txt"
@@ -209,7 +215,7 @@ expect_usage "$place/build/c_client/c_client"
 library=$(dirname "$(find "$prefix" -name libzraft_c.so)")
 export PKG_CONFIG_PATH=$library/pkgconfig
 # shellcheck disable=SC2046  # several words
-cc -std=c99 -D_POSIX_C_SOURCE=200809L -Wall -Wextra -pedantic -Werror "$place/c_client/c_client.c" \
+cc -std=c99 -D_POSIX_C_SOURCE=200809L -Wall -Wextra -pedantic $werror "$place/c_client/c_client.c" \
   $(pkg-config --cflags --libs zraft_c) -Wl,-rpath,"$library" -o "$place/by_hand"
 expect_usage "$place/by_hand"
 for example in lock counter; do

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Installs the Debian packages for the given groups of tasks. Installs only missing packages, so a second run does
-# nothing and needs neither root nor a network.
+# nothing and needs neither root nor a network. Without apt or without root, the groups library, build and test are
+# left to CMake, which names what is really missing.
 #
 #   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
 #     [package_test] [etcd_test] [go] [aarch64]      (no group: build)
@@ -52,14 +53,31 @@ for group in "${@:-build}"; do
   esac
 done
 
+groups=$*
+missing=()
+
+# Ends the script where it cannot install. A build may succeed all the same, and only its tools must be named here.
+end_without_installing() {
+  local lacking=()
+  if [[ ! " $groups" =~ ^( (library|build|test)?)*$ ]]; then
+    echo "install_deps: this task needs Debian's packages: ${missing[*]:-${wanted[*]}}" >&2
+    exit 1
+  fi
+  command -v "${CXX:-c++}" >/dev/null || command -v g++ >/dev/null || command -v clang++ >/dev/null || lacking+=(g++)
+  command -v cmake >/dev/null || lacking+=(cmake)
+  [[ " ${wanted[*]} " != *" ninja-build "* ]] || command -v ninja >/dev/null || lacking+=(ninja)
+  if ((${#lacking[@]})); then
+    echo "install_deps: install ${lacking[*]}, and try again; CMake then names the libraries that are missing" >&2
+    exit 1
+  fi
+  exit 0
+}
+
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-  echo "install_deps: this system has no apt-get; install the equivalents of these packages, then build with" >&2
-  echo "install_deps: cmake --preset release && cmake --build --preset release" >&2
-  printf '  %s\n' "${wanted[@]}" >&2
-  exit 1
+  echo "install_deps: this system has no apt-get, so nothing is installed" >&2
+  end_without_installing
 fi
 
-missing=()
 for package in "${wanted[@]}"; do
   status=$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null || true)
   [[ "$status" == installed ]] || missing+=("$package")
@@ -71,9 +89,8 @@ fi
 as_root=()
 if [[ $EUID -ne 0 ]]; then
   if ! command -v sudo >/dev/null; then
-    echo "install_deps: these packages are missing; install them as root, or install sudo:" >&2
-    printf '  %s\n' "${missing[@]}" >&2
-    exit 1
+    echo "install_deps: without root or sudo, these packages cannot be installed: ${missing[*]}" >&2
+    end_without_installing
   fi
   as_root=(sudo)
 fi
@@ -82,7 +99,8 @@ echo "install_deps: installing ${missing[*]}"
 "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq update
 "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
   apt-get -qq -y -o Dpkg::Use-Pty=0 install --no-install-recommends "${missing[@]}" >/dev/null || {
-  echo "install_deps: apt-get could not install ${missing[*]}; its messages are above (Debian 12 has all of them)" >&2
+  echo "install_deps: apt-get could not install ${missing[*]}" >&2
+  echo "install_deps: its messages are above. Debian 12 and 13 have all of these packages" >&2
   exit 1
 }
 

@@ -32,8 +32,8 @@ class Zraft(ConanFile):
 
     def export_sources(self):
         # CMake also reads the benchmarks, which use one file of the tests, although it does not build them.
-        for part in ("CMakeLists.txt", "LICENSE", "cmake/*", "zraft/*", "server/*", "cli/*", "deploy/*", "tools/*",
-                     "bench/*", "test/storage/*"):
+        for part in ("CMakeLists.txt", "LICENSE", "cmake/*", "zraft/*", "sim/*", "server/*", "cli/*", "deploy/*",
+                     "tools/*", "bench/*", "test/storage/*"):
             copy(self, part, self.tree(), self.export_sources_folder)
 
     def layout(self):

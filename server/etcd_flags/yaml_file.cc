@@ -219,7 +219,7 @@ class YamlReader {
 }  // namespace
 
 GivenFlags read_yaml_file(const std::string& path, CommandLine& asked) {
-  const std::unique_ptr<std::FILE, decltype(&std::fclose)> file(std::fopen(path.c_str(), "re"), std::fclose);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
   yaml_parser_t parser{};
   if (file == nullptr || yaml_parser_initialize(&parser) != 1) {
     asked.problems.push_back("cannot read " + path + ": " + std::strerror(errno) + "; check the path of --config-file");

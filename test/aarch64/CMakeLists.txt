@@ -17,6 +17,7 @@ include_directories(SYSTEM ${URING}/usr/include)
 
 foreach(layer base raft node storage)
   file(GLOB sources CONFIGURE_DEPENDS ${top}/zraft/${layer}/*.cc)
+  list(FILTER sources EXCLUDE REGEX "/no_ring_io.cc$")
   add_library(${layer} STATIC ${sources})
   target_link_libraries(${layer} PUBLIC ${below})
   set(below ${layer})

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Creates groups with hosts that are available, refuse, or are down; and reads the status of a cluster.
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
 
 #include <optional>
@@ -56,7 +57,7 @@ class AdminTest : public SessionBench {
   }
 
   std::optional<net::RestorePeer> first_;
-  std::move_only_function<void(Result<>)> brought_;
+  MoveOnlyFunction<void(Result<>)> brought_;
   const NewGroup three_{.name = "kv", .peers = {"x@a:1", "y@b:1", "z@c:1"}};
   std::set<std::string> dead_;
   std::vector<Result<>> results_;

@@ -51,12 +51,23 @@ struct InMemory {
   static std::uint64_t digest(const MemoryKv& machine) { return machine.digest(); }
 };
 
+#ifdef ZRAFT_WITHOUT_ROCKSDB
+using Backends = testing::Types<InMemory>;
+#else
 struct InRocksDb {
   static constexpr const char* name = "rocksdb";
   std::unique_ptr<RocksKv> open(KvLimits limits) { return RocksKv::open(directory.path().string(), limits).value(); }
   static std::uint64_t digest(const RocksKv& machine) { return machine.digest().value(); }
   TemporaryDirectory directory;
 };
+using Backends = testing::Types<InMemory, InRocksDb>;
+
+inline std::unique_ptr<RocksKv> open(const std::filesystem::path& directory) {
+  Result<std::unique_ptr<RocksKv>> machine = RocksKv::open(directory.string());
+  EXPECT_TRUE(machine.has_value()) << machine.error().text;
+  return std::move(*machine);
+}
+#endif
 
 // Copies the files as a crash at this moment would leave them.
 inline void copy_as_after_a_crash(const std::filesystem::path& from, const std::filesystem::path& to) {
@@ -72,8 +83,6 @@ inline SessionRecords session_records_of(const node::StateMachine& machine) {
   EXPECT_TRUE(machine.load_session_records(show).has_value());
   return found;
 }
-
-using Backends = testing::Types<InMemory, InRocksDb>;
 
 class BackendNames {
  public:

@@ -341,6 +341,7 @@ TYPED_TEST(KvBackend, RefusesDamagedFilesAndKeepsItsState) {
   EXPECT_EQ(other.digest(), store.digest());
 }
 
+#ifndef ZRAFT_WITHOUT_ROCKSDB
 TEST(KvBackends, HaveTheSameDigestForTheSameContents) {
   test::Store<test::InMemory> memory;
   test::Store<test::InRocksDb> rocks;
@@ -353,6 +354,7 @@ TEST(KvBackends, HaveTheSameDigestForTheSameContents) {
   EXPECT_FALSE(restore(*memory.machine, files_of(*rocks.machine)).has_value());
   EXPECT_FALSE(restore(*rocks.machine, files_of(*memory.machine)).has_value());
 }
+#endif
 
 }  // namespace
 }  // namespace zraft::machines

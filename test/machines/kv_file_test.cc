@@ -26,7 +26,7 @@ Bytes file_of(const CowMap& values) {
   return writer.files[kv_file_name];
 }
 
-Result<CowMap> read_file(const Bytes& file) {
+Result<CowMap> read_items(const Bytes& file) {
   const zraft::test::SnapshotFiles files{{kv_file_name, file}};
   MemorySnapshotReader reader(files);
   return read_kv_file(reader);
@@ -83,7 +83,7 @@ TEST(KvFile, EncodesAsDocumentedInTheHeader) {
 
 TEST(KvFile, DecodesWhatItEncoded) {
   const Bytes file = file_of(some_items());
-  const Result<CowMap> values = read_file(file);
+  const Result<CowMap> values = read_items(file);
   ASSERT_TRUE(values.has_value()) << values.error().text;
   EXPECT_EQ(values->size(), 2U);
   EXPECT_EQ(values->find("a")->revision(), 513U);
@@ -91,7 +91,7 @@ TEST(KvFile, DecodesWhatItEncoded) {
   EXPECT_EQ(values->find("b")->owner(), 0U);
   EXPECT_EQ(values->find("b")->small_value(), "vw");
   EXPECT_EQ(file_of(*values), file);
-  EXPECT_EQ(read_file(file_of(CowMap()))->size(), 0U);
+  EXPECT_EQ(read_items(file_of(CowMap()))->size(), 0U);
 }
 
 TEST(KvFile, HasOneEncodingForEachState) {
@@ -115,7 +115,7 @@ TEST(KvFile, IsWrittenInBlocks) {
   MemorySnapshotWriter writer;
   ASSERT_TRUE(write_kv_file(values, writer).has_value());
   EXPECT_LT(writer.append_max, kv_block_bytes + (std::size_t{3} << 20) + 100);
-  const Result<CowMap> again = read_file(writer.files[kv_file_name]);
+  const Result<CowMap> again = read_items(writer.files[kv_file_name]);
   ASSERT_TRUE(again.has_value()) << again.error().text;
   EXPECT_EQ(file_of(*again), writer.files[kv_file_name]);
 }
@@ -123,16 +123,16 @@ TEST(KvFile, IsWrittenInBlocks) {
 TEST(KvFile, RejectsTruncatedAdditionalAndChangedBytes) {
   const Bytes file = file_of(some_items());
   for (std::size_t n = 0; n < file.size(); ++n) {
-    EXPECT_FALSE(read_file(file.substr(0, n)).has_value()) << n;
+    EXPECT_FALSE(read_items(file.substr(0, n)).has_value()) << n;
     Bytes changed = file;
     changed[n] = static_cast<char>(changed[n] ^ 0x10);
-    EXPECT_FALSE(read_file(changed).has_value()) << n;
+    EXPECT_FALSE(read_items(changed).has_value()) << n;
   }
-  EXPECT_EQ(read_file(file + '\0').error().code, Code::corrupt);
+  EXPECT_EQ(read_items(file + '\0').error().code, Code::corrupt);
 }
 
 TEST(KvFile, RejectsInvalidContentWithCorrectChecksums) {
-  ASSERT_TRUE(read_file(Draft().block(item("a") + item("b")).end(2)).has_value());
+  ASSERT_TRUE(read_items(Draft().block(item("a") + item("b")).end(2)).has_value());
   const Bytes broken[] = {
       Draft().block(item("b") + item("a")).end(2),                              // descending order
       Draft().block(item("a") + item("a")).end(2),                              // the same key twice
@@ -143,7 +143,7 @@ TEST(KvFile, RejectsInvalidContentWithCorrectChecksums) {
       Draft().block(item("a", Bytes(kv_block_bytes, 'v')) + item("b")).end(2),  // the first block is too long
   };
   for (const Bytes& file : broken) {
-    const Result<CowMap> values = read_file(file);
+    const Result<CowMap> values = read_items(file);
     ASSERT_FALSE(values.has_value());
     EXPECT_EQ(values.error().code, Code::corrupt) << values.error().text;
   }
@@ -152,18 +152,18 @@ TEST(KvFile, RejectsInvalidContentWithCorrectChecksums) {
 TEST(KvFile, ChecksLengthsAgainstTheSizeOfTheFile) {
   Draft draft;
   Encoder(draft.bytes).u32(0x7fffffff);
-  EXPECT_EQ(read_file(draft.bytes + "xyz").error().code, Code::corrupt);
+  EXPECT_EQ(read_items(draft.bytes + "xyz").error().code, Code::corrupt);
 }
 
 TEST(KvFile, DistinguishesAnotherVersionFromDamage) {
   Bytes file = file_of(CowMap());
   file[8] = 1;
-  EXPECT_EQ(read_file(file).error().code, Code::unsupported);
-  EXPECT_TRUE(read_file(file).error().text.ends_with("fetch or take another snapshot"));
+  EXPECT_EQ(read_items(file).error().code, Code::unsupported);
+  EXPECT_TRUE(read_items(file).error().text.ends_with("fetch or take another snapshot"));
   file[8] = 3;
-  EXPECT_EQ(read_file(file).error().code, Code::unsupported);
-  EXPECT_TRUE(read_file(file).error().text.ends_with("run a newer build"));
-  EXPECT_EQ(read_file("something else altogether").error().code, Code::corrupt);
+  EXPECT_EQ(read_items(file).error().code, Code::unsupported);
+  EXPECT_TRUE(read_items(file).error().text.ends_with("run a newer build"));
+  EXPECT_EQ(read_items("something else altogether").error().code, Code::corrupt);
 }
 
 TEST(KvFile, RefusesTheFilesOfAnotherBackend) {

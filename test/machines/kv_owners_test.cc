@@ -15,7 +15,7 @@ namespace {
 using test::files_of;
 using test::KvChange;
 using test::restore;
-using Changes = std::vector<KvChange>;
+using KvChanges = std::vector<KvChange>;
 
 template <class Backend>
 class KvOwners : public testing::Test {
@@ -42,7 +42,7 @@ TYPED_TEST(KvOwners, AnOrdinaryKeyOfASessionHasNoOwner) {
   ASSERT_TRUE(store.machine->commit({1}, {}).has_value());
   EXPECT_EQ(store.ask(Get{"k"}), kv::Answer(Found{1, "v", 0}));
   store.index = {1};
-  EXPECT_EQ(store.expire(7), Changes{});
+  EXPECT_EQ(store.expire(7), KvChanges{});
 }
 
 TYPED_TEST(KvOwners, TheLastWriterOwnsTheKey) {
@@ -53,24 +53,24 @@ TYPED_TEST(KvOwners, TheLastWriterOwnsTheKey) {
     EXPECT_EQ(std::get<Found>(found).owner, owner);
     for (const std::uint64_t other : {6, 7, 8, 9}) {
       if (other == owner) continue;
-      EXPECT_EQ(store.expire(other), Changes{}) << other << " removed a key that " << owner << " owns";
+      EXPECT_EQ(store.expire(other), KvChanges{}) << other << " removed a key that " << owner << " owns";
     }
     EXPECT_EQ(store.ask(Get{"k"}), found);
   }
-  const Changes changes = store.expire(7);
-  EXPECT_EQ(changes, (Changes{{"k", DeletedEvent{store.index.value, true}}}));
+  const KvChanges changes = store.expire(7);
+  EXPECT_EQ(changes, (KvChanges{{"k", DeletedEvent{store.index.value, true}}}));
 }
 
 TYPED_TEST(KvOwners, OnlyASuccessfulCompareSetsTheOwner) {
   typename TestFixture::Store store;
   EXPECT_EQ(store.apply(CompareAndPut{"lock", std::nullopt, "mine"}, 7), kv::Outcome(Done{1, false}));
   EXPECT_EQ(store.apply(CompareAndPut{"lock", std::nullopt, "mine"}, 8), kv::Outcome(Conflict{"mine"}));
-  EXPECT_EQ(store.expire(8), Changes{});
+  EXPECT_EQ(store.expire(8), KvChanges{});
   EXPECT_EQ(store.ask(Get{"lock"}), kv::Answer(Found{1, "mine", 7}));
   EXPECT_EQ(store.expire(7).size(), 1U);
   EXPECT_EQ(store.apply(CompareAndPut{"lock", std::nullopt, "mine"}, 8), kv::Outcome(Done{5, false}));
   EXPECT_EQ(store.apply(CompareAndPut{"lock", "mine", "for good"}), kv::Outcome(Done{6, true}));
-  EXPECT_EQ(store.expire(8), Changes{});
+  EXPECT_EQ(store.expire(8), KvChanges{});
 }
 
 TYPED_TEST(KvOwners, P82_OnlyTheOwnerReleasesALock) {
@@ -79,13 +79,13 @@ TYPED_TEST(KvOwners, P82_OnlyTheOwnerReleasesALock) {
   store.apply(Put{"lock", "first"}, 7);   // version 2
   store.apply(Put{"lock", "second"}, 8);  // version 3
   EXPECT_EQ(store.apply(CompareAndDelete{"lock", 2}), kv::Outcome(Conflict{"second"}));
-  EXPECT_EQ(store.changes, Changes{});
+  EXPECT_EQ(store.changes, KvChanges{});
   EXPECT_EQ(store.ask(Get{"lock"}), kv::Answer(Found{3, "second", 8}));
   EXPECT_EQ(store.apply(CompareAndDelete{"lock", 3}), kv::Outcome(Done{5, true}));
-  EXPECT_EQ(store.changes, (Changes{{"lock", DeletedEvent{5, false}}}));
+  EXPECT_EQ(store.changes, (KvChanges{{"lock", DeletedEvent{5, false}}}));
   EXPECT_EQ(store.ask(Get{"lock"}), kv::Answer(Absent{}));
   EXPECT_EQ(store.apply(CompareAndDelete{"lock", 3}), kv::Outcome(Conflict{std::nullopt}));
-  EXPECT_EQ(store.expire(8), Changes{});
+  EXPECT_EQ(store.expire(8), KvChanges{});
   EXPECT_EQ(std::get<Refused>(store.apply(CompareAndDelete{"", 3})).error.code, Code::bad_request);
 }
 
@@ -99,21 +99,22 @@ TYPED_TEST(KvOwners, W27_TheEndOfASessionDeletesItsKeysOnceAndInOrder) {
   store.apply(Put{"b2", "v"}, 8);
   store.apply(Put{"b3", "v"});
   const DeletedEvent gone{8, true};
-  EXPECT_EQ(store.expire(7), (Changes{{Bytes("\0", 1), gone}, {"a", gone}, {"b", gone}, {"c", gone}, {"\xff", gone}}));
+  EXPECT_EQ(store.expire(7),
+            (KvChanges{{Bytes("\0", 1), gone}, {"a", gone}, {"b", gone}, {"c", gone}, {"\xff", gone}}));
   EXPECT_EQ(store.keys(Scan{}), (std::vector<Bytes>{"b2", "b3"}));
   const std::uint64_t after = store.digest();
-  EXPECT_EQ(store.expire(7), Changes{});
+  EXPECT_EQ(store.expire(7), KvChanges{});
   EXPECT_EQ(store.digest(), after);
 }
 
 TYPED_TEST(KvOwners, TheEndOfASessionThatOwnsNothingChangesNothing) {
   typename TestFixture::Store store;
-  EXPECT_EQ(store.expire(7), Changes{});
+  EXPECT_EQ(store.expire(7), KvChanges{});
   store.apply(Put{"k", "v"});
   store.apply(Put{"l", "v"}, 8);
   const std::uint64_t before = store.digest();
   for (const std::uint64_t session : {std::uint64_t{0}, std::uint64_t{7}, std::uint64_t{8} << 8, UINT64_MAX}) {
-    EXPECT_EQ(store.expire(session), Changes{});
+    EXPECT_EQ(store.expire(session), KvChanges{});
   }
   EXPECT_EQ(store.digest(), before);
 }
@@ -123,7 +124,7 @@ TYPED_TEST(KvOwners, AKeyThatWasRewrittenAsOrdinaryRemains) {
   store.apply(Put{"k", "v"}, 7);
   store.apply(Delete{"k"});
   store.apply(Put{"k", "w"});
-  EXPECT_EQ(store.expire(7), Changes{});
+  EXPECT_EQ(store.expire(7), KvChanges{});
   EXPECT_EQ(store.ask(Get{"k"}), kv::Answer(Found{3, "w", 0}));
 }
 
@@ -134,7 +135,7 @@ TYPED_TEST(KvOwners, DistinguishesSessionsWithAnyId) {
   const std::uint64_t sessions[] = {1, 256, 0x0100000000000000, 0x0101010101010101, UINT64_MAX};
   for (const std::uint64_t session : sessions) store.apply(Put{std::to_string(session), "v"}, session);
   for (const std::uint64_t session : sessions) {
-    const Changes changes = store.expire(session);
+    const KvChanges changes = store.expire(session);
     ASSERT_EQ(changes.size(), 1U);
     EXPECT_EQ(changes.front().first, std::to_string(session));
   }
@@ -146,19 +147,19 @@ TYPED_TEST(KvOwners, DistinguishesSessionsWithAnyId) {
 TYPED_TEST(KvOwners, ReportsTheChanges) {
   typename TestFixture::Store store;
   store.apply(Put{"k", "v"});
-  EXPECT_EQ(store.changes, (Changes{{"k", PutEvent{1, "v", 0}}}));
+  EXPECT_EQ(store.changes, (KvChanges{{"k", PutEvent{1, "v", 0}}}));
   store.apply(Put{"k", ""}, 7);
-  EXPECT_EQ(store.changes, (Changes{{"k", PutEvent{2, "", 7}}}));
+  EXPECT_EQ(store.changes, (KvChanges{{"k", PutEvent{2, "", 7}}}));
   store.apply(CompareAndPut{"k", "other", "w"});
-  EXPECT_EQ(store.changes, Changes{});
+  EXPECT_EQ(store.changes, KvChanges{});
   store.apply(CompareAndPut{"k", "", "w"});
-  EXPECT_EQ(store.changes, (Changes{{"k", PutEvent{4, "w", 0}}}));
+  EXPECT_EQ(store.changes, (KvChanges{{"k", PutEvent{4, "w", 0}}}));
   store.apply(Delete{"k"});
-  EXPECT_EQ(store.changes, (Changes{{"k", DeletedEvent{5, false}}}));
+  EXPECT_EQ(store.changes, (KvChanges{{"k", DeletedEvent{5, false}}}));
   store.apply(Delete{"k"});
-  EXPECT_EQ(store.changes, Changes{});
+  EXPECT_EQ(store.changes, KvChanges{});
   store.apply_bytes("nonsense");
-  EXPECT_EQ(store.changes, Changes{});
+  EXPECT_EQ(store.changes, KvChanges{});
 }
 
 TYPED_TEST(KvOwners, ReportsWhichKeysAQueryDependsOn) {
@@ -183,8 +184,8 @@ TYPED_TEST(KvOwners, ASnapshotContainsTheOwners) {
   EXPECT_EQ(other.digest(), store.digest());
   EXPECT_EQ(other.ask(Get{"a"}), kv::Answer(Found{1, "v", 7}));
   other.index = store.index;
-  EXPECT_EQ(other.expire(9), Changes{});
-  EXPECT_EQ(other.expire(7), (Changes{{"a", DeletedEvent{7, true}}, {"b", DeletedEvent{7, true}}}));
+  EXPECT_EQ(other.expire(9), KvChanges{});
+  EXPECT_EQ(other.expire(7), (KvChanges{{"a", DeletedEvent{7, true}}, {"b", DeletedEvent{7, true}}}));
   EXPECT_EQ(other.keys(Scan{}), (std::vector<Bytes>{"c", "d", "e"}));
 }
 
@@ -194,10 +195,10 @@ struct Owned {
   Bytes value;
   std::uint64_t owner = 0;
 };
-using Model = std::map<Bytes, Owned>;
+using Owners = std::map<Bytes, Owned>;
 
-Changes expire(Model& model, std::uint64_t session, std::uint64_t index) {
-  Changes changes;
+KvChanges expire(Owners& model, std::uint64_t session, std::uint64_t index) {
+  KvChanges changes;
   std::erase_if(model, [&](const auto& pair) {
     if (pair.second.owner != session) return false;
     changes.emplace_back(pair.first, DeletedEvent{index, true});
@@ -207,7 +208,7 @@ Changes expire(Model& model, std::uint64_t session, std::uint64_t index) {
 }
 
 template <class Store>
-void expect_holds(const Store& store, const Model& model) {
+void expect_holds(const Store& store, const Owners& model) {
   const Page page = std::get<Page>(store.ask(Scan{}));
   ASSERT_EQ(store.ask(Count{}), kv::Answer(Counted{model.size()}));
   ASSERT_EQ(page.items.size(), model.size());
@@ -225,7 +226,7 @@ TYPED_TEST(KvOwners, BehavesLikeASimpleModel) {
   Random random(5);
   typename TestFixture::Store stores[2];
   std::size_t current = 0;
-  Model model;
+  Owners model;
   for (int i = 0; i < 3'000; ++i) {
     auto& store = stores[current];
     const Bytes key = std::to_string(random.below(40));
@@ -233,7 +234,7 @@ TYPED_TEST(KvOwners, BehavesLikeASimpleModel) {
     const std::uint64_t owner = random.chance(600'000) ? session : 0;
     switch (random.below(10)) {
       case 0: {
-        const Changes changes = store.expire(session);
+        const KvChanges changes = store.expire(session);
         ASSERT_EQ(changes, expire(model, session, store.index.value));
         break;
       }
@@ -254,6 +255,7 @@ TYPED_TEST(KvOwners, BehavesLikeASimpleModel) {
   }
 }
 
+#ifndef ZRAFT_WITHOUT_ROCKSDB
 TEST(KvOwnersOfBackends, HaveTheSameDigestAndReportTheSameChanges) {
   test::Store<test::InMemory> memory;
   test::Store<test::InRocksDb> rocks;
@@ -270,6 +272,7 @@ TEST(KvOwnersOfBackends, HaveTheSameDigestAndReportTheSameChanges) {
   }
   EXPECT_EQ(memory.digest(), rocks.digest());
 }
+#endif
 
 }  // namespace
 }  // namespace zraft::machines

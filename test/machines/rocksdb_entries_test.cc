@@ -10,6 +10,7 @@
 
 #include "test/machines/backends.h"
 #include "zraft/base/codec.h"
+#include "zraft/machines/rocksdb/open_database.h"
 #include "zraft/machines/rocksdb_kv.h"
 
 namespace zraft::machines {
@@ -17,15 +18,10 @@ namespace {
 
 namespace fs = std::filesystem;
 using test::copy_as_after_a_crash;
+using test::open;
 using test::session_records_of;
 using test::SessionRecords;
 using test::TemporaryDirectory;
-
-std::unique_ptr<RocksKv> open(const fs::path& directory) {
-  Result<std::unique_ptr<RocksKv>> machine = RocksKv::open(directory.string());
-  EXPECT_TRUE(machine.has_value()) << machine.error().text;
-  return std::move(*machine);
-}
 
 node::Applied put(RocksKv& machine, std::uint64_t index, const Bytes& key, std::uint64_t session = 0) {
   const Bytes data = encode(kv::Command(Put{key, std::to_string(index)}));
@@ -149,9 +145,8 @@ TEST(RocksEntries, ASnapshotContainsTheSessionRecords) {
 // --- formats ---
 
 void write_format(const fs::path& directory, std::uint16_t version) {
-  rocksdb::DB* db = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open({}, (directory / "db").string(), &db).ok());
-  const std::unique_ptr<rocksdb::DB> closed(db);
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(open_database({}, (directory / "db").string(), db).ok());
   Bytes value;
   Encoder encoder(value);
   encoder.u16(version);

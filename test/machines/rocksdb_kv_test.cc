@@ -20,17 +20,12 @@ namespace {
 
 namespace fs = std::filesystem;
 using test::copy_as_after_a_crash;
+using test::open;
 using test::session_records_of;
 using test::TemporaryDirectory;
 using zraft::test::MemorySnapshotReader;
 using zraft::test::MemorySnapshotWriter;
 using zraft::test::SnapshotFiles;
-
-std::unique_ptr<RocksKv> open(const fs::path& directory) {
-  Result<std::unique_ptr<RocksKv>> machine = RocksKv::open(directory.string());
-  EXPECT_TRUE(machine.has_value()) << machine.error().text;
-  return std::move(*machine);
-}
 
 kv::Command command_at(std::uint64_t index) {
   Random random(index);
@@ -73,6 +68,18 @@ TEST(RocksKv, HasNothingDurableAtFirst) {
   EXPECT_EQ(machine->durable(), raft::Index{});
   EXPECT_TRUE(machine->may_block());
   EXPECT_EQ(machine->digest().value(), digest_after(0));
+}
+
+// A table ends with the version of its format, and eight bytes that identify the format.
+TEST(RocksKv, WritesTablesThatTheOldestSupportedRocksDbReads) {
+  const TemporaryDirectory directory;
+  const auto machine = open(directory.path());
+  feed(*machine, 1, 100);
+  std::vector<Bytes> versions;
+  for (const auto& [name, bytes] : files_of(*machine)) {
+    if (name.ends_with(".sst")) versions.push_back(bytes.substr(bytes.size() - 12, 4));
+  }
+  EXPECT_EQ(versions, std::vector{Bytes("\5\0\0\0", 4)});
 }
 
 // RocksDB aborts the process if it cannot write to its file LOG, for example because the disk is full.

@@ -18,6 +18,7 @@
 #include "test/node/fakes.h"
 #include "test/raft/one_core.h"
 #include "test/storage/manual_loop.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/node.h"
 
 namespace zraft::node::test {
@@ -36,12 +37,12 @@ class FakeLog final : public GroupLog {
   struct Begun {
     raft::Write write;
     Durability durability;
-    std::move_only_function<void(Result<>)> done;
+    MoveOnlyFunction<void(Result<>)> done;
   };
 
   FakeLog(Loop& loop, Journal& journal) : loop_(loop), journal_(journal) {}
 
-  void write(raft::Write write, Durability durability, std::move_only_function<void(Result<>)> done) override {
+  void write(raft::Write write, Durability durability, MoveOnlyFunction<void(Result<>)> done) override {
     journal_.push_back("write w" + std::to_string(write.id.value));
     held.push_back({std::move(write), durability, std::move(done)});
     if (is_prompt) complete();

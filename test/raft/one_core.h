@@ -253,4 +253,6 @@ class OneCore {
   return bench;
 }
 
+inline Index last(const OneCore& bench) { return bench->log().last().index; }
+
 }  // namespace zraft::raft

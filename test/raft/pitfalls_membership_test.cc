@@ -9,8 +9,6 @@
 namespace zraft::raft {
 namespace {
 
-Index last(const OneCore& bench) { return bench->log().last().index; }
-
 void acknowledge(OneCore& bench, std::vector<std::uint64_t> ids) {
   for (const std::uint64_t id : ids) bench.receive(id, bench->term().value, Appended{last(bench)});
 }

@@ -15,8 +15,6 @@ OneCore::Setup quiescing() {
   return setup;
 }
 
-Index last(const OneCore& bench) { return bench->log().last().index; }
-
 // The leader sends heartbeats for this time, and these members answer them.
 void beat(OneCore& bench, const std::vector<std::uint64_t>& who, Duration length, bool do_agree = true) {
   for (const Instant end = bench.now() + length; bench.now() < end && bench->deadline() <= end;) {
@@ -38,7 +36,7 @@ OneCore quiet_leader() {
 }
 
 // Follows member 2 in term 2, and has all its entries, which are committed.
-OneCore following() {
+OneCore caught_up() {
   OneCore bench(quiescing());
   bench.append(2, 2, at(1, 1), {entry(2, 2)});
   bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {1}, .match = at(2, 2)});
@@ -46,7 +44,7 @@ OneCore following() {
   return bench;
 }
 OneCore quiet_follower() {
-  OneCore bench = following();
+  OneCore bench = caught_up();
   bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {2}, .may_quiesce = true});
   EXPECT_TRUE(bench->is_quiesced());
   bench.forget();
@@ -200,7 +198,7 @@ TEST(Quiesce, ThereIsNoLeaseWithoutHeartbeats) {
 // --- the follower ---
 
 TEST(Quiesce, AnUpToDateFollowerAgrees) {
-  OneCore bench = following();
+  OneCore bench = caught_up();
   bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {2}});
   EXPECT_FALSE(bench->is_quiesced()) << "the leader has not proposed it";
   bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {3}, .may_quiesce = true});
@@ -211,7 +209,7 @@ TEST(Quiesce, AnUpToDateFollowerAgrees) {
 }
 
 TEST(Quiesce, AFollowerWithUncommittedEntriesDoesNotAgree) {
-  OneCore bench = following();
+  OneCore bench = caught_up();
   bench.append(2, 2, at(2, 2), {entry(2, 3)}, 2);
   bench.receive(2, 2, Heartbeat{.commit = {2}, .round = {2}, .may_quiesce = true});
   EXPECT_FALSE(bench->is_quiesced());

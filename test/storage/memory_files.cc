@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
+
 namespace zraft::test {
 namespace {
 
@@ -142,8 +144,7 @@ class MemoryFile final : public storage::File {
   MemoryFile(MemoryFiles& files, std::string path, std::shared_ptr<MemoryDisk::Inode> inode)
       : files_(files), disk_(files.disk_), path_(std::move(path)), inode_(std::move(inode)) {}
 
-  void write(std::uint64_t offset, Pieces pieces, bool durable,
-             std::move_only_function<void(Result<>)> done) override {
+  void write(std::uint64_t offset, Pieces pieces, bool durable, MoveOnlyFunction<void(Result<>)> done) override {
     ++disk_.writes;
     auto outcome = disk_.call(path_ + ": write");
     Bytes whole;

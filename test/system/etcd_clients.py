@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import queue
+import shutil
 import subprocess
 import sys
 
@@ -23,7 +24,9 @@ def use_python_of_debian():
 
 def messages(place, name="rpc"):
     """Generates the messages into this directory, and returns the module of one file."""
-    subprocess.run(["protoc", f"--proto_path={ROOT}", f"--python_out={place}",
+    # Python's protobuf reads only what the protoc of its own system has written.
+    protoc = shutil.which("protoc", path=os.path.dirname(sys.executable)) or "protoc"
+    subprocess.run([protoc, f"--proto_path={ROOT}", f"--python_out={place}",
                     *(f"zraft/etcd/messages/{name}.proto" for name in ("auth", "health", "kv", "lock", "rpc"))],
                    check=True)
     sys.path.insert(0, str(place))

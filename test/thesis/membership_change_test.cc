@@ -18,8 +18,6 @@ Membership without_leader() {
   return membership;
 }
 
-Index last(const OneCore& bench) { return bench->log().last().index; }
-
 // These members acknowledge all entries and answer the leader's heartbeats.
 void all_acknowledge(OneCore& bench, std::vector<std::uint64_t> ids) {
   for (const std::uint64_t id : ids) bench.receive(id, bench->term().value, Appended{last(bench)});

@@ -25,8 +25,7 @@ bool can_deliver(const client::MemberStatus& member) {
 
 }  // namespace
 
-BackupJob::BackupJob(Seams seams, BackupOptions options, Random random,
-                     std::move_only_function<void(Result<Backup>)> done)
+BackupJob::BackupJob(Seams seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done)
     : seams_(seams),
       options_(std::move(options)),
       random_(random),

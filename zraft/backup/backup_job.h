@@ -5,13 +5,13 @@
 // connects it to the real ones.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "zraft/backup/backup.h"
 #include "zraft/backup/backup_file.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_client.h"
 #include "zraft/snapshots/snapshot_fetcher.h"
 
@@ -27,7 +27,7 @@ class BackupJob {
   };
 
   // `done` is called once, never from within a call. Requires: the job lives until then.
-  BackupJob(Seams seams, BackupOptions options, Random random, std::move_only_function<void(Result<Backup>)> done);
+  BackupJob(Seams seams, BackupOptions options, Random random, MoveOnlyFunction<void(Result<Backup>)> done);
   ~BackupJob() { seams_.loop.cancel(progress_timer_); }
   BackupJob(const BackupJob&) = delete;
   BackupJob& operator=(const BackupJob&) = delete;
@@ -42,7 +42,7 @@ class BackupJob {
   const Seams seams_;
   const BackupOptions options_;
   Random random_;
-  std::move_only_function<void(Result<Backup>)> done_;
+  MoveOnlyFunction<void(Result<Backup>)> done_;
   client::AsyncClient client_;
   snapshots::TaskQueue tasks_;
   snapshots::RateLimiter rate_;

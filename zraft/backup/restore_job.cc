@@ -34,11 +34,11 @@ RestoreSource source_of_backup(const std::shared_ptr<const BackupReader>& backup
 
 RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, const RestoreOptions& options,
                        const std::shared_ptr<const BackupReader>& backup, std::uint64_t now, Random random,
-                       std::move_only_function<void(Result<Restoration>)> done)
+                       MoveOnlyFunction<void(Result<Restoration>)> done)
     : RestoreJob(loop, network, options, source_of_backup(backup, options.file, now), random, std::move(done)) {}
 
 RestoreJob::RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options, RestoreSource source,
-                       Random random, std::move_only_function<void(Result<Restoration>)> done)
+                       Random random, MoveOnlyFunction<void(Result<Restoration>)> done)
     : loop_(loop),
       network_(network),
       options_(std::move(options)),
@@ -85,7 +85,7 @@ void RestoreJob::on_checked() {
   done_(std::move(restoration_));
 }
 
-void RestoreJob::upload(const net::RestorePeer& first, std::move_only_function<void(Result<>)> done) {
+void RestoreJob::upload(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done) {
   restoration_.group_id = first.group_id;
   auto snapshot = snapshot_for(first, source_);
   upload_ = std::make_unique<SnapshotUpload>(loop_, network_,

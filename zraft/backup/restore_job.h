@@ -4,13 +4,13 @@
 // the hosts whether they can create the peers. Like BackupJob, it knows the world through its seams only.
 #pragma once
 
-#include <functional>
 #include <memory>
 
 #include "zraft/backup/backup.h"
 #include "zraft/backup/backup_file.h"
 #include "zraft/backup/restore_source.h"
 #include "zraft/backup/snapshot_upload.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_client.h"
 
 namespace zraft::backup {
@@ -21,9 +21,9 @@ class RestoreJob {
   // then.
   RestoreJob(node::Loop& loop, node::Network& network, const RestoreOptions& options,
              const std::shared_ptr<const BackupReader>& backup, std::uint64_t now, Random random,
-             std::move_only_function<void(Result<Restoration>)> done);
+             MoveOnlyFunction<void(Result<Restoration>)> done);
   RestoreJob(node::Loop& loop, node::Network& network, RestoreOptions options, RestoreSource source, Random random,
-             std::move_only_function<void(Result<Restoration>)> done);
+             MoveOnlyFunction<void(Result<Restoration>)> done);
   RestoreJob(const RestoreJob&) = delete;
   RestoreJob& operator=(const RestoreJob&) = delete;
 
@@ -31,13 +31,13 @@ class RestoreJob {
   void check();
   void on_checked();
   void restore(Random random);
-  void upload(const net::RestorePeer& first, std::move_only_function<void(Result<>)> done);
+  void upload(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done);
 
   node::Loop& loop_;
   node::Network& network_;
   const RestoreOptions options_;
   const RestoreSource source_;
-  std::move_only_function<void(Result<Restoration>)> done_;
+  MoveOnlyFunction<void(Result<Restoration>)> done_;
   client::AsyncClient client_;
   std::unique_ptr<SnapshotUpload> upload_;
   Restoration restoration_;

@@ -19,7 +19,7 @@ net::Hello upload_hello(const std::string& name) { return {.role = net::Hello::R
 }  // namespace
 
 SnapshotUpload::SnapshotUpload(node::Loop& loop, node::Network& network, Wanted wanted,
-                               std::move_only_function<void(Result<>)> done)
+                               MoveOnlyFunction<void(Result<>)> done)
     : loop_(loop),
       wanted_(std::move(wanted)),
       done_(std::move(done)),

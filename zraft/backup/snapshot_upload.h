@@ -5,10 +5,10 @@
 // fails or is destroyed, the connection closes, and the host removes what it has received.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/members.h"
 #include "zraft/net/wire.h"
 #include "zraft/snapshots/snapshot_sender.h"
@@ -30,7 +30,7 @@ class SnapshotUpload final : private node::LinkHandler {
 
   // `done` is called once, never from within a call. Requires: peer.peer is a "name@host:port". Errors: corrupt,
   // timeout, all_failed (no connection, or it broke), and those of the host.
-  SnapshotUpload(node::Loop& loop, node::Network& network, Wanted wanted, std::move_only_function<void(Result<>)> done);
+  SnapshotUpload(node::Loop& loop, node::Network& network, Wanted wanted, MoveOnlyFunction<void(Result<>)> done);
   ~SnapshotUpload() override { loop_.cancel(timer_); }
   SnapshotUpload(const SnapshotUpload&) = delete;
   SnapshotUpload& operator=(const SnapshotUpload&) = delete;
@@ -46,7 +46,7 @@ class SnapshotUpload final : private node::LinkHandler {
 
   node::Loop& loop_;
   const Wanted wanted_;
-  std::move_only_function<void(Result<>)> done_;  // null: it has ended
+  MoveOnlyFunction<void(Result<>)> done_;  // null: it has ended
   snapshots::RateLimiter rate_;
   std::unique_ptr<node::Link> link_;
   std::unique_ptr<snapshots::SnapshotSender> sender_;

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <string>
 
 namespace zraft {
@@ -23,6 +24,18 @@ std::size_t unit_of(std::string_view suffix) {
   return std::size_t{1024} << (letter / 2 * 10);
 }
 
+// Reads a point and digits. libc++ 19 has no std::from_chars for a double.
+std::optional<double> fraction_of(std::string_view text) {
+  if (text.size() < 2 || text.rfind('.') != 0) return std::nullopt;
+  double numerator = 0;
+  double denominator = 1;
+  for (const char digit : text.substr(1, std::numeric_limits<std::uint64_t>::digits10)) {
+    numerator = numerator * 10 + (digit - '0');
+    denominator *= 10;
+  }
+  return numerator / denominator;
+}
+
 }  // namespace
 
 Result<std::size_t> parse_bytes(std::string_view text) {
@@ -31,11 +44,10 @@ Result<std::size_t> parse_bytes(std::string_view text) {
   const char* const last = digits.data() + digits.size();
   std::size_t number = 0;
   const auto [point, error] = std::from_chars(digits.data(), last, number);
-  double fraction = 0;
-  const bool is_number =
-      error == std::errc() && (point == last || (unit > 1 && std::from_chars(point, last, fraction).ptr == last));
+  const std::optional<double> fraction = point == last ? 0.0 : fraction_of({point, last});
+  const bool is_number = error == std::errc() && fraction && (point == last || unit > 1);
   if (is_number && unit > 0 && number <= std::size_t{std::numeric_limits<std::int64_t>::max()} / unit) {
-    return number * unit + std::min(static_cast<std::size_t>(fraction * static_cast<double>(unit)), unit - 1);
+    return number * unit + std::min(static_cast<std::size_t>(*fraction * static_cast<double>(unit)), unit - 1);
   }
   return fail(Code::bad_request,
               "invalid size \"" + std::string(text) + "\": use a number of bytes, or a number with K, M or G");

@@ -9,6 +9,7 @@
 #include <tuple>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/member_problem.h"
@@ -22,7 +23,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
  public:
   // `bring` is null if the group starts empty.
   Creation(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Instant deadline,
-           std::move_only_function<void(Result<>)> done)
+           MoveOnlyFunction<void(Result<>)> done)
       : loop_(loop),
         session_(session),
         group_(std::move(group)),
@@ -175,7 +176,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   Bring bring_;
   const Instant begun_ = loop_.now();
   Instant deadline_;
-  std::move_only_function<void(Result<>)> done_;
+  MoveOnlyFunction<void(Result<>)> done_;
   raft::GroupId group_id_;
   raft::Membership membership_;
   raft::Version version_ = versions::newest;  // that all hosts support
@@ -189,7 +190,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
 class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
   Gathering(AsyncClient& session, std::string group, Instant deadline,
-            std::move_only_function<void(std::vector<MemberStatus>)> done, Former former)
+            MoveOnlyFunction<void(std::vector<MemberStatus>)> done, Former former)
       : session_(session), group_(std::move(group)), deadline_(deadline), done_(std::move(done)), former_(former) {}
 
   void ask(const std::string& address) {
@@ -256,7 +257,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   AsyncClient& session_;
   const std::string group_;
   const Instant deadline_;
-  std::move_only_function<void(std::vector<MemberStatus>)> done_;
+  MoveOnlyFunction<void(std::vector<MemberStatus>)> done_;
   const Former former_;
   std::size_t under_way_ = 0;
   std::map<std::string, bool> asked_;
@@ -288,20 +289,20 @@ Result<> check_clusters(AsyncClient& session, const std::vector<std::string>& ho
 }
 
 void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  std::move_only_function<void(Result<>)> done) {
+                  MoveOnlyFunction<void(Result<>)> done) {
   auto creation = std::make_shared<Creation>(loop, session, std::move(group), nullptr, deadline, std::move(done));
   loop.post([creation, random] { creation->start(random); });
 }
 
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   std::move_only_function<void(Result<>)> done) {
+                   MoveOnlyFunction<void(Result<>)> done) {
   auto creation = std::make_shared<Creation>(loop, session, std::move(group), std::move(bring), loop.now() + timeout,
                                              std::move(done));
   loop.post([creation, random] { creation->start(random); });
 }
 
 void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, std::string group,
-                   Instant deadline, std::move_only_function<void(std::vector<MemberStatus>)> done, Former former) {
+                   Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done, Former former) {
   auto gathering = std::make_shared<Gathering>(session, std::move(group), deadline, std::move(done), former);
   loop.post([gathering, hosts = std::move(hosts)] {
     for (const std::string& host : hosts) gathering->ask(host);
@@ -309,7 +310,7 @@ void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::stri
 }
 
 void StatusReader::gather(node::Loop& loop, AsyncClient& session, Instant deadline,
-                          std::move_only_function<void(std::vector<MemberStatus>)> done) {
+                          MoveOnlyFunction<void(std::vector<MemberStatus>)> done) {
   std::vector<std::string> hosts = given_;
   hosts.insert(hosts.end(), met_.begin(), met_.end());
   auto take = [this, done = std::move(done)](std::vector<MemberStatus> rows) mutable {

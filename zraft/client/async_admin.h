@@ -10,12 +10,12 @@
 // a change of the leader or a lost answer, and an interrupted change can be repeated.
 #pragma once
 
-#include <functional>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/admin.h"
 #include "zraft/client/async_client.h"
 #include "zraft/client/members.h"
@@ -26,7 +26,7 @@ namespace zraft::client {
 
 // See Client::create_group().
 void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  std::move_only_function<void(Result<>)> done);
+                  MoveOnlyFunction<void(Result<>)> done);
 
 // True if the same request to a host may succeed later, for example because the host is still starting.
 [[nodiscard]] bool may_pass(const Error& error);
@@ -36,18 +36,17 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 
 // See Client::ensure_group().
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  std::move_only_function<void(Result<>)> done);
+                  MoveOnlyFunction<void(Result<>)> done);
 
 // Starts the first peer of a group with an initial state. Calls `done` when the peer is durable, or with an error if
 // nothing remains of it.
-using Bring =
-    std::move_only_function<void(const net::RestorePeer& first, std::move_only_function<void(Result<>)> done)>;
+using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done)>;
 
 // Creates a group with an initial state. `bring` starts the first peer; the others start empty and receive the state
 // from it. `timeout` does not include `bring`. After an error, all peers are removed again. Errors: those of
 // create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   std::move_only_function<void(Result<>)> done);
+                   MoveOnlyFunction<void(Result<>)> done);
 
 // A host whose member was removed from the group can name one that is still in it.
 enum class Former : std::uint8_t { is_the_end, leads_on };
@@ -55,7 +54,7 @@ enum class Former : std::uint8_t { is_the_end, leads_on };
 // Collects the status of all members of a group, sorted by peer. Starts with `hosts`, and continues with the members
 // that they name. An empty `group` means all groups.
 void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, std::string group,
-                   Instant deadline, std::move_only_function<void(std::vector<MemberStatus>)> done,
+                   Instant deadline, MoveOnlyFunction<void(std::vector<MemberStatus>)> done,
                    Former former = Former::is_the_end);
 
 // Collects the status of a group, or of all, again and again. It remembers the hosts that have answered, in case that
@@ -66,7 +65,7 @@ class StatusReader {
       : given_(std::move(hosts)), group_(std::move(group)) {}
   // Requires: this object lives until `done` was called.
   void gather(node::Loop& loop, AsyncClient& session, Instant deadline,
-              std::move_only_function<void(std::vector<MemberStatus>)> done);
+              MoveOnlyFunction<void(std::vector<MemberStatus>)> done);
 
  private:
   std::vector<std::string> given_;
@@ -78,14 +77,14 @@ class StatusReader {
 
 // See Client::change_members().
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
-                    Progress progress, std::move_only_function<void(Result<>)> done);
+                    Progress progress, MoveOnlyFunction<void(Result<>)> done);
 
 // See Client::transfer_leadership().
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
-                         std::move_only_function<void(Result<std::string>)> done);
+                         MoveOnlyFunction<void(Result<std::string>)> done);
 
 // See Client::destroy_group().
 void destroy_group(node::Loop& loop, AsyncClient& session, std::string group, std::string at, Instant deadline,
-                   std::move_only_function<void(Result<>)> done);
+                   MoveOnlyFunction<void(Result<>)> done);
 
 }  // namespace zraft::client

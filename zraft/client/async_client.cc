@@ -28,7 +28,7 @@ std::uint32_t staleness_ms(const net::ReadChoice& choice) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(choice.staleness_max.to_milliseconds(), 0, UINT32_MAX));
 }
 
-std::move_only_function<void(Repeated)> with_outcome(Done done) {
+MoveOnlyFunction<void(Repeated)> with_outcome(Done done) {
   return [done = std::move(done)](Repeated&& ended) mutable {
     auto* data = std::get_if<net::Data>(&ended.reply.body);
     done({.error = std::move(ended.reply.error),
@@ -71,7 +71,7 @@ RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant de
 }
 
 void AsyncClient::ask(const std::string& address, net::RequestBody body, Instant deadline,
-                      std::move_only_function<void(net::Reply)> done) {
+                      MoveOnlyFunction<void(net::Reply)> done) {
   Request& request = begin(std::move(body), deadline);
   request.done = [done = std::move(done)](Repeated&& ended) mutable { done(std::move(ended.reply)); };
   request.is_pinned = true;

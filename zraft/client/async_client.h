@@ -25,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/client/hosts.h"
 #include "zraft/client/outcome.h"
@@ -87,7 +88,7 @@ class AsyncClient {
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).
   void ask(const std::string& address, net::RequestBody body, Instant deadline,
-           std::move_only_function<void(net::Reply)> done);
+           MoveOnlyFunction<void(net::Reply)> done);
   // Learns the leader and the members from the answer to a GetStatus for this group.
   void learn(const net::Status& status);
 
@@ -98,8 +99,8 @@ class AsyncClient {
     net::RequestBody body;
     Instant deadline;
     Duration attempt_timeout{};  // then it is sent again, perhaps to another host; 0: see Settings
-    std::move_only_function<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
-    std::move_only_function<void(Repeated)> done;
+    MoveOnlyFunction<void(net::RequestBody&)> refresh;  // called before each attempt; may be null
+    MoveOnlyFunction<void(Repeated)> done;
     bool is_in_doubt = false;  // it was part of an earlier request that may have taken effect
     std::function<void(Repeated)> on_early = nullptr;  // gets net::EarlyResults
   };
@@ -134,8 +135,8 @@ class AsyncClient {
 
     net::RequestBody body;
     Instant deadline;
-    std::move_only_function<void(Repeated)> done;
-    std::move_only_function<void(net::RequestBody&)> refresh = nullptr;
+    MoveOnlyFunction<void(Repeated)> done;
+    MoveOnlyFunction<void(net::RequestBody&)> refresh = nullptr;
     std::function<void(Repeated)> on_early = nullptr;
     Duration attempt_timeout{};  // see Repeat
     bool is_write = false;

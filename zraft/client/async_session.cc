@@ -234,7 +234,7 @@ void Session::on_timer() {
 
 // --- end ---
 
-void Session::close(Instant deadline, std::move_only_function<void(Result<>)> done) {
+void Session::close(Instant deadline, MoveOnlyFunction<void(Result<>)> done) {
   if (is_over() || was_closed_) {
     Result<> result;
     if (state_ == SessionState::expired) result = std::unexpected(why_over_);

@@ -5,10 +5,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/numbered_queue.h"
 #include "zraft/client/async_client.h"
 #include "zraft/client/session.h"
@@ -62,7 +62,7 @@ class Session {
 
   // Ends the session and deletes its ephemeral data. Writes in progress may still be applied before. After any error
   // except session_expired, the group ends the session after its timeout.
-  void close(Instant deadline, std::move_only_function<void(Result<>)> done);
+  void close(Instant deadline, MoveOnlyFunction<void(Result<>)> done);
 
   [[nodiscard]] SessionState state() const { return state_; }
   // The group does not end the session before this instant of the local clock. A program that holds a lock through the
@@ -91,7 +91,7 @@ class Session {
   };
   struct Closing {
     Instant deadline;
-    std::move_only_function<void(Result<>)> done;
+    MoveOnlyFunction<void(Result<>)> done;
     node::TimerId timer;  // while it is opening
   };
 
@@ -110,7 +110,7 @@ class Session {
   void send_now();
   void send(const Run& run);
   void send_alone(std::uint64_t sequence, Write& write, bool is_in_doubt);
-  [[nodiscard]] std::move_only_function<void(net::RequestBody&)> refresher();
+  [[nodiscard]] MoveOnlyFunction<void(net::RequestBody&)> refresher();
   void watch_deadline(Instant deadline);
   void end_late();
   [[nodiscard]] std::size_t newly_applied(std::uint64_t first, std::span<const node::Settled> each) const;

@@ -108,12 +108,12 @@ Done Client::for_future(Duration timeout, Done done) {
   return world_->guard.guard(*world_->loop, deadline_of(*world_->loop, timeout), std::move(done));
 }
 
-void Client::post(std::move_only_function<void(AsyncClient&, node::Loop&)> task) {
+void Client::post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
   if (is_in_child()) return;
   world_->loop->post([world = world_.get(), task = std::move(task)]() mutable { task(*world->session, *world->loop); });
 }
 
-void Client::run(std::move_only_function<void(AsyncClient&, node::Loop&)> task) {
+void Client::run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
   if (is_in_child()) return;
   if (std::this_thread::get_id() == world_->thread_id) return task(*world_->session, *world_->loop);
   Awaited<bool> done;

@@ -13,7 +13,6 @@
 // fork(). No function throws. Outcome (outcome.h) lists the errors of requests.
 #pragma once
 
-#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
@@ -22,6 +21,7 @@
 #include <vector>
 
 #include "zraft/base/bytes.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/client/admin.h"
@@ -129,9 +129,9 @@ class Client {
   // Wraps a Done that fulfils a future, so that a callback does not wait for ever for a request that it has begun.
   [[nodiscard]] Done for_future(Duration timeout, Done done);
   // Runs `task` on the client's thread. Destroys it in a child of fork().
-  void post(std::move_only_function<void(AsyncClient&, node::Loop&)> task);
+  void post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
   // The same, but waits until the task has run or was destroyed. On the client's thread, the task runs at once.
-  void run(std::move_only_function<void(AsyncClient&, node::Loop&)> task);
+  void run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
   // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
   // connection broke).
   [[nodiscard]] net::Reply ask(const std::string& address, net::RequestBody body, Duration timeout);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/net/address.h"
 
@@ -18,7 +19,7 @@ using Rows = std::vector<MemberStatus>;
 class Destroying : public std::enable_shared_from_this<Destroying> {
  public:
   Destroying(AsyncClient& client, std::string group, std::string at, Instant deadline,
-             std::move_only_function<void(Result<>)> done)
+             MoveOnlyFunction<void(Result<>)> done)
       : client_(client), group_(std::move(group)), at_(std::move(at)), deadline_(deadline), done_(std::move(done)) {}
 
   void take(const Rows& rows) {
@@ -72,7 +73,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   const std::string group_;
   const std::string at_;
   const Instant deadline_;
-  std::move_only_function<void(Result<>)> done_;
+  MoveOnlyFunction<void(Result<>)> done_;
   std::size_t under_way_ = 0;
   bool is_found_ = false;
   std::optional<Error> first_error_;
@@ -81,7 +82,7 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
 }  // namespace
 
 void destroy_group(node::Loop& loop, AsyncClient& client, std::string group, std::string at, Instant deadline,
-                   std::move_only_function<void(Result<>)> done) {
+                   MoveOnlyFunction<void(Result<>)> done) {
   std::vector<std::string> hosts = client.hosts();
   if (const auto peer = net::parse_peer(at)) hosts.push_back(peer->address);  // the members may not know this address
   auto destroying = std::make_shared<Destroying>(client, group, std::move(at), deadline, std::move(done));

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/net/address.h"
 
@@ -19,7 +20,7 @@ constexpr Duration look_timeout = Duration::seconds(1);
 class Ensuring : public std::enable_shared_from_this<Ensuring> {
  public:
   Ensuring(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-           std::move_only_function<void(Result<>)> done)
+           MoveOnlyFunction<void(Result<>)> done)
       : loop_(loop),
         session_(session),
         group_(std::move(group)),
@@ -70,14 +71,14 @@ class Ensuring : public std::enable_shared_from_this<Ensuring> {
   const NewGroup group_;
   const Instant deadline_;
   Random random_;
-  std::move_only_function<void(Result<>)> done_;
+  MoveOnlyFunction<void(Result<>)> done_;
   std::vector<std::string> hosts_;
 };
 
 }  // namespace
 
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  std::move_only_function<void(Result<>)> done) {
+                  MoveOnlyFunction<void(Result<>)> done) {
   auto ensuring =
       std::make_shared<Ensuring>(loop, session, std::move(group), deadline, random, std::move(done));
   loop.post([ensuring] { ensuring->look(); });

@@ -112,7 +112,7 @@ void ExactlyOnce::open() {
   session_ = std::make_unique<Session>(loop_, light_, SessionOptions{.keeps_order = keeps_order_}, random_.fork());
 }
 
-void ExactlyOnce::close(Instant deadline, std::move_only_function<void()> done) {
+void ExactlyOnce::close(Instant deadline, MoveOnlyFunction<void()> done) {
   if (session_ == nullptr || !writes_.empty() || session_->state() != SessionState::connected) return done();
   session_->close(deadline, [done = std::move(done)](const Result<>&) mutable { done(); });
 }

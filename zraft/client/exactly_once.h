@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_session.h"
 
 namespace zraft::client {
@@ -37,7 +38,7 @@ class ExactlyOnce {
   // out of its order. The next write opens another one.
   void rest();
   // Ends the session if it has no writes in progress. Otherwise the group ends it after its timeout.
-  void close(Instant deadline, std::move_only_function<void()> done);
+  void close(Instant deadline, MoveOnlyFunction<void()> done);
 
  private:
   struct Write {

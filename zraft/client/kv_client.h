@@ -17,11 +17,11 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/client.h"
 #include "zraft/kv/messages.h"
 
@@ -58,7 +58,7 @@ struct KeyEvent {
   Error error;
 };
 // Runs on the client's thread. Must not block, and must not call a blocking function of the same client.
-using OnKeyEvent = std::move_only_function<void(const KeyEvent&)>;
+using OnKeyEvent = MoveOnlyFunction<void(const KeyEvent&)>;
 // Decodes the events of a watch (watch.h) of keys.
 [[nodiscard]] OnEvent on_event_of(OnKeyEvent on_event);
 

@@ -92,7 +92,7 @@ Result<bool> Candidates::add_with_creations(BytesView answer) {
   return page->is_cut;
 }
 
-void Candidates::read(Candidates queue, Ask ask, std::move_only_function<void(Result<Candidates>)> then) {
+void Candidates::read(Candidates queue, Ask ask, MoveOnlyFunction<void(Result<Candidates>)> then) {
   Bytes query = queue.next();
   ask(std::move(query), [queue = std::move(queue), ask, then = std::move(then)](Outcome page) mutable {
     const Result<bool> has_more = page.error.code == Code::ok ? queue.add(page.data) : std::unexpected(page.error);

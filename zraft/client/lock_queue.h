@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_session.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
@@ -45,7 +46,7 @@ class Candidates {
   [[nodiscard]] static Bytes key_of(const std::string& name, node::SessionId session);
 
   // Adds all further pages to `queue`. Errors: those of `ask` and of add().
-  static void read(Candidates queue, Ask ask, std::move_only_function<void(Result<Candidates>)> then);
+  static void read(Candidates queue, Ask ask, MoveOnlyFunction<void(Result<Candidates>)> then);
 
   // The query for the next page.
   [[nodiscard]] Bytes next() const;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
 
 namespace zraft::client {
@@ -111,7 +112,7 @@ class Looking : public std::enable_shared_from_this<Looking> {
 class Changing final : public Looking {
  public:
   Changing(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
-           Progress progress, std::move_only_function<void(Result<>)> done)
+           Progress progress, MoveOnlyFunction<void(Result<>)> done)
       : Looking(loop, session, change.group, deadline),
         change_(std::move(change)),
         random_(random),
@@ -402,7 +403,7 @@ class Changing final : public Looking {
   MemberChange change_;
   Random random_;
   const Progress progress_;
-  std::move_only_function<void(Result<>)> done_;
+  MoveOnlyFunction<void(Result<>)> done_;
   bool is_begun_ = false;
   bool has_changed_ = false;                     // this operation has changed the membership
   std::map<std::string, std::string> moves_;     // from the old peer to the new one
@@ -419,7 +420,7 @@ class Changing final : public Looking {
 class Transferring final : public Looking {
  public:
   Transferring(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
-               std::move_only_function<void(Result<std::string>)> done)
+               MoveOnlyFunction<void(Result<std::string>)> done)
       : Looking(loop, session, std::move(group), deadline), peer_(std::move(peer)), done_(std::move(done)) {}
 
  private:
@@ -447,7 +448,7 @@ class Transferring final : public Looking {
   void end(Error why) override { std::exchange(done_, nullptr)(std::unexpected(std::move(why))); }
 
   const std::string peer_;
-  std::move_only_function<void(Result<std::string>)> done_;
+  MoveOnlyFunction<void(Result<std::string>)> done_;
   bool is_asked_ = false;
   std::string first_leader_;
 };
@@ -464,14 +465,14 @@ const MemberStatus* leader_of(const Rows& rows) {
 }
 
 void change_members(node::Loop& loop, AsyncClient& session, MemberChange change, Instant deadline, Random random,
-                    Progress progress, std::move_only_function<void(Result<>)> done) {
+                    Progress progress, MoveOnlyFunction<void(Result<>)> done) {
   auto changing = std::make_shared<Changing>(loop, session, std::move(change), deadline, random, std::move(progress),
                                              std::move(done));
   loop.post([changing] { changing->start(); });
 }
 
 void transfer_leadership(node::Loop& loop, AsyncClient& session, std::string group, std::string peer, Instant deadline,
-                         std::move_only_function<void(Result<std::string>)> done) {
+                         MoveOnlyFunction<void(Result<std::string>)> done) {
   auto transferring = std::make_shared<Transferring>(loop, session, std::move(group), std::move(peer), deadline,
                                                      std::move(done));
   loop.post([transferring] { transferring->look(); });

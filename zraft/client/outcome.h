@@ -3,9 +3,8 @@
 // The outcome of a client's request, as its callback receives it.
 #pragma once
 
-#include <functional>
-
 #include "zraft/base/bytes.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 
 namespace zraft::client {
@@ -25,6 +24,6 @@ struct Outcome {
   std::uint64_t index = 0;
 };
 // Called once for each request, on the client's thread.
-using Done = std::move_only_function<void(Outcome)>;
+using Done = MoveOnlyFunction<void(Outcome)>;
 
 }  // namespace zraft::client

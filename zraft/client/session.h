@@ -15,11 +15,11 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/node/state_machine.h"
@@ -66,6 +66,6 @@ enum class SessionState : std::uint8_t {
 [[nodiscard]] std::string_view name_of(SessionState state);
 
 // Called on the client's thread at each change of the state, with the reason.
-using OnSessionState = std::move_only_function<void(SessionState, const Error&)>;
+using OnSessionState = MoveOnlyFunction<void(SessionState, const Error&)>;
 
 }  // namespace zraft::client

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/async_session.h"
 
@@ -263,7 +264,7 @@ std::uint16_t Session::ended_before(std::uint64_t sequence) const {
 }
 
 // Lets each attempt of a request acknowledge and skip as much as possible.
-std::move_only_function<void(net::RequestBody&)> Session::refresher() {
+MoveOnlyFunction<void(net::RequestBody&)> Session::refresher() {
   return [this, life = lifetime_.watch()](net::RequestBody& body) {
     if (life.is_over()) return;
     const auto refresh = [this](auto& any) {

@@ -12,11 +12,11 @@
 
 #include <compare>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <vector>
 
 #include "zraft/base/bytes.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/net/read_choice.h"
 #include "zraft/node/state_machine.h"
@@ -59,7 +59,7 @@ struct Event {
   Error error = {};
 };
 // Called on the client's thread. May set and cancel watches. Must not block, and must not destroy the client.
-using OnEvent = std::move_only_function<void(Event)>;
+using OnEvent = MoveOnlyFunction<void(Event)>;
 
 // Identifies a watch of one client or session.
 struct WatchNumber {

@@ -169,7 +169,7 @@ raft::Position agreement(const GroupCopy& a, const GroupCopy& b) {
 // Runs recover() until it ends.
 class Recovering {
  public:
-  using Done = std::move_only_function<void(Result<NewGroup>)>;
+  using Done = MoveOnlyFunction<void(Result<NewGroup>)>;
 
   Recovering(node::Loop& loop, std::vector<StoppedHost> hosts, Survey survey, std::size_t chosen, std::uint64_t seed,
              Done done)
@@ -411,7 +411,7 @@ std::vector<Loss> losses(const Survey& survey, std::size_t chosen) {
 
 std::shared_ptr<const void> recover(node::Loop& loop, node::Worker& worker, std::vector<StoppedHost> hosts,
                                     Survey survey, std::size_t chosen, std::uint64_t seed,
-                                    std::move_only_function<void(Result<NewGroup>)> done) {
+                                    MoveOnlyFunction<void(Result<NewGroup>)> done) {
   auto recovering =
       std::make_shared<Recovering>(loop, std::move(hosts), std::move(survey), chosen, seed, std::move(done));
   recovering->start(worker);

@@ -14,12 +14,12 @@
 // snapshot, so its files get hard links in the directory for the new log.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/worker.h"
@@ -97,7 +97,6 @@ struct NewGroup {
 // timeout_unknown_outcome if the catalogue may or may not have been replaced.
 [[nodiscard]] std::shared_ptr<const void> recover(node::Loop& loop, node::Worker& worker,
                                                   std::vector<StoppedHost> hosts, Survey survey, std::size_t chosen,
-                                                  std::uint64_t seed,
-                                                  std::move_only_function<void(Result<NewGroup>)> done);
+                                                  std::uint64_t seed, MoveOnlyFunction<void(Result<NewGroup>)> done);
 
 }  // namespace zraft::directories

@@ -2,10 +2,8 @@
 #
 # The gRPC and JSON API of etcd. protobuf and nghttp2 are included by this folder only. The generated code is a library
 # of its own, so that our warnings do not apply to it.
-find_package(Protobuf REQUIRED)
 find_package(ZLIB REQUIRED)  # a dependency of protobuf
 find_package(OpenSSL 3 REQUIRED)
-find_path(NGHTTP2_INCLUDE_DIR nghttp2/nghttp2.h REQUIRED)
 find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 find_library(CRYPT_LIBRARY crypt REQUIRED)  # libxcrypt, for bcrypt
 
@@ -27,10 +25,6 @@ target_compile_features(zraft_etcd_messages PUBLIC cxx_std_23)
 target_compile_options(zraft_etcd_messages PRIVATE -w)
 set_target_properties(zraft_etcd_messages PROPERTIES POSITION_INDEPENDENT_CODE ON UNITY_BUILD OFF)
 
-# What the simulator runs as well: it needs neither of them.
-file(GLOB group CONFIGURE_DEPENDS group/*.cc)
-zraft_layer(etcd_group SOURCES ${group} EXPORT none DEPENDS zraft_client)
 file(GLOB calls CONFIGURE_DEPENDS *.cc auth/*.cc calls/*.cc cluster/*.cc files/*.cc messages/*.cc transport/*.cc)
 zraft_layer(etcd SOURCES ${calls} EXPORT none DEPENDS zraft_etcd_group zraft_host zraft_etcd_messages
   zraft_backup zraft_http zraft_machines PRIVATE ${NGHTTP2_LIBRARY} ${CRYPT_LIBRARY} OpenSSL::Crypto ZLIB::ZLIB)
-target_include_directories(zraft_etcd SYSTEM PRIVATE ${NGHTTP2_INCLUDE_DIR})

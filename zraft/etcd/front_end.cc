@@ -164,7 +164,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   network = std::make_unique<host::EmbeddedNetwork>(host, *loop);
   access = std::make_unique<host::EmbeddedAccess>(host, *loop);
   const auto authorise = [this](const node::Principal& client, std::string from, net::RequestBody request,
-                                std::move_only_function<void(Result<Audited>)> then) {
+                                MoveOnlyFunction<void(Result<Audited>)> then) {
     access->check(client, std::move(from), std::move(request),
                   [then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {
                     then(may ? Result<Audited>(std::move(may->audited)) : fail(may));
@@ -204,7 +204,7 @@ FrontEnd::FrontEnd(std::unique_ptr<World> world) : world_(std::move(world)) {}
 
 FrontEnd::~FrontEnd() { world_->thread.reset(); }
 
-void FrontEnd::await_ready(std::move_only_function<void()> then) {
+void FrontEnd::await_ready(MoveOnlyFunction<void()> then) {
   world_->loop->post([this, then = std::move(then)]() mutable {
     world_->group->client.await_ready([this, then = std::move(then)]() mutable {
       world_->api->release();

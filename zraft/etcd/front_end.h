@@ -5,12 +5,12 @@
 // watches while it follows, and the leader otherwise.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/etcd/auth_settings.h"
 #include "zraft/etcd/cluster_settings.h"
@@ -44,7 +44,7 @@ class FrontEnd {
 
   // Calls `then` on the thread of this object, as soon as this node serves clients, and its probes say so. With an
   // initial cluster, clients of gRPC wait until then.
-  void await_ready(std::move_only_function<void()> then);
+  void await_ready(MoveOnlyFunction<void()> then);
 
   // Call before the node stops, to send the clients to other nodes. Blocks until their requests are answered, at most
   // two seconds. See http::Port.

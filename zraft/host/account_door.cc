@@ -91,7 +91,7 @@ Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, c
 }
 
 void ask_store(node::Node& member, const node::Principal& client, const kv::Needs& needs, Instant deadline,
-               std::move_only_function<void(Result<>)> then) {
+               MoveOnlyFunction<void(Result<>)> then) {
   member.query(kv::signed_by(caller_of(client), encode(kv::RevisionQuery(needs))), node::ReadMode::stale, deadline,
                [then = std::move(then)](const node::Reply& reply) mutable {
                  if (reply.error.code != Code::ok) return then(std::unexpected(reply.error));

@@ -11,10 +11,10 @@
 // With TLS, only the nodes of the group's members count as nodes, because many client certificates also suit servers.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/kv/accounts.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/node.h"
@@ -32,7 +32,8 @@ namespace zraft::host {
                                                               const node::Principal& client, net::RequestBody& request);
 
 // Checks `needs` against this member's current state, so no leader is needed. Errors: denied, those of Node::query().
+// The member calls `then`, which therefore must not destroy it.
 void ask_store(node::Node& member, const node::Principal& client, const kv::Needs& needs, Instant deadline,
-               std::move_only_function<void(Result<>)> then);
+               MoveOnlyFunction<void(Result<>)> then);
 
 }  // namespace zraft::host

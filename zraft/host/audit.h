@@ -6,10 +6,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/options.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/network.h"
@@ -18,7 +18,7 @@
 namespace zraft::host {
 
 // Takes the outcome of a request, for the audit log. Null: the log does not include this request.
-using Audited = std::move_only_function<void(const Error& outcome)>;
+using Audited = MoveOnlyFunction<void(const Error& outcome)>;
 
 class AuditLog {
  public:

@@ -184,7 +184,7 @@ void Shard::Creations::on(net::StartPeer&& body, Answer answer) {
 
 // Only the import of a cluster of etcd stages a snapshot. Such a group has a note that belongs to no member.
 void Shard::Creations::adopt_staged(const directories::CatalogueEntry& entry, const raft::Membership& membership,
-                                    Answer answer, std::move_only_function<void(Answer)> then) {
+                                    Answer answer, MoveOnlyFunction<void(Answer)> then) {
   if (!membership.notes.contains({})) return then(std::move(answer));
   const auto adopted = std::make_shared<Result<>>();
   shard_.seams_.worker.run(

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/shard.h"
 
 namespace zraft::host {
@@ -44,7 +45,7 @@ class Shard::Creations {
   [[nodiscard]] Result<> check_new(const directories::CatalogueEntry& entry) const;
   [[nodiscard]] Result<std::optional<directories::CatalogueEntry>> entry_of(const auto& body);
   void adopt_staged(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
-                    std::move_only_function<void(Answer)> then);
+                    MoveOnlyFunction<void(Answer)> then);
   void fetch_first(const directories::CatalogueEntry& entry, const raft::Membership& membership, Fetch fetch,
                    Answer answer);
   void begin_start(const directories::CatalogueEntry& entry, raft::Recovered first, Answer answer);

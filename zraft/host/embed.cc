@@ -317,7 +317,7 @@ MemberHub::Door EmbeddedHost::World::door(const EmbedOptions& options) {
             .answer = std::move(answer),
             .is_barrier = true});
   };
-  const auto read_load = [this](std::move_only_function<void(const monitoring::Load&)> then) {
+  const auto read_load = [this](MoveOnlyFunction<void(const monitoring::Load&)> then) {
     post([this, then = std::move(then)]() mutable {
       if (host != nullptr) then(host->load());
     });
@@ -511,14 +511,14 @@ const std::string& EmbeddedHost::address() const { return world_->address; }
 const std::shared_ptr<net::TlsContext>& EmbeddedHost::tls() const { return world_->tls; }
 bool EmbeddedHost::uses_unix_sockets() const { return world_->uses_unix_sockets; }
 
-void EmbeddedHost::post(std::move_only_function<void(Host&)> task) {
+void EmbeddedHost::post(MoveOnlyFunction<void(Host&)> task) {
   if (world_->is_in_child()) return;
   world_->post([world = world_.get(), task = std::move(task)]() mutable {
     if (world->host) task(*world->host);
   });
 }
 
-void EmbeddedHost::submit(net::RequestBody body, Duration timeout, std::move_only_function<void(net::Reply)> done) {
+void EmbeddedHost::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
   world_->submit({.request = {.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)},
                   .answer = std::move(done)});
 }

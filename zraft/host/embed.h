@@ -13,13 +13,13 @@
 // The child keeps the port and the data directory in use until it ends or calls exec(3).
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/host/local_member.h"
@@ -113,15 +113,14 @@ class EmbeddedHost {
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
   [[nodiscard]] bool uses_unix_sockets() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
-  void post(std::move_only_function<void(Host&)> task);
+  void post(MoveOnlyFunction<void(Host&)> task);
   // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
   // stops first. Requests may overtake each other. Requires: this is not a child of fork().
-  void submit(net::RequestBody body, Duration timeout, std::move_only_function<void(net::Reply)> done);
+  void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
   // The same, but blocks until it is answered. Error: stopped.
   [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
   // Lets any thread report the outcome of a request that Host::authorise has allowed. Null stays null.
-  [[nodiscard]] std::move_only_function<void(const Error&)> from_any_thread(
-      std::move_only_function<void(const Error&)> audited);
+  [[nodiscard]] MoveOnlyFunction<void(const Error&)> from_any_thread(MoveOnlyFunction<void(const Error&)> audited);
 
  private:
   struct World;

@@ -22,7 +22,7 @@ EmbeddedAccess::~EmbeddedAccess() {
 }
 
 void EmbeddedAccess::check(const node::Principal& client, std::string from, net::RequestBody request,
-                           std::move_only_function<void(Result<Allowed>)> then) {
+                           MoveOnlyFunction<void(Result<Allowed>)> then) {
   host_.post(
       [this, client, from = std::move(from), request = std::move(request), then = std::move(then)](Host& host) mutable {
         auto audited = host.authorise(client, from, request);
@@ -40,8 +40,7 @@ bool EmbeddedAccess::allows_all_keys(const std::string& group) const {
 }
 
 // `is_in_use` guards the callback, because another shard may answer after this object has been destroyed.
-void EmbeddedAccess::read_load(std::string group,
-                               std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then) {
+void EmbeddedAccess::read_load(std::string group, MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)> then) {
   auto pass_on = [&loop = loop_, is_in_use = is_in_use_, then = std::move(then)](auto load) mutable {
     if (*is_in_use) loop.post([load = std::move(load), then = std::move(then)]() mutable { then(std::move(load)); });
   };

@@ -5,11 +5,11 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/embed.h"
 #include "zraft/monitoring/member_load.h"
 #include "zraft/net/event_loop.h"
@@ -22,7 +22,7 @@ class EmbeddedAccess {
   struct Allowed {
     net::RequestBody request;  // the request, with the client's name filled in where it needs one
     // Records the outcome of the request in the audit log. Null: the request is not audited.
-    std::move_only_function<void(const Error& outcome)> audited;
+    MoveOnlyFunction<void(const Error& outcome)> audited;
   };
 
   // The host and the loop must outlive this object.
@@ -34,12 +34,12 @@ class EmbeddedAccess {
 
   // Errors: those of Host::authorise.
   void check(const node::Principal& client, std::string from, net::RequestBody request,
-             std::move_only_function<void(Result<Allowed>)> then);
+             MoveOnlyFunction<void(Result<Allowed>)> then);
   // See Host::allows_all_keys(). While this is true, a caller may skip check() and save two thread switches. False
   // until the first check() has ended.
   [[nodiscard]] bool allows_all_keys(const std::string& group) const;
   // Reads the metrics of the group's member on this host. `then` gets nothing if no such member runs here.
-  void read_load(std::string group, std::move_only_function<void(std::optional<monitoring::MemberLoad>)> then);
+  void read_load(std::string group, MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)> then);
 
  private:
   EmbeddedHost& host_;

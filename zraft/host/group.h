@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
 #include "zraft/host/lease_keeper.h"
 #include "zraft/host/options.h"
@@ -107,7 +108,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   // of the group: sessions then have no owners. Errors: loading (a new leader does not know the version yet).
   [[nodiscard]] Result<std::string> limit_of(std::string client) const;
   // Answers first, and then reports the changes. Errors: not_leader, and those of Watches::may_add() and Node::query().
-  using Watched = std::move_only_function<void(node::Reply)>;
+  using Watched = MoveOnlyFunction<void(node::Reply)>;
   void watch(session::WatchId watch, net::Watch wanted, node::ReadMode mode, Instant deadline, Watched answer);
   void unwatch(session::WatchId watch) { watches_.remove(watch); }
   // Whether a read after `number` (net::ReadChoice::after) must ask the leader what to wait for.

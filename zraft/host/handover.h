@@ -9,6 +9,7 @@
 #include <set>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/group.h"
 #include "zraft/host/options.h"
 #include "zraft/node/loop.h"
@@ -18,7 +19,7 @@ namespace zraft::host {
 class Handover {
  public:
   using Find = std::function<Group*(directories::PeerKey)>;  // null: the peer is gone
-  using Done = std::move_only_function<void()>;
+  using Done = MoveOnlyFunction<void()>;
 
   // `done` is called once, after start() returns and at the latest at the deadline. It may destroy this object.
   Handover(node::Loop& loop, Find find, Instant deadline, Done done)

@@ -205,10 +205,10 @@ void Host::on_failed(const Error& why) {
   if (options_.on_failed) options_.on_failed(why);
 }
 
-void Host::hand_over(std::move_only_function<void()> done) {
+void Host::hand_over(MoveOnlyFunction<void()> done) {
   struct Gathering {
     std::size_t left;
-    std::move_only_function<void()> done;
+    MoveOnlyFunction<void()> done;
   };
   const auto gathering = std::make_shared<Gathering>(Gathering{.left = shards_.size(), .done = std::move(done)});
   for (std::size_t number = 0; number < shards_.size(); ++number) {

@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/audit.h"
 #include "zraft/host/shard.h"
 
@@ -62,7 +63,7 @@ class Host {
 
   // Called before the host stops: hands the leadership of its groups to other members and redirects clients to them.
   // `done` is called when this is finished, or after two election timeouts.
-  void hand_over(std::move_only_function<void()> done);
+  void hand_over(MoveOnlyFunction<void()> done);
 
   // The other ports of the process, which the status of each member shows from now on.
   struct Ports {
@@ -94,7 +95,7 @@ class Host {
 
   [[nodiscard]] monitoring::Load load() const;
   // Calls `then` on the loop of the host, with nothing if no member of the group runs here.
-  using TakeLoad = std::move_only_function<void(std::optional<monitoring::MemberLoad>)>;
+  using TakeLoad = MoveOnlyFunction<void(std::optional<monitoring::MemberLoad>)>;
   void read_load(const std::string& group, TakeLoad then);
 
   [[nodiscard]] std::size_t shard_of(const std::string& group) const;  // 0 if there is no such group
@@ -155,7 +156,7 @@ class Host {
   void heard_at(const Shard::Sender& sender);
   void say(LogLevel level, const std::string& text) const;
 
-  using Task = std::move_only_function<void(Shard&)>;
+  using Task = MoveOnlyFunction<void(Shard&)>;
   void at(std::size_t shard, Task task);
   void post_to(std::size_t shard, Task task);  // from any loop
   void at_home(std::size_t from, const node::Lifetime::Watch& life, node::Task task);
@@ -166,7 +167,7 @@ class Host {
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
-  using Change = std::move_only_function<void(Shard&, Answer)>;
+  using Change = MoveOnlyFunction<void(Shard&, Answer)>;
   void change(std::size_t shard, const std::string& group, Change change, Answer answer);
   void settle(const std::string& group, std::set<raft::GroupId> there);
   [[nodiscard]] std::size_t claim(const std::string& group, raft::GroupId id);

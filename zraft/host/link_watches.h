@@ -9,11 +9,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/host.h"
 
 namespace zraft::host {
@@ -29,7 +29,7 @@ class Host::LinkWatches {
     virtual void end_request(net::Reply&& reply) = 0;  // answers a request that counts as in flight
     virtual void refuse(const std::string& why) = 0;   // closes the connection
   };
-  using Task = std::move_only_function<void(LinkWatches*)>;  // null: the connection is closed
+  using Task = MoveOnlyFunction<void(LinkWatches*)>;  // null: the connection is closed
 
   // Sends an event over the connection of its watch. Call it on the loop of shard `from`. A client that reads too
   // slowly loses all its watches, and gets an error for each. So it never slows down the group.

@@ -21,6 +21,7 @@
 #include <string>
 
 #include "zraft/base/bytes.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/net/status.h"
@@ -51,7 +52,7 @@ class LocalMember {
  public:
   // Receives the result of a request.
   template <class T>
-  using Done = std::move_only_function<void(Result<T>)>;
+  using Done = MoveOnlyFunction<void(Result<T>)>;
 
   // Limits of the requests whose callback has not started. A request beyond them gets `busy`, ahead of earlier ones.
   // So does a proposal while the group is overloaded (docs/sessions.md).

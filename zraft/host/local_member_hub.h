@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/local_member_links.h"
 #include "zraft/host/options.h"
 #include "zraft/monitoring/measurements.h"
@@ -32,7 +33,7 @@ void run_detached(std::function<void()> task);
 
 class MemberHub {
  public:
-  using Answer = std::move_only_function<void(net::Reply)>;
+  using Answer = MoveOnlyFunction<void(net::Reply)>;
   // The way to the node, until stop(). Answers come on its loops.
   struct Door {
     std::string name;
@@ -40,7 +41,7 @@ class MemberHub {
     net::NetworkSettings network;
     MemberLinks::Submit submit;
     std::function<void(const std::string& group, Duration timeout, Answer)> read_barrier;
-    std::function<void(std::move_only_function<void(const monitoring::Load&)>)> read_load;
+    std::function<void(MoveOnlyFunction<void(const monitoring::Load&)>)> read_load;
     std::function<void()> adopt_thread;  // marks the calling thread as one that must not wait for the node
     LogSink log_sink;
   };

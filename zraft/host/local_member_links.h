@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/network.h"
@@ -22,7 +23,7 @@ namespace zraft::host {
 class MemberLinks final : public node::Network {
  public:
   // Serves a request at this node. The answer may come on any thread.
-  using Submit = std::function<void(net::Request, std::move_only_function<void(net::Reply)>)>;
+  using Submit = std::function<void(net::Request, MoveOnlyFunction<void(net::Reply)>)>;
 
   // Requires: the loop and `others` outlive this object, and it outlives its links.
   MemberLinks(node::Loop& loop, node::Network& others, std::string name, Submit submit)

@@ -82,7 +82,7 @@ void Host::MovedLink::with_watches(Host& host, std::size_t shard, std::uint64_t 
 }
 
 void Host::MovedLink::at_shard(Host& host, std::size_t shard, std::uint64_t id,
-                               std::move_only_function<void(MovedLink&)> task) {
+                               MoveOnlyFunction<void(MovedLink&)> task) {
   host.at(shard, [&links = host.moved_[shard], id, task = std::move(task)](Shard&) mutable {
     if (const auto found = links.find(id); found != links.end()) task(*found->second);
   });
@@ -101,7 +101,7 @@ Host::MovedLink::~MovedLink() {
   watches_.end_all();
 }
 
-void Host::MovedLink::at_inbound(std::move_only_function<void(Inbound&)> task) {
+void Host::MovedLink::at_inbound(MoveOnlyFunction<void(Inbound&)> task) {
   host_.at_home(number_, host_.lifetime_.watch(), [&host = host_, id = known_.id, task = std::move(task)]() mutable {
     const auto found = host.inbound_.find(id);
     if (found != host.inbound_.end() && found->second->is_open()) task(*found->second);

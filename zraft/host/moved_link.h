@@ -11,11 +11,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/host.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
@@ -53,8 +53,8 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
 
  private:
   class StandIn;
-  static void at_shard(Host& host, std::size_t shard, std::uint64_t id, std::move_only_function<void(MovedLink&)> task);
-  void at_inbound(std::move_only_function<void(Inbound&)> task);
+  static void at_shard(Host& host, std::size_t shard, std::uint64_t id, MoveOnlyFunction<void(MovedLink&)> task);
+  void at_inbound(MoveOnlyFunction<void(Inbound&)> task);
 
   void on_frame(node::FrameKind kind, const SharedBytes& body) override;
   void on_object(std::any& object) override;

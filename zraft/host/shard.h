@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/host/group.h"
 #include "zraft/host/handover.h"
@@ -76,13 +77,13 @@ class Shard {
     std::function<void(roles::KnownRoles)> roles_read = nullptr;  // called if this shard has the group `_roles`
     std::function<void(const std::string& group, KeyFinder keys)> member_runs = nullptr;
   };
-  using Answer = std::move_only_function<void(net::Reply)>;
+  using Answer = MoveOnlyFunction<void(net::Reply)>;
   using Told = std::function<void(const Error&)>;
   // Tells the sender on this connection that no member here accepts its message.
   using TurnAway = std::function<void(std::uint64_t link, net::TurnedAway)>;
   // Sends an event to the connection that set the watch.
   using TellWatch = std::function<void(WatchTold)>;
-  using Loaded = std::move_only_function<void(Result<>)>;
+  using Loaded = MoveOnlyFunction<void(Result<>)>;
 
   // Locks the directories, checks that they belong together, and reads the catalogue (blocking). `failed` is called
   // once, when the disk has failed.
@@ -118,7 +119,7 @@ class Shard {
   // Fetches the first snapshot of a new member into this directory of Seams::snapshot_files. Calls `Fetched` on this
   // loop, when no task uses the directory any more.
   using Fetched = snapshots::SnapshotFetcher::Done;
-  using Fetch = std::move_only_function<void(std::string directory, Fetched)>;
+  using Fetch = MoveOnlyFunction<void(std::string directory, Fetched)>;
   // Starts a member from the snapshot that `fetch` supplies. Requires: the shard is loaded.
   void restore(const net::RestorePeer& body, const node::Principal* outsider, Fetch fetch, Answer answer);
   // Opens a snapshot for sending. Calls `found` on this loop.
@@ -170,7 +171,7 @@ class Shard {
   [[nodiscard]] Result<> note_leases();
   void clear_up();
   void prepare_some();
-  using Prepared = std::move_only_function<void(PreparedPeer)>;
+  using Prepared = MoveOnlyFunction<void(PreparedPeer)>;
   void prepare(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then);
   void run_or_set_aside(const directories::CatalogueEntry& entry, PreparedPeer prepared);
   void start_again(const directories::CatalogueEntry& entry, raft::Recovered recovered);
@@ -214,7 +215,7 @@ class Shard {
   [[nodiscard]] Group* find(const std::string& group);
   [[nodiscard]] Group* member_for(const net::RequestBody& request);
   // Calls `then` once the store of the group, which may be null, has said whether the client may do everything.
-  void await_root(Group* group, const node::Principal* outsider, std::move_only_function<void(Result<>)> then);
+  void await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then);
   [[nodiscard]] node::Done reply_later(const Group& group, Answer answer);
   [[nodiscard]] Error not_here(const std::string& group) const;
   [[nodiscard]] net::Reply refusal(const std::string& group);
@@ -236,7 +237,7 @@ class Shard {
   void set_aside(directories::PeerKey key, const Error& why, raft::Recovered state);
   void retire(directories::PeerKey key);
   void remember_left(const directories::CatalogueEntry& entry, const raft::Membership& membership);
-  using Saved = std::move_only_function<void(Result<>)>;
+  using Saved = MoveOnlyFunction<void(Result<>)>;
   void save_catalogue(std::uint32_t file, Saved done);
   void save_once();
 

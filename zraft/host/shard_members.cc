@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/host/account_door.h"
 #include "zraft/host/shard.h"
 #include "zraft/net/frame.h"
@@ -76,7 +77,7 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
       std::move(found), random_.fork(), tell);
 }
 
-void Shard::await_root(Group* group, const node::Principal* outsider, std::move_only_function<void(Result<>)> then) {
+void Shard::await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
   const bool is_free = group == nullptr || outsider == nullptr || group->node().runner().usage().account_changes == 0 ||
                        is_trusted(group->node(), *outsider, options_.name);
   if (is_free) return then({});

@@ -14,6 +14,7 @@
 #include <set>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/json.h"
 #include "zraft/client/leader_lines.h"
 #include "zraft/host/embedded_access.h"
@@ -70,8 +71,7 @@ struct AdminServer::State {
   using Show = std::function<Response(const net::Status&)>;
 
   // The requests of HTTP clients reach the groups with the certificate of this node, so their roles are checked here.
-  void authorise(const CallPtr& call, net::RequestBody wanted,
-                 std::move_only_function<void(Result<net::RequestBody>)> then);
+  void authorise(const CallPtr& call, net::RequestBody wanted, MoveOnlyFunction<void(Result<net::RequestBody>)> then);
   Result<> listen();
   void add_pages();
   void refuse_other_sites(const std::string& own_host);
@@ -101,7 +101,7 @@ struct AdminServer::State {
 };
 
 void AdminServer::State::authorise(const CallPtr& call, net::RequestBody wanted,
-                                   std::move_only_function<void(Result<net::RequestBody>)> then) {
+                                   MoveOnlyFunction<void(Result<net::RequestBody>)> then) {
   if (call->client() == nullptr) return then(std::move(wanted));
   access.check(*call->client(), call->client_address(), std::move(wanted),
                [call, then = std::move(then)](Result<host::EmbeddedAccess::Allowed> may) mutable {

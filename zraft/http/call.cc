@@ -57,7 +57,7 @@ void Call::answer(const client::Json& json, int status) { answer(response_of(jso
 
 void Call::refuse(const Error& error) { answer(refusal_of(error)); }
 
-void Call::answer(std::size_t size, std::move_only_function<Response()> make) {
+void Call::answer(std::size_t size, MoveOnlyFunction<Response()> make) {
   const auto made = std::make_shared<Response>(failure());
   server_.work(
       size, [made, make = std::move(make)]() mutable { *made = make(); },

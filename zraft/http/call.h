@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/json.h"
 #include "zraft/http/request.h"
 
@@ -37,9 +38,9 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   void refuse(const Error& error);
   // `make` returns an answer of about `size` bytes. For a large answer, `make` runs on another thread, so that other
   // requests need not wait.
-  void answer(std::size_t size, std::move_only_function<Response()> make);
+  void answer(std::size_t size, MoveOnlyFunction<Response()> make);
   // Adds a callback that records the outcome of the request in the audit log.
-  void audit(std::move_only_function<void(const Error& outcome)> audited) { audited_.push_back(std::move(audited)); }
+  void audit(MoveOnlyFunction<void(const Error& outcome)> audited) { audited_.push_back(std::move(audited)); }
 
   // Call before a long wait. Returns false, and refuses the call, if too many requests are waiting already.
   [[nodiscard]] bool may_wait();
@@ -67,7 +68,7 @@ class Call final : public Exchange, public std::enable_shared_from_this<Call> {
   const std::string address_;
   std::shared_ptr<const char> presence_;
   Request request_;
-  std::vector<std::move_only_function<void(const Error&)>> audited_;
+  std::vector<MoveOnlyFunction<void(const Error&)>> audited_;
   std::vector<std::shared_ptr<void>> kept_;
   bool is_input_over_ = false;
   bool is_quiet_ = false;  // no event since the last check

@@ -82,7 +82,7 @@ std::size_t Connections::write_size() const {
   return shared_->inbound_bytes < application_->limits().memory_bytes / 4 ? large_write_bytes : small_write_bytes;
 }
 
-void Connections::send_away(std::move_only_function<void()> done) {
+void Connections::send_away(MoveOnlyFunction<void()> done) {
   for (const auto& connection : connections_) connection->send_away();
   const Instant now = loop_.now();
   loop_.wake_at(now + time_to_leave, [weak = weak_from_this(), deadline = now + application_->limits().farewell_time,
@@ -91,7 +91,7 @@ void Connections::send_away(std::move_only_function<void()> done) {
   });
 }
 
-void Connections::wait_for_answers(Instant deadline, std::move_only_function<void()> done) {
+void Connections::wait_for_answers(Instant deadline, MoveOnlyFunction<void()> done) {
   if (!application_->is_busy() || loop_.now() >= deadline) return done();
   loop_.wake_at(loop_.now() + look_pause, [weak = weak_from_this(), deadline, done = std::move(done)]() mutable {
     if (const auto self = weak.lock()) self->wait_for_answers(deadline, std::move(done));

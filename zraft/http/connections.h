@@ -4,11 +4,11 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/http/application.h"
 #include "zraft/http/connection.h"
 #include "zraft/http/port.h"
@@ -24,8 +24,8 @@ class Connections : public std::enable_shared_from_this<Connections> {
   Connections& operator=(const Connections&) = delete;
 
   void accept(int socket, std::string remote, Connection::Encryption encryption);
-  void send_away(std::move_only_function<void()> done);  // see Port
-  void stop();                                           // closes all connections
+  void send_away(MoveOnlyFunction<void()> done);  // see Port
+  void stop();                                    // closes all connections
 
   // The connections call the following functions.
   [[nodiscard]] Application& application() { return *application_; }
@@ -40,7 +40,7 @@ class Connections : public std::enable_shared_from_this<Connections> {
   [[nodiscard]] bool make_room();
   void check();
   void check_later();
-  void wait_for_answers(Instant deadline, std::move_only_function<void()> done);
+  void wait_for_answers(Instant deadline, MoveOnlyFunction<void()> done);
 
   net::EventLoop& loop_;
   const std::string name_;

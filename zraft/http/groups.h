@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
 #include "zraft/client/exactly_once.h"
 #include "zraft/client/kv_client.h"
@@ -23,7 +24,7 @@ namespace zraft::http {
 class GroupRequests {
  public:
   template <class Value>
-  using Then = std::move_only_function<void(Value)>;
+  using Then = MoveOnlyFunction<void(Value)>;
 
   GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random);
 
@@ -66,8 +67,8 @@ class Groups {
  public:
   // Checks the roles of the HTTP client, and passes on the request, which may name the client now. Errors: denied, ...
   using Authorise = std::function<void(const CallPtr& call, net::RequestBody wanted,
-                                       std::move_only_function<void(Result<net::RequestBody>)> then)>;
-  using Then = std::move_only_function<void(GroupRequests& group, net::RequestBody& request)>;
+                                       MoveOnlyFunction<void(Result<net::RequestBody>)> then)>;
+  using Then = MoveOnlyFunction<void(GroupRequests& group, net::RequestBody& request)>;
 
   // `node`: the settings for the clients of all groups, without the group's name.
   Groups(node::Loop& loop, node::Network& network, client::Settings node, Random random, Authorise authorise);
@@ -81,7 +82,7 @@ class Groups {
   void read(const CallPtr& call, const kv::Query& query, net::ReadChoice choice,
             GroupRequests::Then<const kv::Answer&> then);
   void authorise(const CallPtr& call, net::RequestBody wanted,
-                 std::move_only_function<void(Result<net::RequestBody>)> then) const {
+                 MoveOnlyFunction<void(Result<net::RequestBody>)> then) const {
     authorise_(call, std::move(wanted), std::move(then));
   }
 

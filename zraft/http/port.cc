@@ -26,7 +26,7 @@ Port::Port(std::shared_ptr<Connections> connections) : connections_(std::move(co
 
 Port::~Port() { connections_->stop(); }
 
-void Port::send_away(std::move_only_function<void()> done) {
+void Port::send_away(MoveOnlyFunction<void()> done) {
   acceptors_.clear();
   connections_->send_away(std::move(done));
 }

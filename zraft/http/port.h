@@ -4,12 +4,12 @@
 // nothing blocks. All functions must be called on the thread of the loop, or while the loop does not run.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/http/application.h"
 #include "zraft/net/event_loop.h"
@@ -48,7 +48,7 @@ class Port {
 
   // Starts a graceful shutdown: stops accepting, asks the clients to use other nodes, and calls `done` when the
   // requests in flight are answered, or after Limits::farewell_time. Streams continue until the port is destroyed.
-  void send_away(std::move_only_function<void()> done);
+  void send_away(MoveOnlyFunction<void()> done);
 
   // The URLs on which the port listens, with the port numbers that were actually bound.
   [[nodiscard]] const std::vector<net::Url>& urls() const { return urls_; }

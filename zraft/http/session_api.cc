@@ -45,8 +45,7 @@ void SessionApi::add_to(HttpServer& server) {
   server.add({"DELETE", "/v1/locks/NAME", {"group", "session", "token"}, with_lock(&SessionApi::release)});
 }
 
-void SessionApi::open(const CallPtr& call, const std::string& id,
-                      std::move_only_function<void(const HttpSession&)> then) {
+void SessionApi::open(const CallPtr& call, const std::string& id, MoveOnlyFunction<void(const HttpSession&)> then) {
   const auto number = number_of("session", id);
   if (!number) {
     return call->refuse({Code::bad_request, number.error().text + ": POST /v1/sessions opens a session"});

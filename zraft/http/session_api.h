@@ -16,6 +16,7 @@
 
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/http/http_server.h"
 #include "zraft/http/http_session.h"
 
@@ -36,7 +37,7 @@ class SessionApi {
   using Handler = void (SessionApi::*)(const CallPtr& call, const HttpSession& session);
 
   // Calls `then` if the client may use the session. Otherwise refuses the call.
-  void open(const CallPtr& call, const std::string& id, std::move_only_function<void(const HttpSession&)> then);
+  void open(const CallPtr& call, const std::string& id, MoveOnlyFunction<void(const HttpSession&)> then);
   void list(const CallPtr& call);
   void create(const CallPtr& call);
   void keep_alive(const CallPtr& call, const HttpSession& session);

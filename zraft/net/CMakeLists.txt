@@ -3,5 +3,5 @@
 # Only the tls*.cc include OpenSSL.
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
-zraft_layer(net DEPENDS zraft_node Threads::Threads PRIVATE OpenSSL::SSL
-  $<BUILD_INTERFACE:uring> $<INSTALL_INTERFACE:zraft::uring>)
+zraft_layer(net DEPENDS zraft_node Threads::Threads PRIVATE OpenSSL::SSL ${zraft_uring})
+target_compile_definitions(zraft_net PRIVATE $<$<BOOL:${zraft_uring}>:ZRAFT_URING>)

@@ -4,22 +4,27 @@
 // results are there when io_uring_submit() returns.
 #include "zraft/net/tcp_calls.h"
 
+#ifdef ZRAFT_URING
 #include <liburing.h>
+#endif
 
 #include <cerrno>
-#include <mutex>
 #include <thread>
 #include <utility>
 
 #include "zraft/base/check.h"
 #include "zraft/net/tcp_writer.h"
+#include "zraft/node/ring_order.h"
 
 namespace zraft::net {
+
+#ifdef ZRAFT_URING
+
 class TcpCalls::Ring {
  public:
-  Ring() : is_open_(open(ring_)) {}
+  Ring() : is_open_(io_uring_queue_init(calls_max, &ring_, 0) == 0) { node::order_rings(); }
   ~Ring() {
-    const std::scoped_lock lock(mapping_);
+    node::order_rings();
     if (is_open_) io_uring_queue_exit(&ring_);
   }
   Ring(const Ring&) = delete;
@@ -69,17 +74,21 @@ class TcpCalls::Ring {
   }
 
  private:
-  static bool open(io_uring& ring) {
-    const std::scoped_lock lock(mapping_);
-    return io_uring_queue_init(calls_max, &ring, 0) == 0;
-  }
-
-  // liburing maps a ring without the C library, so ThreadSanitizer does not notice when a new ring gets the addresses
-  // of one that another thread has closed. It would report a race, unless this lock orders the two.
-  static inline std::mutex mapping_;
   io_uring ring_{};
   const bool is_open_;
 };
+
+#else
+
+// A build without liburing behaves as on a kernel that does not allow io_uring.
+class TcpCalls::Ring {
+ public:
+  [[nodiscard]] bool can_receive() { return false; }
+  void add(const Call& /*call*/, std::size_t /*number*/) { UNREACHABLE("there is no ring"); }
+  void run(std::span<int> /*results*/) { UNREACHABLE("there is no ring"); }
+};
+
+#endif
 
 TcpCalls::TcpCalls(bool may_use_ring) : is_ring_refused_(!may_use_ring) {}
 TcpCalls::~TcpCalls() = default;

@@ -6,10 +6,10 @@
 // tcp_network.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tcp_resolver.h"
 
@@ -17,7 +17,7 @@ namespace zraft::net {
 
 class TcpDialer {
  public:
-  using Done = std::move_only_function<void(Result<int>)>;  // a non-blocking socket, which the receiver closes
+  using Done = MoveOnlyFunction<void(Result<int>)>;  // a non-blocking socket, which the receiver closes
 
   // Requires: the loop and the resolver outlive the dialer.
   TcpDialer(EventLoop& loop, TcpResolver& resolver, std::string address, Duration timeout);

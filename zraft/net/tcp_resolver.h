@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/tcp_socket.h"
 
@@ -18,7 +19,7 @@ namespace zraft::net {
 class TcpResolver {
  public:
   using Found = Result<std::vector<Endpoint>>;  // a success has at least one endpoint
-  using Done = std::move_only_function<void(const Found&)>;
+  using Done = MoveOnlyFunction<void(const Found&)>;
   using LookUp = std::function<Found(const Address&)>;  // may block
 
   static constexpr std::size_t lookups_max = 16;  // limit for concurrent lookups; further lookups wait

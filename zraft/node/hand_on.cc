@@ -5,11 +5,12 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/node.h"
 
 namespace zraft::node {
 
-void Node::hand_on(std::move_only_function<void(Result<raft::Recovered>)> done) {
+void Node::hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
   CHECK(stopped_, "a running node changes its state");
   raft::Output rest = core_.take_output();
   raft::Write last = rest.write ? std::move(*rest.write) : raft::Write{};

@@ -9,12 +9,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/state_machine.h"
 
 namespace zraft::node {
@@ -45,7 +45,7 @@ struct StateUsage {
 };
 
 // Answers a query from a copy of the state, on any thread, while the state machine goes on.
-using FrozenQuery = std::move_only_function<Result<Queried>()>;
+using FrozenQuery = MoveOnlyFunction<Result<Queried>()>;
 
 // The values that a query needs from the disk. announce() and run() block, and may run on any thread.
 class Fetch {
@@ -95,7 +95,7 @@ class LargeState {
   // Returns the parts of a snapshot that were damaged where the state has read them, if it could correct that.
   [[nodiscard]] virtual std::vector<std::string> take_corrected_parts() { return {}; }
   // Returns a task for a worker, such as closing files. Null: there is none.
-  [[nodiscard]] virtual std::move_only_function<void()> take_chore() { return nullptr; }
+  [[nodiscard]] virtual MoveOnlyFunction<void()> take_chore() { return nullptr; }
   // False for commands that a full disk must still take, such as deletions.
   [[nodiscard]] virtual bool adds_data(BytesView /*command*/) const { return false; }
   [[nodiscard]] virtual bool renews_leases(BytesView /*command*/) const { return false; }

@@ -9,11 +9,12 @@
 #include <memory>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/time.h"
 
 namespace zraft::node {
 
-using Task = std::move_only_function<void()>;
+using Task = MoveOnlyFunction<void()>;
 
 struct TimerId {
   std::uint64_t value = 0;  // 0: no timer

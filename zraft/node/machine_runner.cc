@@ -143,7 +143,7 @@ Result<> MachineRunner::admit(raft::EntryType type, BytesView data, BytesView co
   return guarded([&] { return seams_.machine->admit(type, data, command); });
 }
 
-void MachineRunner::look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then) {
+void MachineRunner::look_at_sessions(ClusterTime now, MoveOnlyFunction<void(Sessions)> then) {
   if (state_ == State::stopped) return;
   looks_.emplace_back([this, now, then = std::move(then)]() mutable {
     on_machine<Sessions>("sessions()", false, [now](Machine& machine) { return machine.sessions(now); },
@@ -153,7 +153,7 @@ void MachineRunner::look_at_sessions(ClusterTime now, std::move_only_function<vo
 }
 
 void MachineRunner::look_at_leases(ClusterTime now, ClusterTime since,
-                                   std::move_only_function<void(std::vector<Bytes>)> then) {
+                                   MoveOnlyFunction<void(std::vector<Bytes>)> then) {
   if (state_ == State::stopped) return;
   looks_.emplace_back([this, now, since, then = std::move(then)]() mutable {
     on_machine<std::vector<Bytes>>(
@@ -285,8 +285,8 @@ void MachineRunner::pump_once() {
 
 // Requires: called by pump(), which continues with the next task.
 template <class T>
-void MachineRunner::on_machine(const char* function, bool is_long, std::move_only_function<T(Machine&)> work,
-                               std::move_only_function<void(T)> then) {
+void MachineRunner::on_machine(const char* function, bool is_long, MoveOnlyFunction<T(Machine&)> work,
+                               MoveOnlyFunction<void(T)> then) {
   state_ = State::busy;
   const auto end = [this](auto& told, T result) {
     if (state_ == State::stopped) return;

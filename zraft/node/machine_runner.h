@@ -21,7 +21,6 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -29,6 +28,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/queue.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/machine.h"
@@ -68,8 +68,8 @@ class MachineRunner {
     [[nodiscard]] virtual std::optional<ClusterTime> time_of_leader() const { return std::nullopt; }  // if it leads
   };
   // `seen`: the last entry that the query has seen.
-  using Answer = std::move_only_function<void(Result<Queried>, raft::Index seen)>;
-  using Saved = std::move_only_function<void(Result<raft::SnapshotMeta>)>;
+  using Answer = MoveOnlyFunction<void(Result<Queried>, raft::Index seen)>;
+  using Saved = MoveOnlyFunction<void(Result<raft::SnapshotMeta>)>;
 
   // `applied` is the last entry that the machine contains, `snapshot` the end of the newest snapshot. Requires: `owner`
   // outlives this object.
@@ -97,9 +97,9 @@ class MachineRunner {
   }
   // Passes the sessions to `then`, now or after more entries, possibly before this function returns. `then` is not
   // called if the runner stops first.
-  void look_at_sessions(ClusterTime now, std::move_only_function<void(Sessions)> then);
+  void look_at_sessions(ClusterTime now, MoveOnlyFunction<void(Sessions)> then);
   // The same for LargeState::ends_of_leases(). Requires: the machine has a LargeState.
-  void look_at_leases(ClusterTime now, ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then);
+  void look_at_leases(ClusterTime now, ClusterTime since, MoveOnlyFunction<void(std::vector<Bytes>)> then);
 
   // Writes a snapshot, now or after more entries. ok: it is durable. Errors: those of the machine or the disk.
   // With `tidies`, it frees as much disk space as possible (LargeState::tidy).
@@ -168,8 +168,8 @@ class MachineRunner {
   void pump_once();
   // Runs `work` on the worker or the loop, and then `then` on the loop, unless the runner was stopped meanwhile.
   template <class T>
-  void on_machine(const char* function, bool is_long, std::move_only_function<T(Machine&)> work,
-                  std::move_only_function<void(T)> then);
+  void on_machine(const char* function, bool is_long, MoveOnlyFunction<T(Machine&)> work,
+                  MoveOnlyFunction<void(T)> then);
   void apply_batch();
   void end_batch(Batch batch);
   void look();

@@ -470,14 +470,14 @@ void Node::free_log(raft::Index index) {
   if (core_.snapshot().last.index < index) runner_.shorten_log();
 }
 
-void Node::look_at_sessions(std::move_only_function<void(ClusterTime now, Sessions)> then) {
+void Node::look_at_sessions(MoveOnlyFunction<void(ClusterTime now, Sessions)> then) {
   const auto now = core_.cluster_time(seams_.loop.now());
   if (!now || stopped_) return;
   runner_.look_at_sessions(
       *now, [now = *now, then = std::move(then)](Sessions sessions) mutable { then(now, std::move(sessions)); });
 }
 
-void Node::look_at_leases(ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then) {
+void Node::look_at_leases(ClusterTime since, MoveOnlyFunction<void(std::vector<Bytes>)> then) {
   const auto now = core_.cluster_time(seams_.loop.now());
   if (now && !stopped_) runner_.look_at_leases(*now, since, std::move(then));
 }

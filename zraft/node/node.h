@@ -8,13 +8,13 @@
 // Everything runs on the loop. No callback runs before the function that received it returns.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/machine_runner.h"
 #include "zraft/node/request_times.h"
@@ -41,7 +41,7 @@ struct Reply {
   std::optional<std::size_t> early_from = {};
   bool is_machine_busy = false;  // after a proposal: the state machine has lately applied entries most of the time
 };
-using Done = std::move_only_function<void(Reply)>;
+using Done = MoveOnlyFunction<void(Reply)>;
 
 enum class ReadMode : std::uint8_t {
   linearizable,  // sees every write that was acknowledged before the read began; the leader answers
@@ -146,16 +146,16 @@ class Node final : private MachineRunner::Owner {
 
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
   // this member does not lead, or stops.
-  void look_at_sessions(std::move_only_function<void(ClusterTime now, Sessions)> then);
+  void look_at_sessions(MoveOnlyFunction<void(ClusterTime now, Sessions)> then);
   // The same for LargeState::ends_of_leases(). Requires: the state machine has leases.
-  void look_at_leases(ClusterTime since, std::move_only_function<void(std::vector<Bytes>)> then);
+  void look_at_leases(ClusterTime since, MoveOnlyFunction<void(std::vector<Bytes>)> then);
 
   [[nodiscard]] const raft::Core& core() const { return core_; }
   [[nodiscard]] const MachineRunner& runner() const { return runner_; }
   [[nodiscard]] const std::optional<Error>& stopped() const { return stopped_; }
   // Returns the state from which another node can continue, as after a restart of the process. First makes everything
   // durable that this node has received or promised. Requires: stopped(). Errors: the log has failed.
-  void hand_on(std::move_only_function<void(Result<raft::Recovered>)> done);
+  void hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done);
   // The entries that are proposed or in the log, and not applied yet.
   [[nodiscard]] std::size_t unapplied() const;
   [[nodiscard]] std::size_t requests_max() const { return requests_max_; }

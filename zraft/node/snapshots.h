@@ -5,9 +5,9 @@
 // callback runs before the function that received it returns.
 #pragma once
 
-#include <functional>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/output.h"
@@ -21,8 +21,8 @@ class Snapshots {
  public:
   virtual ~Snapshots() = default;
 
-  using Done = std::move_only_function<void(Result<>)>;
-  using Fetched = std::move_only_function<void(Result<raft::SnapshotMeta>)>;
+  using Done = MoveOnlyFunction<void(Result<>)>;
+  using Fetched = MoveOnlyFunction<void(Result<raft::SnapshotMeta>)>;
 
   // Writes a snapshot with `task`, off the loop. ok: it is durable and verified, and replaces the one before. An error
   // has no other effect.
@@ -44,7 +44,7 @@ class Snapshots {
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;
 
   // Passes the snapshot at `position` to `use`, off the loop. Errors: those of `use`; io, also for damage.
-  using Use = std::move_only_function<Result<>(SnapshotReader&)>;
+  using Use = MoveOnlyFunction<Result<>(SnapshotReader&)>;
   virtual void read(raft::Position position, Use use, Done done) = 0;
 };
 

@@ -13,6 +13,7 @@
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/key_access.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/raft/numbers.h"
@@ -142,7 +143,7 @@ class SnapshotWriter {
   }
   // Once the snapshot is durable and verified, `opened` gets this part, on the thread of the task. `opened` is not
   // called after an error, or if the part cannot be opened.
-  using PartOpened = std::move_only_function<void(std::shared_ptr<const OpenPart>)>;
+  using PartOpened = MoveOnlyFunction<void(std::shared_ptr<const OpenPart>)>;
   virtual void open_part_later(const std::string& /*part*/, PartOpened /*opened*/) {}
   // The free space on the disk, in bytes.
   [[nodiscard]] virtual std::uint64_t free_disk_space() { return UINT64_MAX; }
@@ -176,7 +177,7 @@ class SnapshotReader {
 
 // Writes the state as it was when the task was created, even if more commands were applied since. The task runs at most
 // once, and may be destroyed on any thread. After an error the snapshot is discarded, and retried later.
-using SnapshotTask = std::move_only_function<Result<>(SnapshotWriter&)>;
+using SnapshotTask = MoveOnlyFunction<Result<>(SnapshotWriter&)>;
 
 // For machines whose state fits into memory twice: a snapshot with one file, which contains `state`.
 //

@@ -4,8 +4,7 @@
 // storage/wal.
 #pragma once
 
-#include <functional>
-
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/raft/output.h"
 
@@ -21,7 +20,7 @@ class GroupLog {
 
   // `done` runs on the loop, in the order of the writes, and never before this function returns. An error is final:
   // this write and all later ones fail, for every group of the log, and nothing more is acknowledged.
-  virtual void write(raft::Write write, Durability durability, std::move_only_function<void(Result<>)> done) = 0;
+  virtual void write(raft::Write write, Durability durability, MoveOnlyFunction<void(Result<>)> done) = 0;
 
   // True if commands of this size may be written. On a nearly full disk, the remaining space is reserved for terms,
   // votes and the marks that free the log. A write that finds no space waits for it.

@@ -49,7 +49,7 @@ PeerSnapshots::~PeerSnapshots() {
 }
 
 template <class T>
-void PeerSnapshots::on_disk(std::move_only_function<T()> work, std::move_only_function<void(T)> then) {
+void PeerSnapshots::on_disk(MoveOnlyFunction<T()> work, MoveOnlyFunction<void(T)> then) {
   tasks_->compute<T>(std::move(work), lifetime_.watch(), std::move(then));
 }
 

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/node/snapshots.h"
 #include "zraft/snapshots/rate_limiter.h"
@@ -115,7 +116,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] std::shared_ptr<void> pin(raft::Position position, Duration keep);
   // Runs `work` in the task queue, and then `then` on this loop, unless this object is gone.
   template <class T>
-  void on_disk(std::move_only_function<T()> work, std::move_only_function<void(T)> then);
+  void on_disk(MoveOnlyFunction<T()> work, MoveOnlyFunction<void(T)> then);
 
   const Seams seams_;
   const Settings settings_;

@@ -12,15 +12,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <functional>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/loop.h"
 
 namespace zraft::snapshots {
 
 class RateLimiter {
  public:
-  using Turn = std::move_only_function<void()>;
+  using Turn = MoveOnlyFunction<void()>;
 
   // 0 means no limit.
   RateLimiter(node::Loop& loop, std::uint64_t bytes_per_second);

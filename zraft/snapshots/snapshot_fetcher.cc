@@ -58,7 +58,7 @@ SnapshotFetcher::~SnapshotFetcher() {
 }
 
 template <class T>
-void SnapshotFetcher::on_disk(std::move_only_function<T(Disk&)> work, std::move_only_function<void(T)> then) {
+void SnapshotFetcher::on_disk(MoveOnlyFunction<T(Disk&)> work, MoveOnlyFunction<void(T)> then) {
   seams_.tasks.compute<T>(
       [disk = disk_, work = std::move(work)]() mutable -> std::optional<T> {
         if (disk->is_over) return std::nullopt;

@@ -18,13 +18,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/net/wire.h"
 #include "zraft/net/wire_bulk.h"
@@ -71,7 +71,7 @@ class SnapshotFetcher final : private node::LinkHandler {
     std::uint64_t bytes_total = 0;
     std::uint64_t bytes_per_second = 0;
   };
-  using Done = std::move_only_function<void(Result<storage::SnapshotManifest>)>;
+  using Done = MoveOnlyFunction<void(Result<storage::SnapshotManifest>)>;
 
   // `tell` logs the sender and each new error. `done` is called once, never from within a call of this object, and may
   // destroy it. Destroying the fetcher earlier stops the transfer; the chunks on the disk remain.
@@ -132,7 +132,7 @@ class SnapshotFetcher final : private node::LinkHandler {
   void say_where(const std::string& what);
   // Runs `work` on the task queue, then `then` on the loop, unless this fetcher was destroyed.
   template <class T>
-  void on_disk(std::move_only_function<T(Disk&)> work, std::move_only_function<void(T)> then);
+  void on_disk(MoveOnlyFunction<T(Disk&)> work, MoveOnlyFunction<void(T)> then);
 
   const Seams seams_;
   const Settings settings_;

@@ -13,6 +13,7 @@
 #include <optional>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/net/wire_bulk.h"
 #include "zraft/node/network.h"
@@ -32,7 +33,7 @@ struct SharedSnapshot {
 
 class SnapshotSender {
  public:
-  using Found = std::move_only_function<void(Result<std::shared_ptr<SharedSnapshot>>)>;
+  using Found = MoveOnlyFunction<void(Result<std::shared_ptr<SharedSnapshot>>)>;
   // Opens the requested snapshot and calls Found on the loop, immediately or later.
   using Lookup = std::function<void(net::FetchSnapshot, Found)>;
 

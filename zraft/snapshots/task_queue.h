@@ -9,11 +9,11 @@
 // outlive the last task.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/queue.h"
 #include "zraft/node/worker.h"
 
@@ -36,8 +36,7 @@ class TaskQueue {
   // Like run(), but passes the result of `work` to `then`, unless `life` is over by then. `work` may return nothing
   // only if `life` is over.
   template <class T>
-  void compute(std::move_only_function<std::optional<T>()> work, node::Lifetime::Watch life,
-               std::move_only_function<void(T)> then) {
+  void compute(MoveOnlyFunction<std::optional<T>()> work, node::Lifetime::Watch life, MoveOnlyFunction<void(T)> then) {
     auto result = std::make_shared<std::optional<T>>();
     run([work = std::move(work), result]() mutable { *result = work(); },
         [result, life = std::move(life), then = std::move(then)]() mutable {

@@ -7,11 +7,11 @@
 #include <sys/uio.h>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/node/loop.h"
 
@@ -47,7 +47,7 @@ struct Transfer {
   std::vector<iovec> parts;            // the data that remains to be written
   std::shared_ptr<const void> memory;  // owns the memory of the parts
   Sync sync = Sync::none;
-  std::move_only_function<void(Result<>)> done;
+  MoveOnlyFunction<void(Result<>)> done;
 
   std::size_t first = 0;  // index of the first remaining part
   // Removes written bytes from the parts.

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/piece.h"
 #include "zraft/base/result.h"
 #include "zraft/node/network.h"
@@ -27,8 +28,7 @@ class File {
   // With `durable`, this write, all earlier writes to the file and its size survive a power failure when `done`
   // reports success. To sync only, pass no pieces. `done` can still be called after the File is destroyed. After an
   // error, do not use the file any more: its content on disk is unknown.
-  virtual void write(std::uint64_t offset, Pieces pieces, bool durable,
-                     std::move_only_function<void(Result<>)> done) = 0;
+  virtual void write(std::uint64_t offset, Pieces pieces, bool durable, MoveOnlyFunction<void(Result<>)> done) = 0;
 
   // --- blocking ---
   // Returns fewer bytes than requested only at the end of the file. Several threads may read at the same time.

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/histogram.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/storage.h"
@@ -41,7 +42,7 @@ class LogWriter {
     node::Histogram* append_times = nullptr;      // see Wal::Options
     node::Histogram* sync_times = nullptr;
   };
-  using Done = std::move_only_function<void(Result<>)>;
+  using Done = MoveOnlyFunction<void(Result<>)>;
 
   // A request and its callback.
   struct Unit {

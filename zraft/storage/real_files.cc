@@ -23,6 +23,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/storage/async_io.h"
 
 namespace zraft::storage {
@@ -141,8 +142,7 @@ class RealFile final : public File {
         path_(std::move(path)),
         file_(std::make_shared<Descriptor>(fd)) {}
 
-  void write(std::uint64_t offset, Pieces pieces, bool durable,
-             std::move_only_function<void(Result<>)> done) override {
+  void write(std::uint64_t offset, Pieces pieces, bool durable, MoveOnlyFunction<void(Result<>)> done) override {
     auto transfer = std::make_unique<Transfer>();
     transfer->file = file_;
     transfer->path = path_;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "zraft/base/check.h"
+#include "zraft/node/ring_order.h"
 #include "zraft/storage/async_io.h"
 
 namespace zraft::storage {
@@ -31,6 +32,7 @@ class RingIo final : public AsyncIo {
       transfers_.erase(static_cast<Transfer*>(io_uring_cqe_get_data(completion)));
       io_uring_cqe_seen(&ring_, completion);
     }
+    node::order_rings();
     io_uring_queue_exit(&ring_);
   }
 
@@ -38,12 +40,14 @@ class RingIo final : public AsyncIo {
     if (const int error = io_uring_queue_init(ring_entries, &ring_, 0); error < 0) {
       return fail(Code::unsupported, system_error("io_uring_setup", -error).text);
     }
+    node::order_rings();
     io_uring_probe* probe = io_uring_get_probe_ring(&ring_);
     const bool is_enough = probe != nullptr && io_uring_opcode_supported(probe, IORING_OP_WRITEV) != 0 &&
                            io_uring_opcode_supported(probe, IORING_OP_FSYNC) != 0;
     io_uring_free_probe(probe);
     is_open_ = is_enough && loop_.on_completions(ring_.ring_fd, [this] { take_completions(); });
     if (is_open_) return {};
+    node::order_rings();
     io_uring_queue_exit(&ring_);
     return fail(Code::unsupported, is_enough ? "io_uring: the event loop cannot wait for it"
                                              : "io_uring: this kernel lacks an operation that is needed");

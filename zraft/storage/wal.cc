@@ -21,7 +21,7 @@ class LogOfGroup final : public node::GroupLog {
  public:
   LogOfGroup(LogWriter& writer, raft::GroupId group) : writer_(writer), group_(group) {}
 
-  void write(raft::Write write, node::Durability durability, std::move_only_function<void(Result<>)> done) override {
+  void write(raft::Write write, node::Durability durability, MoveOnlyFunction<void(Result<>)> done) override {
     writer_.submit({.kind = LogWriter::Unit::Kind::write,
                     .group = group_,
                     .write = std::move(write),

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/node/histogram.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/storage.h"
@@ -79,7 +80,7 @@ class Wal {
     bool has_damage = false;         // the story tells of data that the disk has lost or changed
   };
 
-  using Done = std::move_only_function<void(Result<>)>;
+  using Done = MoveOnlyFunction<void(Result<>)>;
 
   // The result of read(), for begin().
   struct Contents {

@@ -58,12 +58,12 @@ void ClientUrls::ask(Duration pause) {
   });
 }
 
-void ClientUrls::refresh(std::move_only_function<void()> then) {
+void ClientUrls::refresh(MoveOnlyFunction<void()> then) {
   const std::vector<raft::Member> members = group_.status().member().membership.members;
   if (members.empty()) return then();
   struct Round {
     std::size_t missing;
-    std::move_only_function<void()> then;
+    MoveOnlyFunction<void()> then;
   };
   const auto round = std::make_shared<Round>(Round{members.size(), std::move(then)});
   for (const raft::Member& member : members) {

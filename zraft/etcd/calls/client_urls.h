@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
@@ -29,7 +30,7 @@ class ClientUrls {
   ClientUrls& operator=(const ClientUrls&) = delete;
 
   // Asks all members now. Calls `then` when all have answered, or after half a second.
-  void refresh(std::move_only_function<void()> then);
+  void refresh(MoveOnlyFunction<void()> then);
   // Returns an empty URL if the member has no open port that clients can reach, or has never answered.
   [[nodiscard]] std::string url_of(const raft::Member& member) const;
 

@@ -28,7 +28,7 @@ EncodedEvents::EncodedEvents(const WatchHub::Page& page, bool with_previous) : s
     if (change.is_deletion) event.set_type(mvccpb::Event::DELETE);
     if (with_previous && change.previous) fill(*event.mutable_prev_kv(), kv::MvccKeyValue(*change.previous));
     starts_.push_back(bytes_.size());
-    one.AppendToString(&bytes_);
+    static_cast<void>(one.AppendToString(&bytes_));  // fails only above 2 GiB
   }
   starts_.push_back(bytes_.size());
   bytes_.shrink_to_fit();

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/messages/health.pb.h"
 
@@ -20,7 +21,7 @@ using ::grpc::health::v1::HealthListResponse;
 
 constexpr Duration health_interval = Duration::seconds(1);
 
-void ask_health(ServedGroup& group, std::move_only_function<void(const HealthCheckResponse&)> then) {
+void ask_health(ServedGroup& group, MoveOnlyFunction<void(const HealthCheckResponse&)> then) {
   group.health.refresh([&group, then = std::move(then)]() mutable {
     HealthCheckResponse answer;
     const bool is_healthy = group.health.now().problem().empty();

@@ -50,7 +50,7 @@ void append_items(std::vector<kv::MvccKeyValue>&& items, int field, Bytes& out) 
   for (kv::MvccKeyValue& item : items) {
     fill(message, std::move(item));
     out += field_head(field, message.ByteSizeLong());
-    message.AppendToString(&out);
+    static_cast<void>(message.AppendToString(&out));  // fails only above 2 GiB
   }
 }
 

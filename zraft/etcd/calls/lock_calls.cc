@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
 #include "zraft/etcd/group/candidate.h"
@@ -119,7 +120,7 @@ void resign(GroupClient& group, const elections::ResignRequest& request,
 }
 
 // Receives the key of the election's leader. `found` is null after the error `why`, and has no item if nobody leads.
-using LeaderRead = std::move_only_function<void(kv::RangeResult* found, const Status& why)>;
+using LeaderRead = MoveOnlyFunction<void(kv::RangeResult* found, const Status& why)>;
 void read_leader(GroupClient& group, const Answers* caller, const Bytes& name, LeaderRead then) {
   const kv::RangeOperation range{
       .keys = keys_of_candidates(name), .limit = 1, .sorted_by = kv::RangeOperation::SortedBy::create_revision};

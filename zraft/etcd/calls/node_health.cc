@@ -37,7 +37,7 @@ NodeHealth::NodeHealth(GroupClient& group) : group_(group) {
   });
 }
 
-void NodeHealth::refresh(std::move_only_function<void()> then) {
+void NodeHealth::refresh(MoveOnlyFunction<void()> then) {
   group_.status().doubt();
   group_.status().learn(std::move(then));
 }
@@ -63,7 +63,7 @@ Health NodeHealth::now() {
 }
 
 // Avoids GroupClient::read(), which would begin the history, and would ask the leader if the member fails.
-void NodeHealth::confirm(std::move_only_function<void(const Health&)> then) {
+void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
   if (const Health health = now(); !health.problem().empty()) return then(health);
   net::Query read{.group = group_.options().name,
                   .consistency = net::Consistency::follower,

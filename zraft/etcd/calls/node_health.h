@@ -4,6 +4,7 @@
 // the list of alarms all report this same health.
 #pragma once
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/probes.h"
 
@@ -19,10 +20,10 @@ class NodeHealth {
 
   // Call refresh() first, because a problem of the member begins without a report.
   [[nodiscard]] Health now();
-  void refresh(std::move_only_function<void()> then);
+  void refresh(MoveOnlyFunction<void()> then);
   // Reports the health after a linearizable read has succeeded or failed. Without that read, a partitioned node looks
   // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever.
-  void confirm(std::move_only_function<void(const Health&)> then);
+  void confirm(MoveOnlyFunction<void(const Health&)> then);
 
  private:
   GroupClient& group_;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/calls/metrics_page.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/transport/service.h"
@@ -19,7 +20,7 @@ namespace zraft::etcd {
 
 class NodeMetrics {
  public:
-  using Then = std::move_only_function<void(std::string page)>;
+  using Then = MoveOnlyFunction<void(std::string page)>;
 
   // Requires: `access`, `group` and `health` outlive this object.
   NodeMetrics(host::EmbeddedAccess& access, GroupClient& group, NodeHealth& health, const Methods& methods)

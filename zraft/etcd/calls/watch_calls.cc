@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/calls/encoded_events.h"
 #include "zraft/etcd/calls/event_order.h"
 #include "zraft/etcd/calls/outbox.h"
@@ -198,7 +199,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   void ask_progress(kv::Revision revision);
   void tell_progress(kv::Revision revision);
   void arm_progress();
-  void check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then);
+  void check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Result<>&)> then);
   void arm_check();
 
   GroupClient& group_;
@@ -322,7 +323,7 @@ void WatchCall::serve(const QueuedRequest& waiting, kv::Revision revision) {
 }
 
 // Whether the client may watch these keys.
-void WatchCall::check(const kv::KeyRange& keys, std::move_only_function<void(const Result<>&)> then) {
+void WatchCall::check(const kv::KeyRange& keys, MoveOnlyFunction<void(const Result<>&)> then) {
   if (answers_->client() == nullptr) return then({});
   const kv::RevisionQuery reads = kv::ReadChanges{.keys = keys};
   group_.callers().check(answers_.get(), net::Query{.group = group_.options().name, .data = encode(reads)},

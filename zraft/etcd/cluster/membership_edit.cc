@@ -18,8 +18,7 @@ constexpr Duration status_time = Duration::seconds(1);
 
 class Editing : public std::enable_shared_from_this<Editing> {
  public:
-  Editing(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
-          std::move_only_function<void(Changed)> done)
+  Editing(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit, MoveOnlyFunction<void(Changed)> done)
       : loop_(loop), client_(client), edit_(std::move(edit)), done_(std::move(done)) {}
 
   void look() { ask(edit_.address, /*is_first=*/true); }
@@ -66,14 +65,14 @@ class Editing : public std::enable_shared_from_this<Editing> {
   node::Loop& loop_;
   client::AsyncClient& client_;
   const MembershipEdit edit_;
-  std::move_only_function<void(Changed)> done_;
+  MoveOnlyFunction<void(Changed)> done_;
   bool was_sent_ = false;
 };
 
 }  // namespace
 
 void edit_membership(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
-                     std::move_only_function<void(Changed)> done) {
+                     MoveOnlyFunction<void(Changed)> done) {
   std::make_shared<Editing>(loop, client, std::move(edit), std::move(done))->look();
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_client.h"
 #include "zraft/etcd/cluster/member_changes.h"
 
@@ -21,6 +22,6 @@ struct MembershipEdit {
 
 // `done` gets the committed membership. Requires: the client outlives the loop's tasks, or the loop has stopped.
 void edit_membership(node::Loop& loop, client::AsyncClient& client, MembershipEdit edit,
-                     std::move_only_function<void(Changed)> done);
+                     MoveOnlyFunction<void(Changed)> done);
 
 }  // namespace zraft::etcd

@@ -5,12 +5,12 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/piece.h"
 #include "zraft/base/time.h"
 #include "zraft/kv/accounts.h"
@@ -91,9 +91,9 @@ class Answers {
   }
   [[nodiscard]] bool has_call_ended() const { return has_call_ended_; }
   // Sets the function with which end_call() cancels the write in flight. Replaces any earlier function.
-  void set_cancel(std::move_only_function<void()> cancel) const { cancel_ = std::move(cancel); }
+  void set_cancel(MoveOnlyFunction<void()> cancel) const { cancel_ = std::move(cancel); }
   // Sets the function that tell_drained() runs. A unary call invokes tell_drained() when queued_bytes() reaches 0.
-  void set_drained(std::move_only_function<void()> drained) { drained_ = std::move(drained); }
+  void set_drained(MoveOnlyFunction<void()> drained) { drained_ = std::move(drained); }
   void tell_drained() {
     if (drained_) drained_();
   }
@@ -102,8 +102,8 @@ class Answers {
   std::string token_;
   std::optional<Bytes> proved_user_;
   bool has_call_ended_ = false;
-  mutable std::move_only_function<void()> cancel_;
-  std::move_only_function<void()> drained_;
+  mutable MoveOnlyFunction<void()> cancel_;
+  MoveOnlyFunction<void()> drained_;
 };
 
 }  // namespace zraft::etcd

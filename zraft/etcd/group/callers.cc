@@ -10,7 +10,7 @@
 namespace zraft::etcd {
 
 void Callers::check(const Answers* caller, net::RequestBody request,
-                    std::move_only_function<void(Result<Audited>)> then) const {
+                    MoveOnlyFunction<void(Result<Audited>)> then) const {
   const node::Principal* client = caller == nullptr ? nullptr : caller->client();
   if (client == nullptr || options_.authorise == nullptr) return then(nullptr);
   options_.authorise(*client, caller->remote(), std::move(request), std::move(then));

@@ -7,6 +7,7 @@
 
 #include <utility>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/member_reads.h"
 
 namespace zraft::etcd {
@@ -20,8 +21,7 @@ class Callers {
   // --- roles ---
 
   // Checks whether the client may send this request.
-  void check(const Answers* caller, net::RequestBody request,
-             std::move_only_function<void(Result<Audited>)> then) const;
+  void check(const Answers* caller, net::RequestBody request, MoveOnlyFunction<void(Result<Audited>)> then) const;
   [[nodiscard]] bool needs_check(const Answers* caller) const;  // for a read or write of keys
 
   // --- etcd's users ---

@@ -44,7 +44,7 @@ Status refusal_of(const kv::Refusal& refusal) { return {Status::Code::unknown, s
 // --- NextChange ---
 
 NextChange::NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
-                       std::move_only_function<void()> then)
+                       MoveOnlyFunction<void()> then)
     : loop_(group.loop()),
       hub_(hub),
       then_(std::move(then)),

@@ -12,10 +12,10 @@
 
 #include <cstdint>
 #include <expected>
-#include <functional>
 #include <memory>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/lock_queue.h"
 #include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/group/watch_hub.h"
@@ -26,8 +26,7 @@ namespace zraft::etcd {
 class NextChange final : private WatchHub::Watcher {
  public:
   // Requires: the group and the hub outlive this object.
-  NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after,
-             std::move_only_function<void()> then);
+  NextChange(GroupClient& group, WatchHub& hub, kv::KeyRange keys, kv::Revision after, MoveOnlyFunction<void()> then);
   ~NextChange() override { hub_.remove(watch_); }
   NextChange(const NextChange&) = delete;
   NextChange& operator=(const NextChange&) = delete;
@@ -40,7 +39,7 @@ class NextChange final : private WatchHub::Watcher {
 
   node::Loop& loop_;
   WatchHub& hub_;
-  std::move_only_function<void()> then_;
+  MoveOnlyFunction<void()> then_;
   const std::uint64_t watch_;
   node::Lifetime lifetime_;
 };
@@ -62,7 +61,7 @@ class Candidate {
     kv::Revision revision = 0;
   };
   // Called once: when the candidate holds the lock, or with the reason why it never will.
-  using Done = std::move_only_function<void(std::expected<Won, Status>)>;
+  using Done = MoveOnlyFunction<void(std::expected<Won, Status>)>;
 
   // The rights of `caller` are checked. Requires: group and hub outlive this object, and `done` does not destroy it.
   Candidate(GroupClient& group, WatchHub& hub, std::shared_ptr<Answers> caller, Campaign wanted, Done done);

@@ -97,7 +97,7 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
          });
 }
 
-void GroupClient::probe(std::move_only_function<void(bool)> then) {
+void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   if (history_ == History::replaced) {
     history_ = History::wanted;
     begin(loop_.now() + request_time, [this](const auto& begun) {
@@ -121,7 +121,7 @@ kv::RevisionQuery GroupClient::query_of_alarms() const {
   return status_.store_has(versions::v10) ? kv::RevisionQuery(kv::ReadAlarms{}) : kv::ReadOverview{};
 }
 
-void GroupClient::await_ready(std::move_only_function<void()> then) {
+void GroupClient::await_ready(MoveOnlyFunction<void()> then) {
   status_.learn([this, then = std::move(then)]() mutable {
     read(nullptr, query_of_alarms(), [this, then = std::move(then)](const auto& /*answer*/) mutable {
       read_here(nullptr, kv::ReadOverview{}, [this, then = std::move(then)](const auto& /*answer*/) mutable {

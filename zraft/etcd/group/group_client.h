@@ -8,9 +8,9 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/random.h"
 #include "zraft/client/exactly_once.h"
 #include "zraft/etcd/group/callers.h"
@@ -50,7 +50,7 @@ class GroupClient {
   [[nodiscard]] kv::RevisionQuery query_of_alarms() const;  // suits the store
 
   // Calls `then` as soon as this node runs a member, and MemberStatus::problem() is empty.
-  void await_ready(std::move_only_function<void()> then);
+  void await_ready(MoveOnlyFunction<void()> then);
   // Fills in all but the revision of an etcdserverpb::ResponseHeader.
   template <class Header>
   void complete(Header& header) const {
@@ -91,7 +91,7 @@ class GroupClient {
   // Calls `then` once the history has begun and the member is known.
   void begin(Instant deadline, Then<void> then);
   void begin_history(Instant deadline, Then<void> then);
-  void probe(std::move_only_function<void(bool is_current)> then);
+  void probe(MoveOnlyFunction<void(bool is_current)> then);
 
   void send(const Answers* caller, const kv::Caller& who, Bytes&& command, Instant deadline, Audited audited,
             Then<kv::RevisionOutcome>&& then);

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/settings.h"
 #include "zraft/etcd/group/answers.h"
 #include "zraft/kv/revisions.h"
@@ -19,11 +20,11 @@ namespace zraft::etcd {
 constexpr Duration request_time = Duration::milliseconds(6'500);
 
 template <class Value>
-using Then = std::move_only_function<void(std::expected<Value, Status>)>;
+using Then = MoveOnlyFunction<void(std::expected<Value, Status>)>;
 using StoreAnswer = std::expected<kv::RevisionAnswer, Status>;
 
 // Records the outcome of a request in the audit log. Null: the request is not audited.
-using Audited = std::move_only_function<void(const Error& outcome)>;
+using Audited = MoveOnlyFunction<void(const Error& outcome)>;
 
 struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
@@ -34,7 +35,7 @@ struct GroupOptions {
   bool needs_own_member = false;
   // Checks the roles of a client, and calls `then` on the loop of the group's client. Null: there are no roles.
   std::function<void(const node::Principal& client, std::string from, net::RequestBody request,
-                     std::move_only_function<void(Result<Audited>)> then)>
+                     MoveOnlyFunction<void(Result<Audited>)> then)>
       authorise = {};
   // Returns true while reads and writes may skip `authorise`. Null: they never may.
   std::function<bool()> allows_all_keys = {};

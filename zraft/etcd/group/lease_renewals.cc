@@ -60,7 +60,7 @@ void LeaseRenewals::renew_waiting() {
                });
 }
 
-void LeaseRenewals::ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then) {
+void LeaseRenewals::ask_left(const kv::LeaseState& lease, MoveOnlyFunction<void(std::int64_t seconds)> then) {
   group_.client().repeat(
       {.body = net::Query{.group = group_.options().name,
                           .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease.lease}))},

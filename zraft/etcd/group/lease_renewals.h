@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/group_client.h"
 
 namespace zraft::etcd {
@@ -22,7 +23,7 @@ class LeaseRenewals {
   void renew(std::int64_t lease, Then<Renewed> then);
   // Tells the full seconds until the lease ends, if it is not renewed. If the leader does not say when the time began,
   // as one of version 5, all of it counts.
-  void ask_left(const kv::LeaseState& lease, std::move_only_function<void(std::int64_t seconds)> then);
+  void ask_left(const kv::LeaseState& lease, MoveOnlyFunction<void(std::int64_t seconds)> then);
 
  private:
   struct QueuedRenewal {

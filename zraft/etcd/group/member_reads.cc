@@ -84,7 +84,7 @@ void MemberReads::ask_after_change(Bytes&& query, Instant deadline, Then<kv::Rev
 }
 
 void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
-                             std::move_only_function<void(std::optional<StoreAnswer>)> then) {
+                             MoveOnlyFunction<void(std::optional<StoreAnswer>)> then) {
   net::Query request{.group = options_.name,
                      .consistency = consistency,
                      .data = std::move(query),
@@ -114,7 +114,7 @@ bool MemberReads::tell_at_once(kv::Revision revision, Instant deadline) {
 }
 
 // told() rises only after the wait, so reads at this member need not wait for the revision meanwhile.
-void MemberReads::await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then) {
+void MemberReads::await_applied(kv::Revision revision, Instant deadline, MoveOnlyFunction<void()> then) {
   if (tell_at_once(revision, deadline)) return then();
   unapplied_.push_back({.revision = revision, .then = std::move(then)});
   if (!is_catching_up_) catch_up();

@@ -9,11 +9,11 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <variant>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/member_status.h"
 
 namespace zraft::etcd {
@@ -46,12 +46,12 @@ class MemberReads {
   void ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // `then` gets nothing if this node's member times out, or answers with a revision that is too old.
   void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
-                  std::move_only_function<void(std::optional<StoreAnswer>)> then);
+                  MoveOnlyFunction<void(std::optional<StoreAnswer>)> then);
 
   // --- the revisions of writes ---
 
   // Calls `then` when this node's member has applied the revision, or cannot do so soon. It then counts as told.
-  void await_applied(kv::Revision revision, Instant deadline, std::move_only_function<void()> then);
+  void await_applied(kv::Revision revision, Instant deadline, MoveOnlyFunction<void()> then);
   // Returns true, and counts the revision as told, if await_applied() would not wait.
   [[nodiscard]] bool tell_at_once(kv::Revision revision, Instant deadline);
 
@@ -81,7 +81,7 @@ class MemberReads {
   };
   struct Unapplied {
     kv::Revision revision = 0;
-    std::move_only_function<void()> then;
+    MoveOnlyFunction<void()> then;
   };
 
   [[nodiscard]] StoreAnswer decode(const Error& error, BytesView data);

@@ -46,7 +46,7 @@ void MemberStatus::tell_listeners() {
 
 // --- reading the status ---
 
-void MemberStatus::learn(std::move_only_function<void()> then) {
+void MemberStatus::learn(MoveOnlyFunction<void()> then) {
   const Instant asked = loop_.now();
   client_.ask(options_.own_address, net::GetStatus{options_.name}, asked + time_for_status,
               [this, asked, then = std::move(then)](const net::Reply& reply) mutable {

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/client/async_client.h"
 #include "zraft/etcd/group/group_options.h"
 
@@ -25,7 +26,7 @@ class MemberStatus {
  public:
   struct Owner {
     // Asks the member, and tells whether it answers in time, with every revision that clients have seen.
-    std::function<void(std::move_only_function<void(bool is_current)>)> probe;
+    std::function<void(MoveOnlyFunction<void(bool is_current)>)> probe;
     // The group was destroyed, and then created or restored again.
     std::function<void()> on_replaced;
   };
@@ -61,7 +62,7 @@ class MemberStatus {
   [[nodiscard]] std::string leader_problem() const;
 
   // Reads the status now.
-  void learn(std::move_only_function<void()> then);
+  void learn(MoveOnlyFunction<void()> then);
   // Asks for a check, within a second.
   void doubt();
   void note_current() { is_current_ = true; }

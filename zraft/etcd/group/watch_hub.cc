@@ -209,7 +209,7 @@ void WatchHub::warn(const std::string& text) {
   options_.log(LogLevel::warning, "etcd API: " + text);
 }
 
-void WatchHub::after(Duration pause, std::move_only_function<void()> then) {
+void WatchHub::after(Duration pause, MoveOnlyFunction<void()> then) {
   group_.loop().wake_at(group_.loop().now() + pause, [life = lifetime_.watch(), then = std::move(then)]() mutable {
     if (!life.is_over()) then();
   });

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/account_copy.h"
 #include "zraft/etcd/group/key_cover.h"
 
@@ -178,7 +179,7 @@ class WatchHub {
   [[nodiscard]] bool gives_up(Cursor& cursor, const Answer& answer);
   void end_failed(const Numbers& watches, const Answer& answer);
   void warn(const std::string& text);
-  void after(Duration pause, std::move_only_function<void()> then);
+  void after(Duration pause, MoveOnlyFunction<void()> then);
 
   [[nodiscard]] bool is_out_of_memory() const { return *kept_ / 3 >= options_.kept_bytes / 2; }
   [[nodiscard]] std::optional<Page> page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor);

@@ -135,10 +135,10 @@ class RequestReader final : public nlohmann::json_sax<nlohmann::json> {
 bool RequestReader::refuse_value() {
   if (open_.empty()) return refuse("the request must be an object");
   const ProtoField& field = *open_.back().field;
-  std::string wanted = field.type_name();
+  std::string wanted(field.type_name());
   if (field.type() == ProtoField::TYPE_MESSAGE) wanted = "object";
   if (field.type() == ProtoField::TYPE_BYTES) wanted = is_text(field) ? "string" : "string in base64";
-  return refuse("invalid value for " + field.name() + "; expected: " + wanted +
+  return refuse("invalid value for " + std::string(field.name()) + "; expected: " + wanted +
                 (field.is_repeated() ? ", in a list" : ""));
 }
 
@@ -149,7 +149,8 @@ bool RequestReader::may_set() {
   const auto* choice = at.field->containing_oneof();
   const ProtoField* other =
       choice == nullptr ? nullptr : at.message->GetReflection()->GetOneofFieldDescriptor(*at.message, choice);
-  return other == nullptr || refuse(other->name() + " and " + at.field->name() + " exclude each other");
+  return other == nullptr ||
+         refuse(std::string(other->name()) + " and " + std::string(at.field->name()) + " exclude each other");
 }
 
 bool RequestReader::take(Kind kind, std::string text) {
@@ -166,6 +167,10 @@ bool RequestReader::set(Kind kind, std::string text) {
       (message->GetReflection()->*(field->is_repeated() ? add_one : set_one))(message, field, std::move(*value));
     return value.has_value();
   };
+  // Newer versions of protobuf have overloads of these two.
+  using StringSetter = void (Reflection::*)(ProtoMessage*, const ProtoField*, std::string) const;
+  const StringSetter set_string = &Reflection::SetString;
+  const StringSetter add_string = &Reflection::AddString;
   switch (field->type()) {
     case ProtoField::TYPE_INT64:
       return put(whole_number<std::int64_t>(text), &Reflection::SetInt64, &Reflection::AddInt64);
@@ -175,12 +180,11 @@ bool RequestReader::set(Kind kind, std::string text) {
       return (kind == Kind::yes || kind == Kind::no) &&
              put(std::optional(kind == Kind::yes), &Reflection::SetBool, &Reflection::AddBool);
     case ProtoField::TYPE_STRING:
-      return kind == Kind::string &&
-             put(std::optional(std::move(text)), &Reflection::SetString, &Reflection::AddString);
+      return kind == Kind::string && put(std::optional(std::move(text)), set_string, add_string);
     case ProtoField::TYPE_BYTES:
       return kind == Kind::string &&
-             put(is_text(*field) ? std::optional(std::move(text)) : decode_base64(std::move(text)),
-                 &Reflection::SetString, &Reflection::AddString);
+             put(is_text(*field) ? std::optional(std::move(text)) : decode_base64(std::move(text)), set_string,
+                 add_string);
     case ProtoField::TYPE_ENUM:
       if (kind != Kind::string)
         return put(whole_number<int>(text), &Reflection::SetEnumValue, &Reflection::AddEnumValue);

@@ -106,7 +106,7 @@ void JsonWriter::begin_field(const Field& field, Bytes& out) {
   const Field* const last = std::exchange(levels_.back().last, &field);
   if (last == &field && field.is_repeated()) return out.push_back(',');
   if (last != nullptr) out += last->is_repeated() ? "]," : ",";
-  out += '"' + field.name() + (field.is_repeated() ? "\":[" : "\":");
+  out += '"' + std::string(field.name()) + (field.is_repeated() ? "\":[" : "\":");
 }
 
 }  // namespace zraft::etcd

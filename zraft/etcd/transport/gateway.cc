@@ -246,7 +246,8 @@ void GatewayCall::send_part(BytesView part) {
 bool GatewayCall::write_json(BytesView encoded) {
   Bytes json = is_stream_ && !is_answer_open_ ? R"({"result":)" : "";
   if (!writer_ || !writer_->take(encoded, json)) {
-    end({.code = Status::Code::internal, .text = "the answer is not a valid " + method_->answer->GetTypeName()});
+    end({.code = Status::Code::internal,
+         .text = "the answer is not a valid " + std::string(method_->answer->GetTypeName())});
     return false;
   }
   is_answer_open_ = !writer_->is_complete();

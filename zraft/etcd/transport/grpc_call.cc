@@ -131,7 +131,7 @@ void GrpcCall::take(BytesView message) {
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
     return finish({.code = Status::Code::internal,
-                   .text = "grpc: the request is not a valid " + method_->request->GetTypeName()});
+                   .text = "grpc: the request is not a valid " + std::string(method_->request->GetTypeName())});
   }
   if (call_ == nullptr) begin_call();
   if (call_ != nullptr) call_->on_message(*request);

@@ -123,7 +123,7 @@ void append_message(Bytes& out, const google::protobuf::Message& message, std::s
   out.resize_and_overwrite(before + prefix_size + length, [&](char* data, std::size_t /*capacity*/) {
     char* const prefix = data + before;
     write_prefix(prefix, length);
-    message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(prefix + prefix_size));
+    static_cast<void>(message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(prefix + prefix_size)));
     return before + prefix_size + length;
   });
 }

@@ -110,7 +110,7 @@ bool Service::admit(std::size_t request_bytes, Allowance::Share& share) const {
   return share != nullptr;
 }
 
-void Service::await_admission(std::move_only_function<bool()> retry) {
+void Service::await_admission(MoveOnlyFunction<bool()> retry) {
   unadmitted_.push_back(std::move(retry));
   if (retry_timer_ == node::TimerId{}) retry_later();
 }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "zraft/base/log_sink.h"
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/time.h"
 #include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/transport/call.h"
@@ -46,10 +47,10 @@ struct ServiceOptions {
   std::function<std::string(std::string_view method)> instead = {};
   std::function<std::string()> problem = {};  // why this node reaches no leader; empty or null: no problem
   std::function<Health()> health = {};        // for probes. Null: only `problem` counts
-  std::function<void(std::move_only_function<void()>)> refresh_health = {};  // null: `health` is always up to date
+  std::function<void(MoveOnlyFunction<void()>)> refresh_health = {};  // null: `health` is always up to date
   // Reports the health after a read that needs the leader. Null: `health` is trusted.
-  std::function<void(std::move_only_function<void(const Health&)>)> confirm_health = {};
-  std::function<void(std::move_only_function<void(std::string)>)> metrics = {};  // null: the port has no /metrics
+  std::function<void(MoveOnlyFunction<void(const Health&)>)> confirm_health = {};
+  std::function<void(MoveOnlyFunction<void(std::string)>)> metrics = {};  // null: the port has no /metrics
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
   bool has_json = true;                                 // false: the port serves gRPC and the pages, but no JSON API
   LogSink header_log = {};                              // gets each header field of HTTP/2; may be null
@@ -104,7 +105,7 @@ class Service final : public http::Application {
   // Adds the memory for a unary request to `share`. Returns false if there is none, or if other requests wait for it.
   [[nodiscard]] bool admit(std::size_t request_bytes, Allowance::Share& share) const;
   // Calls `retry` in its turn, and again until it returns true. `retry` may call admit().
-  void await_admission(std::move_only_function<bool()> retry);
+  void await_admission(MoveOnlyFunction<bool()> retry);
   // Returns the memory for the bytes of a request that waits, or null.
   [[nodiscard]] Allowance::Share take_waiting(std::size_t bytes) const { return waiting_bytes_.take(bytes); }
   // The flow-control window of a new stream: what a client can send before its request is admitted.
@@ -131,7 +132,7 @@ class Service final : public http::Application {
   const Allowance call_bytes_{limits().call_bytes};
   const Allowance admitted_bytes_{limits().admitted_bytes};
   const Allowance waiting_bytes_{limits().admitted_bytes};
-  std::deque<std::move_only_function<bool()>> unadmitted_;  // oldest first
+  std::deque<MoveOnlyFunction<bool()>> unadmitted_;  // oldest first
   bool is_retrying_ = false;
   node::TimerId retry_timer_;
 };

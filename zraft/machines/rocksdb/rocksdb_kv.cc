@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The key-value store in RocksDB. `Database` is one open database. The rest manages whole databases: their
-// directories, checkpoints for snapshots, and the exchange during a restore. Only this file and rocksdb_files.cc use
-// the types of RocksDB.
+// directories, checkpoints for snapshots, and the exchange during a restore. Only this folder uses RocksDB's types.
 #include "zraft/machines/rocksdb_kv.h"
 
 #include <rocksdb/db.h>
@@ -20,6 +19,7 @@
 
 #include "zraft/base/codec.h"
 #include "zraft/kv/key_finder.h"
+#include "zraft/machines/rocksdb/open_database.h"
 #include "zraft/machines/rocksdb/rocksdb_files.h"
 #include "zraft/machines/rules/kv_rules.h"
 
@@ -98,6 +98,9 @@ rocksdb::Options options(bool must_exist) {
   rocksdb::BlockBasedTableOptions table;
   // Each write checks whether the key exists. For most new keys the filter avoids reading a block.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  // Snapshots and backups consist of these tables, and go to nodes with other versions of RocksDB. Newer ones would
+  // choose a format that Debian 12's cannot read.
+  table.format_version = 5;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return options;
 }
@@ -142,9 +145,7 @@ class Database final : public KvStore {
 
 Result<std::unique_ptr<Database>> Database::open(const std::string& path, bool must_exist) {
   std::unique_ptr<Database> database(new Database(path));
-  rocksdb::DB* db = nullptr;
-  const rocksdb::Status status = rocksdb::DB::Open(options(must_exist), path, &db);
-  database->db_.reset(db);
+  const rocksdb::Status status = open_database(options(must_exist), path, database->db_);
   if (!status.ok()) return fail_as(status, path);
   if (auto ok = database->read_applied(); !ok) return fail(ok);
   return database;

@@ -144,7 +144,7 @@ bool LongWork::renews_leases(BytesView command) const {
   return decoded && std::holds_alternative<kv::RenewLeases>(*decoded);
 }
 
-std::move_only_function<void()> LongWork::take_chore() {
+MoveOnlyFunction<void()> LongWork::take_chore() {
   auto files = disk_->take_retired();
   if (files.empty()) return nullptr;
   return [files = std::move(files)]() mutable { files.clear(); };

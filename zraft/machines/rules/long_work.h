@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/machines/rules/held_states.h"
 #include "zraft/machines/store/memory_store.h"
 #include "zraft/node/large_state.h"
@@ -40,7 +41,7 @@ class LongWork final : public node::LargeState {
   void discard() override { store_ = MemoryStore(false, disk_); }
   [[nodiscard]] std::optional<Error> failure() const override { return disk_->failure(); }
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
-  [[nodiscard]] std::move_only_function<void()> take_chore() override;
+  [[nodiscard]] MoveOnlyFunction<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
   [[nodiscard]] bool renews_leases(BytesView command) const override;
 
