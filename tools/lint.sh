@@ -7,8 +7,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 base=85c0f8c
 if ! git cat-file -e "$base^{commit}" 2>/dev/null; then
-  echo "lint: skipped, because this clone does not contain $base"
-  exit 0
+  echo "lint: this clone does not contain $base; get its whole history: git fetch --unshallow" >&2
+  exit 1
 fi
 tools/install_deps.sh build test clang lint
 added() { git diff --find-renames=40% --diff-filter=A --name-only "$base" -- "$@"; }
