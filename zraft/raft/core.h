@@ -139,7 +139,7 @@ struct Leader {
   Index settled_membership;         // the newest committed membership that was processed
   std::optional<RequestId> change;  // the request of the change in progress
   std::optional<Handover> handover;
-  Index front;                        // the most that any voter is known to have applied
+  Index front;                        // the most that a voter may have applied; at first the leader's last index
   Pace pace;                          // of this member
   Instant handover_pause;             // no automatic handover before this time
   Instant disturbed;                  // the time of the last activity
