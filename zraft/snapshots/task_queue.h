@@ -54,14 +54,26 @@ class TaskQueue {
     bool is_over = false;
   };
 
+  // A worker that stops drops the `then` of the running task. The waiting tasks go with it, because they may own their
+  // queue, which would then never be destroyed.
+  struct Running {
+    explicit Running(std::shared_ptr<State> its_state) : state(std::move(its_state)) {}
+    Running(Running&&) = default;
+    ~Running() {
+      if (state != nullptr) const auto dropped = std::exchange(state->waiting, {});
+    }
+    std::shared_ptr<State> state;  // null when the task has ended
+  };
+
   static void begin_next(const std::shared_ptr<State>& state) {
     state->is_running = !state->waiting.empty();
     if (!state->is_running) return;
     auto next = std::move(state->waiting.front());
     state->waiting.pop_front();
-    state->worker.run(std::move(next.first), [state, then = std::move(next.second)]() mutable {
-      if (!state->is_over) then();
-      begin_next(state);
+    state->worker.run(std::move(next.first), [running = Running(state), then = std::move(next.second)]() mutable {
+      const std::shared_ptr<State> ended = std::move(running.state);
+      if (!ended->is_over) then();
+      begin_next(ended);
     });
   }
 
