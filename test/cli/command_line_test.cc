@@ -326,7 +326,7 @@ TEST_F(CommandLineTest, RefusesIncompleteMembershipCommands) {
   is_refused({"members"}, "GROUP");
   is_refused({"add", "g"}, "PEER");
   is_refused({"add", "g", "nonsense"}, "nonsense");
-  is_refused({"remove", "g", "w@d:1", "v@d:1"}, "1 required but received 2");
+  is_refused({"remove", "g", "w@d:1", "v@d:1"}, "ost 1 required but received 2");
   is_refused({"replace", "g", "w@d:1"}, "OLD_NEW");
   is_refused({"set-members", "g", "--new", "x@a:1"}, "--old");
   is_refused({"set-members", "g", "--old", "x@a:1"}, "--new");
@@ -353,6 +353,7 @@ TEST_F(CommandLineTest, RefusesInvalidUsageAndSaysWhere) {
   is_refused({"fetch", "k"}, "unknown command fetch");
   is_refused({"put", "k"}, "VALUE");
   is_refused({"put", "k", "v", "w"}, "VALUE: At ");  // "Most" or "most", by the version of CLI11
+  is_refused({"put", "k", "v", "w"}, "ost 1 required but received 2");
   is_refused({"put", "", "v"}, "the key must not be empty");
   is_refused({"get", "k", "--fast"}, "--fast");
   is_refused({"scan", "p", "--limit", "-1"}, "--limit");
