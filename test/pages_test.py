@@ -17,17 +17,19 @@ import functools
 import json
 import os
 import pathlib
-import random
 import re
 import shlex
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(ROOT / "tools"))
+
+from harness.ports import own_prefix  # noqa: E402
+
 TIMEOUT = 280  # seconds, for a page
 # Programs that a test cannot run, because they change the machine. Nothing of them is checked.
 FOREIGN = {"apt", "apt-get", "docker", "dpkg", "git", "journalctl", "podman", "systemctl"}
@@ -42,7 +44,11 @@ stop() { kill ${nodes[$1]}; wait ${nodes[$1]}; }
 """
 CLUSTER = """
 for node in n1 n2 n3 n4; do start $node; done
-for number in 1 2 3 4; do until curl -s -o /dev/null http://127.0.0.1:810$number/livez; do :; done; done
+for number in 1 2 3 4; do
+  until curl -s -o /dev/null http://127.0.0.1:810$number/livez; do
+    ((SECONDS < 60)) || { echo "the node n$number has not started" >&2 && exit 1; }
+  done
+done
 export ZRAFT_HOSTS=127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
 zraft create kv n1@127.0.0.1:7101 n2@127.0.0.1:7102 n3@127.0.0.1:7103
 """
@@ -155,18 +161,11 @@ class Checker:
         self.expect([word for word in words if word.startswith("--")], r"(^|[ ,]){}\b", options, " ".join(path))
 
 
-def free_prefix():
-    """The first digits of ports that are free for five nodes, with their admin and etcd ports."""
-    while True:
-        prefix = random.randrange(2000, 3100)
-        try:
-            for number in range(1, 6):
-                for offset in (0, 1000, 2000):
-                    with socket.socket() as probe:
-                        probe.bind(("127.0.0.1", prefix * 10 + offset + number))
-            return prefix
-        except OSError:
-            continue
+def with_own_ports(command, prefix):
+    """Replaces all ports in one pass, because a new port may look like one of the page."""
+    own = {":710": f":{prefix}", ":810": f":{prefix + 100}", ":2379": f":{prefix + 200}1"}
+    command = re.sub(r"192\.0\.2\.(\d):7101", r"127.0.0.1:710\1", command)
+    return re.sub("|".join(own), lambda match: own[match[0]], command)
 
 
 class Shell:
@@ -177,7 +176,7 @@ class Shell:
         (place / "build" / "release").symlink_to(build)
         for name in ("examples", "tools", "server"):
             (place / name).symlink_to(ROOT / name)
-        self.place, self.prefix, self.session = place, free_prefix(), None
+        self.place, self.prefix, self.session = place, own_prefix(1000, 2000), None
         self.token = None
         self.errors = open(place / "errors", "w+")
         environment = os.environ | {"PATH": f"{build}/bin:{place}:{os.environ['PATH']}"}
@@ -195,9 +194,7 @@ class Shell:
 
     def run(self, command):
         """Returns what the command prints. Fails if its exit status is not 0."""
-        command = re.sub(r"192\.0\.2\.(\d):7101", r"127.0.0.1:710\1", command)
-        command = command.replace(":710", f":{self.prefix}").replace(":810", f":{self.prefix + 100}")
-        command = command.replace(":2379", f":{self.prefix + 200}1")
+        command = with_own_ports(command, self.prefix)
         self.bash.stdin.write(f"{{ {command}\n}} </dev/null\necho \"<status $?>\"\n")
         self.bash.stdin.flush()
         output = ""

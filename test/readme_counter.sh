@@ -13,7 +13,7 @@ line_of_readme() { sed -n "s/^    \($1[^#]*\).*/\1/p" "$source_dir/README.md" | 
 write_counter() {
   local ports=
   until [[ $ports ]]; do
-    ports=$((2000 + RANDOM % 1000))
+    ports=$((1100 + RANDOM % 400))
     ! grep -qE ":($(printf '%04X|%04X|%04X' "$ports"{1,2,3})) " /proc/net/tcp || ports=
   done
   mkdir -p "$1"

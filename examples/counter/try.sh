@@ -17,7 +17,7 @@ are_free() {
   return 0
 }
 port=0
-until ((port > 0)) && are_free "$port"; do port=$((20000 + RANDOM % 10000)); done
+until ((port > 0)) && are_free "$port"; do port=$((15000 + RANDOM % 4000)); done
 
 expect() {
   local wanted=$1 found
