@@ -10,10 +10,11 @@ FROM ?=
 LEADER_KILLS ?=
 SUITE ?=
 RUN ?=
+SYSTEMS ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build test docs packages test-packages test-upgrade test-etcd sim chaos mutants fuzz clean
-.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library check-model
+.PHONY: bench-build bench-all bench-peers bench-micro profile test-aarch64 test-library test-systems check-model
 
 help:
 	@echo "make demo          run three nodes on this machine and kill the leader, until Ctrl-C (ONCE=1: end by itself)"
@@ -23,10 +24,11 @@ help:
 	@echo "make packages      build Debian packages, and an archive for other systems: build/packages/"
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
+	@echo "make test-systems  build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
 	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
-	@echo "make test-aarch64  cross-compile the tests of base and storage, and run them under qemu-user"
+	@echo "make test-aarch64  cross-compile the tests of the libraries, and run them under qemu-user; needs root"
 	@echo "make sim           run the simulator for MINUTES=$(MINUTES)"
 	@echo "make check-model   search all states of the core within large bounds, in 8 GB: MINUTES=30"
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
@@ -80,6 +82,9 @@ test-library:
 	@tools/install_deps.sh package_test
 	@test/library_test.sh
 
+test-systems:
+	@test/systems/run.sh $(SYSTEMS)
+
 # The other commit is built in a clone, build/upgrade, with little optimisation.
 test-upgrade:
 	@test -n "$(FROM)" || { echo "test-upgrade: name another commit: make test-upgrade FROM=COMMIT" >&2; exit 2; }
@@ -117,8 +122,7 @@ endif
 		$(if $(value RUN),--run "$$TEST_PATTERN") $(SUITE)
 
 test-aarch64:
-	@tools/install_deps.sh aarch64
-	@test/aarch64/run.sh
+	@test/systems/run.sh aarch64
 
 sim: build
 	@build/release/bin/zraft-sim --minutes $(MINUTES)

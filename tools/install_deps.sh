@@ -6,7 +6,7 @@
 # left to CMake, which names what is really missing.
 #
 #   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [etcd_test] [go] [aarch64]      (no group: build)
+#     [package_test] [systems] [etcd_test] [go]      (no group: build)
 set -euo pipefail
 
 library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
@@ -20,6 +20,7 @@ lint=(clang-format-19 python3-venv libfuse3-dev)
 chaos=(iproute2 python3)
 packages=(dpkg-dev file python3)
 package_test=(debootstrap lintian)
+systems=(debootstrap git)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
 bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind libsqlite3-dev
@@ -27,7 +28,6 @@ bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)
-aarch64=(cmake ninja-build g++-aarch64-linux-gnu googletest qemu-user)
 
 wanted=()
 for group in "${@:-build}"; do
@@ -42,9 +42,9 @@ for group in "${@:-build}"; do
     micro) wanted+=("${micro[@]}") ;;
     profile) wanted+=("${profile[@]}") ;;
     go) wanted+=("${go[@]}") ;;
-    aarch64) wanted+=("${aarch64[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
+    systems) wanted+=("${systems[@]}") ;;
     etcd_test) wanted+=("${etcd_test[@]}") ;;
     *)
       echo "install_deps: there is no group '$group'; the groups are in the comment at the start of this file" >&2

@@ -1,0 +1,124 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# What test/systems/run.sh does in each new Debian, as root, in the source tree. Only `make` is installed at first.
+set -euo pipefail
+source_dir=$PWD
+source test/readme_counter.sh
+export DEBIAN_FRONTEND=noninteractive
+add() { apt-get -qq -y --no-install-recommends install "$@" >/dev/null; }
+
+# The commands of README.md, which install what they need.
+readme() {
+  make demo ONCE=1
+  make test
+  make packages
+  add ./build/packages/zraft*.deb
+  zraftd --config /etc/zraft/zraftd.toml --check-config
+  tar -xf build/packages/zraft-*.tar.gz -C /tmp --strip-components=1 --wildcards '*/etcd'
+  /tmp/etcd --version
+  g++ --version | sed -n 1p
+}
+
+# The libraries, without liburing. Debian's GoogleTest and RocksDB need libstdc++, so the one is built, and the other is
+# left out.
+libcxx() {
+  add clang-19 libc++-19-dev libc++abi-19-dev cmake ninja-build libssl-dev nlohmann-json3-dev libzstd-dev \
+    libsqlite3-dev googletest python3 strace
+  export CC=clang-19 CXX=clang++-19 CXXFLAGS=-stdlib=libc++ CMAKE_GENERATOR=Ninja
+  cmake -S /usr/src/googletest -B build/googletest -DBUILD_GMOCK=OFF -DCMAKE_CXX_STANDARD=23 >/dev/null
+  cmake --build build/googletest --target install >/dev/null
+  cmake --preset release -DZRAFT_SERVER=OFF -DZRAFT_TESTS=ON -DZRAFT_QUICK=ON -DZRAFT_WERROR=ON
+  cmake --build --preset release -- -k 0
+  ldd build/release/bin/embed_tests | grep -F libc++.so
+  ctest --preset release -j "$(nproc)"
+  cmake --install build/release --prefix /opt/zraft >/dev/null
+  installed_counter -DCMAKE_PREFIX_PATH=/opt/zraft
+}
+
+# The libraries, under qemu-user. On aarch64, `char` has no sign, and CRC32C has other instructions.
+aarch64() {
+  dpkg --add-architecture arm64 && apt-get -qq update
+  add g++-aarch64-linux-gnu qemu-user cmake ninja-build python3 nlohmann-json3-dev \
+    lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
+  cmake --preset release -DZRAFT_SERVER=OFF -DZRAFT_TESTS=ON -DZRAFT_QUICK=ON -DCMAKE_SYSTEM_NAME=Linux \
+    -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc \
+    -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64
+  cmake --build --preset release -- -k 0
+  # qemu reports the abort on stderr, which the one test has filled. The other traces the calls of the processor's own
+  # programs.
+  ctest --preset release -j "$(nproc)" -E 'EndsTheProcessEvenIfStandardErrorIsBlocked|net_real_zero_copy'
+}
+
+# expect_refusal WORD...: `make demo` fails, and says all these words.
+expect_refusal() {
+  local said word
+  ! said=$(make demo ONCE=1 2>&1) || { echo "make demo has not failed" >&2 && return 1; }
+  for word in "$@"; do
+    [[ $said == *"$word"* ]] || { echo "make demo has not named $word: $said" >&2 && return 1; }
+  done
+}
+
+# Stands for other distributions: no apt, no compiler or library of Debian. It has only the programs that tests run.
+newest() {
+  if command -v apt-get >/dev/null; then
+    add python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio protobuf-compiler
+    rm /usr/bin/apt-get
+    expect_refusal g++ cmake ninja
+    mkdir -p /opt/hidden
+    mv /opt/forge/include/{rocksdb,toml++} /opt/hidden
+    PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge expect_refusal rocksdb/db.h toml++/toml.h
+    mv /opt/hidden/* /opt/forge/include
+  fi
+  export PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge
+  make demo ONCE=1
+  make test
+}
+
+# installed_counter CMAKE_ARGUMENT...: builds and runs the counter of README.md with an installed zraft.
+installed_counter() {
+  rm -rf /src/counter
+  write_counter /src/counter
+  sed -i 's/^add_subdirectory.*/find_package(zraft REQUIRED)/' /src/counter/CMakeLists.txt
+  cmake -S /src/counter -B /src/counter/build -DCMAKE_BUILD_TYPE=Release "$@"
+  cmake --build /src/counter/build
+  run_counter /src/counter
+}
+
+# Each recipe first gets the packages of the libraries alone, as its comment says.
+conan_recipe() {
+  export PATH=$PATH:/opt/forge/bin
+  tools/install_deps.sh library
+  conan profile detect --force
+  conan create deploy/conan
+  conan install --requires 'zraft/[*]' --generator CMakeToolchain --generator CMakeDeps --output-folder /src/conan
+  installed_counter -DCMAKE_TOOLCHAIN_FILE=/src/conan/conan_toolchain.cmake
+  tools/install_deps.sh build
+  conan create deploy/conan -o 'zraft/*:server=True'
+  conan install --requires 'zraft/[*]' -o 'zraft/*:server=True' --deployer direct_deploy --output-folder /src/conan
+  /src/conan/direct_deploy/zraft/bin/zraftd --version
+  conan --version
+}
+
+vcpkg_port() {
+  export PATH=$PATH:/opt/forge/bin VCPKG_ROOT=/opt/forge/share/vcpkg VCPKG_FORCE_SYSTEM_BINARIES=1
+  export VCPKG_DISABLE_METRICS=1
+  tools/install_deps.sh library
+  add ninja-build git curl zip unzip pkgconf
+  vcpkg install zraft --overlay-ports=deploy/vcpkg --editable
+  installed_counter "-DCMAKE_TOOLCHAIN_FILE=$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake"
+  tools/install_deps.sh build
+  vcpkg install 'zraft[server]' --overlay-ports=deploy/vcpkg --editable --recurse
+  "$VCPKG_ROOT"/installed/*/tools/zraft/zraftd --version
+  vcpkg version
+}
+
+! command -v apt-get >/dev/null || apt-get -qq update
+case $1 in
+  debian-*) readme ;;
+  libc++) libcxx ;;
+  aarch64) aarch64 ;;
+  newest) newest ;;
+  conan) conan_recipe ;;
+  vcpkg) vcpkg_port ;;
+esac
