@@ -22,6 +22,16 @@ namespace {
 // moved by 0x80000, where Unicode has no characters. In UTF-8, that replaces only the first byte of a character.
 constexpr char moved = '\xF2';
 
+// The line of the first character, or escape sequence, that would be taken for a moved one; or 0.
+int line_of_unassigned(std::string_view text) {
+  for (int line = 1; !text.empty(); text.remove_prefix(text.starts_with("\\\\") ? 2 : 1)) {
+    const bool is_escaped = text.starts_with("\\U000") && text.substr(5, 1).find_first_of("89abAB") == 0;
+    if (text[0] == moved || is_escaped) return line;
+    if (text[0] == '\n') ++line;
+  }
+  return 0;
+}
+
 std::string hide_characters(std::string_view text) {
   if (text.starts_with("\uFEFF")) text.remove_prefix(3);
   std::string hidden;
@@ -84,6 +94,9 @@ Result<std::string> value_of(const toml::node& node, const Setting& setting) {
 }  // namespace
 
 std::vector<std::string> read_toml(std::string_view text, const std::string& path, Settings& settings) {
+  if (const int line = line_of_unassigned(text); line != 0) {
+    return {path + ":" + std::to_string(line) + ": invalid TOML: not a character of Unicode; save the file as utf-8"};
+  }
   const toml::parse_result parsed = toml::parse(hide_characters(text));
   if (!parsed) {
     const toml::parse_error& error = parsed.error();
