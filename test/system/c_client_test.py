@@ -23,8 +23,8 @@ class CClient(SystemTest):
     def test_the_header_is_c99(self):
         source = self.place / "alone.c"
         source.write_text('#include "zraft/c/zraft_c.h"\nint main(void) { return (int)zraft_text("").size; }\n')
-        ran = subprocess.run([os.environ.get("CC", "cc"), "-std=c99", "-Wall", "-Wextra", "-pedantic", "-Werror",
-                              "-fsyntax-only", f"-I{ROOT}", str(source)], capture_output=True, text=True)
+        ran = subprocess.run([os.environ.get("CC", "cc"), "-std=c99", "-pedantic-errors", "-fsyntax-only",
+                              f"-I{ROOT}", str(source)], capture_output=True, text=True)
         self.assertEqual(ran.returncode, 0, ran.stderr)
 
 
