@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks the Debian packages with lintian, installs them into a new Debian 12, uses them as docs/operations.md shows,
-# and removes them. In copies of that system, installs etcd-server over Debian's and without it, and runs the commands
-# of deploy/Dockerfile that make and start the image. Uses the archive in Debian 11, which has older libraries. Neither
-# systemd nor a container engine runs: the test starts the commands of their files.
+# Checks the Debian packages with lintian, installs them into a new Debian of this machine's release, uses them as
+# docs/operations.md shows, and removes them. In copies of that system, installs etcd-server over Debian's and without
+# it, and runs the commands of deploy/Dockerfile that make and start the image. Uses the archive in Debian 11, which has
+# older libraries. Neither systemd nor a container engine runs: the test starts the commands of their files.
 # Needs root and a network for apt. With a second argument, the new systems are kept in this directory, and the next run
 # uses copies of them.
 #
@@ -20,6 +20,7 @@ source_dir=$(cd "$(dirname "$0")/.." && pwd)
 place=$(mktemp -d)
 root=$place/root
 systems=${2:-$place}
+release=$(source /etc/os-release && echo "$VERSION_CODENAME")  # the packages need its libraries
 trap 'umount "$root/proc" 2>/dev/null || true; rm -rf --one-file-system "$place"' EXIT
 
 # Only packages in Debian close bugs, name their soname and support cross compilation. CPack runs ldconfig in its own
@@ -55,7 +56,7 @@ inside() {
 # A network and processes of its own, which end with the script.
 alone=(unshare --net --pid --fork --kill-child --mount-proc="$root/proc")
 
-new_system bookworm
+new_system "$release"
 cp -r "$source_dir/examples" "$source_dir/test/c/c_client.c" "$root/root"
 inside env <<'END'
 apt-get -qq update
@@ -107,7 +108,7 @@ test ! -e /usr/bin/zraft
 END
 
 # Debian's etcd has settings and data. zraft is installed over it, and serves the data with either unit.
-new_system bookworm
+new_system "$release"
 inside env <<'END'
 apt-get -qq update
 apt-get -qq -y install --no-install-recommends systemd etcd-server etcd-client socat >/dev/null
@@ -160,7 +161,7 @@ test -z "$(ls /var/lib/dpkg/info | grep etcd-server)"  # Nothing is left that a 
 END
 
 # The same package where etcd never was.
-new_system bookworm
+new_system "$release"
 inside env <<'END'
 . /root/in_place.sh
 apt-get -qq update
@@ -210,7 +211,7 @@ test "$(zraft get greeting)" = hello
 END
 
 # The last RUN of the Dockerfile, and the words of ENTRYPOINT and CMD in its last stage and in the stage etcd.
-new_system bookworm
+new_system "$release"
 lines=$(sed -z 's/\\\n//g' "$source_dir/deploy/Dockerfile")
 sed -n 's/^RUN --mount=[^ ]* //p' <<<"$lines" | inside env >/dev/null
 start_of() { sed -n "/^FROM $1\$/,/^\$/ s/^ENTRYPOINT\|^CMD//p" <<<"$lines" | tr -d '[],"\n'; }
