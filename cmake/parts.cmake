@@ -4,12 +4,20 @@
 # With ZRAFT_SERVER, all other parts are required. Otherwise a part exists if its packages are installed, so that a
 # program needs only the packages of what it links.
 
+# The folders that the user has chosen for single packages.
+set(zraft_chosen_openssl/ssl.h ${OPENSSL_INCLUDE_DIR})
+if(OPENSSL_ROOT_DIR)
+  list(APPEND zraft_chosen_openssl/ssl.h ${OPENSSL_ROOT_DIR}/include)
+endif()
+set(zraft_chosen_yaml.h ${YAML_INCLUDE_DIR})
+set(zraft_chosen_nghttp2/nghttp2.h ${NGHTTP2_INCLUDE_DIR})
+
 # Sets `result` to whether the header exists. zraft's own sources then find it, also outside the compiler's folders.
 function(zraft_find_header result header)
   get_directory_property(inherited INCLUDE_DIRECTORIES)
   unset(zraft_folder)
-  find_path(zraft_folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} ${inherited} ${OPENSSL_INCLUDE_DIR}
-    ${OPENSSL_ROOT_DIR}/include ${Protobuf_INCLUDE_DIRS} ${YAML_INCLUDE_DIR} ${NGHTTP2_INCLUDE_DIR} NO_CACHE)
+  find_path(zraft_folder ${header} PATHS ${zraft_chosen_${header}} ${inherited} NO_DEFAULT_PATH NO_CACHE)
+  find_path(zraft_folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_CACHE)
   set(${result} ${zraft_folder} PARENT_SCOPE)
   if(zraft_folder AND NOT zraft_folder IN_LIST inherited)
     include_directories(SYSTEM ${zraft_folder})
@@ -24,15 +32,15 @@ function(zraft_find_library result name)
   find_library(zraft_file ${name} NO_CACHE)
   cmake_path(GET zraft_file PARENT_PATH folder)
   if(zraft_file AND NOT TARGET ${name} AND NOT folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
-    set(${result} "$<BUILD_INTERFACE:${zraft_file}>$<INSTALL_INTERFACE:${name}>" PARENT_SCOPE)
+    set(${result} ${zraft_file} PARENT_SCOPE)
   endif()
 endfunction()
 
-# zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ... [PROGRAMS program package ...]) sets
+# zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ... [IMPORTS target package ...]) sets
 # zraft_has_<name>. Each file stands for the Debian package after it. The property zraft_lacks_<target> lists the files
 # that a target lacks, each as file=package.
 function(zraft_part name)
-  cmake_parse_arguments(ARG "" "" "NEEDS;TARGETS;HEADERS;PROGRAMS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "NEEDS;TARGETS;HEADERS;IMPORTS" ${ARGN})
   set(lacks "")
   foreach(part ${ARG_NEEDS})
     list(APPEND lacks ${zraft_lacks_${part}})
@@ -46,14 +54,20 @@ function(zraft_part name)
       list(APPEND lacks ${header}=${package})
     endif()
   endwhile()
-  while(ARG_PROGRAMS)
-    list(POP_FRONT ARG_PROGRAMS program package)
-    if(NOT TARGET ${program})
-      string(REGEX REPLACE ".*::" "" program ${program})
-      list(APPEND lacks ${program}=${package})
+  while(ARG_IMPORTS)
+    list(POP_FRONT ARG_IMPORTS target package)
+    if(NOT TARGET ${target})
+      string(REGEX REPLACE ".*::" "" file ${target})
+      list(APPEND lacks ${file}=${package})
     endif()
   endwhile()
   list(REMOVE_DUPLICATES lacks)
+  # A parent project that asks for all parts may bring a header with a target of its own.
+  if(lacks AND ZRAFT_SERVER AND NOT PROJECT_IS_TOP_LEVEL)
+    list(JOIN lacks " " files)
+    message(WARNING "zraft: the part ${name} needs files that were not found (file=package of Debian): ${files}")
+    set(lacks "")
+  endif()
   set(zraft_lacks_${name} ${lacks} PARENT_SCOPE)
   if(lacks)
     set(zraft_has_${name} FALSE PARENT_SCOPE)
@@ -121,17 +135,19 @@ zraft_part(rocksdb TARGETS rocksdb HEADERS rocksdb/db.h librocksdb-dev)
 # A build that is installed compiles all its targets, so it has the server only if that was asked for.
 if(ZRAFT_SERVER OR NOT (PROJECT_IS_TOP_LEVEL OR ZRAFT_INSTALL))
   zraft_part(http NEEDS host TARGETS http HEADERS zlib.h zlib1g-dev brotli/decode.h libbrotli-dev)
-  # Since version 22, only the package file of protobuf knows what else to link. The parent project may have chosen.
-  foreach(mode CONFIG MODULE)
-    if(NOT TARGET protobuf::libprotobuf)
-      find_package(Protobuf ${mode} QUIET)
-    endif()
-  endforeach()
+  # Since version 22, only the package file of protobuf knows what else to link. The parent project or the user may have
+  # chosen. A folder such as conda's that is merely on PATH would bring its other libraries too.
+  if(NOT (TARGET protobuf::libprotobuf OR Protobuf_INCLUDE_DIR OR Protobuf_LIBRARY))
+    find_package(Protobuf CONFIG QUIET NO_SYSTEM_ENVIRONMENT_PATH)
+  endif()
+  if(NOT TARGET protobuf::libprotobuf)
+    find_package(Protobuf MODULE QUIET)
+  endif()
   zraft_part(server NEEDS http backup rocksdb TARGETS etcd etcd_group etcd_messages server cli
-    HEADERS google/protobuf/message.h libprotobuf-dev nghttp2/nghttp2.h libnghttp2-dev crypt.h libcrypt-dev
+    HEADERS nghttp2/nghttp2.h libnghttp2-dev crypt.h libcrypt-dev
       yaml.h libyaml-dev CLI/CLI.hpp libcli11-dev toml++/toml.h libtomlplusplus-dev
       gperftools/malloc_extension.h libgoogle-perftools-dev
-    PROGRAMS protobuf::protoc protobuf-compiler)
+    IMPORTS protobuf::libprotobuf libprotobuf-dev protobuf::protoc protobuf-compiler)
 else()
   set(zraft_has_http FALSE)
   set(zraft_has_server FALSE)

@@ -5,8 +5,11 @@
 set(zraft_uring "")
 set(zraft_uring_flags "")
 zraft_find_header(is_usable liburing.h)
+find_library(zraft_uring_file uring HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CACHE)
 if(TARGET uring)
   set(is_usable TRUE)  # the parent project builds it
+elseif(NOT zraft_uring_file)
+  set(is_usable FALSE)  # a cross build may see the header of another architecture
 elseif(is_usable)
   include(CheckCXXSourceCompiles)
   block()

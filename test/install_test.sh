@@ -195,6 +195,20 @@ sed -i /target_link_libraries/d "$parent/CMakeLists.txt"
 said=$(configure_parent) || { echo "$said" && exit 1; }
 expect_compiled all '* cli * server *'
 
+# A folder that the user has named comes first. A package beside a folder on PATH is none of the user's choice.
+mkdir -p "$place/own" "$place/other/bin" "$place/other/lib/cmake/protobuf"
+ln -s "$(folder_of yaml.h)/yaml.h" "$place/own"
+echo 'message(FATAL_ERROR "the protobuf on PATH was taken")' >"$place/other/lib/cmake/protobuf/protobuf-config.cmake"
+said=$(PATH=$PATH:$place/other/bin configure_parent --fresh "-DYAML_INCLUDE_DIR=$place/own") ||
+  { echo "$said" && exit 1; }
+grep -q -- "-isystem $place/own" "$parent/tree/build.ninja"
+
+# A parent that asks for the server may bring headers where CMake does not look.
+said=$(configure_parent --fresh -DZRAFT_SERVER=ON -DCMAKE_FIND_ROOT_PATH="$sysroot" \
+  -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY "-DZLIB_INCLUDE_DIR=$(folder_of zlib.h)" \
+  "-DProtobuf_INCLUDE_DIR=$(folder_of google/protobuf/stubs/common.h)") || { echo "$said" && exit 1; }
+[[ $said == *CLI/CLI.hpp* ]]
+
 # It prints its usage without connecting, so no cluster is needed.
 expect_usage() {
   local said
@@ -266,4 +280,4 @@ if [[ -n $(type -p zsh) ]]; then
   [[ $(complete_with_zsh zraft create --back) == *--backend:Backend* ]]
   [[ $(complete_with_zsh zraft --output j) == "table json" ]]
 fi
-echo "install_test: 13 passed, 0 failed"
+echo "install_test: 15 passed, 0 failed"

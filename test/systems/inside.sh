@@ -28,10 +28,10 @@ libcxx() {
   export CC=clang-19 CXX=clang++-19 CXXFLAGS=-stdlib=libc++ CMAKE_GENERATOR=Ninja
   cmake -S /usr/src/googletest -B build/googletest -DBUILD_GMOCK=OFF -DCMAKE_CXX_STANDARD=23 >/dev/null
   cmake --build build/googletest --target install >/dev/null
-  cmake --preset release -DZRAFT_SERVER=OFF -DZRAFT_TESTS=ON -DZRAFT_QUICK=ON -DZRAFT_WERROR=ON
+  cmake --preset release -DZRAFT_TESTS=libraries -DZRAFT_QUICK=ON -DZRAFT_WERROR=ON
   cmake --build --preset release -- -k 0
   ldd build/release/bin/embed_tests | grep -F libc++.so
-  ctest --preset release -j "$(nproc)"
+  ctest --preset release -j "$(nproc)" --no-tests=error
   cmake --install build/release --prefix /opt/zraft >/dev/null
   installed_counter -DCMAKE_PREFIX_PATH=/opt/zraft
 }
@@ -41,13 +41,13 @@ aarch64() {
   dpkg --add-architecture arm64 && apt-get -qq update
   add g++-aarch64-linux-gnu qemu-user cmake ninja-build python3 nlohmann-json3-dev \
     lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
-  cmake --preset release -DZRAFT_SERVER=OFF -DZRAFT_TESTS=ON -DZRAFT_QUICK=ON -DCMAKE_SYSTEM_NAME=Linux \
+  cmake --preset release -DZRAFT_TESTS=libraries -DZRAFT_QUICK=ON -DCMAKE_SYSTEM_NAME=Linux \
     -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc \
     -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64
   cmake --build --preset release -- -k 0
   # qemu reports the abort on stderr, which the one test has filled. The other traces the calls of the processor's own
   # programs.
-  ctest --preset release -j "$(nproc)" -E 'EndsTheProcessEvenIfStandardErrorIsBlocked|net_real_zero_copy'
+  ctest --preset release -j "$(nproc)" --no-tests=error -E 'EndsTheProcessEvenIfStandardErrorIsBlocked|net_real_zero_copy'
 }
 
 # expect_refusal WORD...: `make demo` fails, and says all these words.
@@ -64,12 +64,16 @@ newest() {
   if command -v apt-get >/dev/null; then
     add python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio protobuf-compiler
     rm /usr/bin/apt-get
-    expect_refusal g++ cmake ninja
-    mkdir -p /opt/hidden
-    mv /opt/forge/include/{rocksdb,toml++} /opt/hidden
-    PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge expect_refusal rocksdb/db.h toml++/toml.h
-    mv /opt/hidden/* /opt/forge/include
   fi
+  expect_refusal g++ cmake ninja
+  # In a copy of the tree, which has no build of an earlier run.
+  rm -rf /src/copy /opt/empty
+  mkdir /src/copy /opt/empty
+  find . -mindepth 1 -maxdepth 1 ! -name build ! -name .git -exec cp -r {} /src/copy \;
+  mount --bind /opt/empty /opt/forge/include/rocksdb
+  mount --bind /opt/empty /opt/forge/include/toml++
+  (cd /src/copy && PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge expect_refusal rocksdb/db.h toml++/toml.h)
+  umount /opt/forge/include/{rocksdb,toml++}
   export PATH=/opt/forge/bin:$PATH CMAKE_PREFIX_PATH=/opt/forge
   make demo ONCE=1
   make test
