@@ -4,12 +4,15 @@
 #include "zraft/net/tcp_calls.h"
 
 #include <gtest/gtest.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
 #include <string>
 #include <vector>
+
+#include "test/forbidden_call.h"
 
 namespace zraft::net {
 namespace {
@@ -60,6 +63,14 @@ TEST_P(TcpCallsTest, ReportAClosedConnection) {
   calls_.receive(pairs_[0][0], received);
   EXPECT_EQ(run(), (Sizes{-EPIPE, 0}));
   EXPECT_EQ(run(), (Sizes{}));
+}
+
+TEST_P(TcpCallsTest, WorkWhereARingCanBeOpenedButNotUsed) {
+  const bool has_run = zraft::test::run_with_forbidden_call(SYS_io_uring_enter, [this] {
+    for (const auto& pair : pairs_) calls_.send(pair[0], "bytes");
+    EXPECT_EQ(run(), (Sizes{5, 5, 5}));
+  });
+  if (!has_run) GTEST_SKIP() << "this system has no seccomp";
 }
 
 INSTANTIATE_TEST_SUITE_P(WithAndWithoutIoUring, TcpCallsTest, testing::Bool());

@@ -22,6 +22,7 @@
 #include <mutex>
 #include <thread>
 
+#include "test/forbidden_call.h"
 #include "test/storage/log_life.h"
 #include "test/storage/snapshots.h"
 
@@ -505,6 +506,17 @@ TEST(RealFilesChoice, IsReported) {
   ASSERT_TRUE(files) << files.error().text;
   EXPECT_TRUE((*files)->method().starts_with("io_uring") || (*files)->method().starts_with("a thread with pwritev"));
   std::filesystem::remove_all(root);
+}
+
+TEST_P(RealFiles, AThreadWritesWhereACallOfIoUringIsForbidden) {
+  for (const int call : {SYS_io_uring_setup, SYS_io_uring_enter, SYS_io_uring_register}) {
+    const bool has_run = run_with_forbidden_call(static_cast<std::uint32_t>(call), [this] {
+      const auto files = storage::RealFiles::make(loop_, root_ / "other");
+      ASSERT_TRUE(files) << files.error().text;
+      EXPECT_TRUE((*files)->method().starts_with("a thread with pwritev")) << (*files)->method();
+    });
+    if (!has_run) GTEST_SKIP() << "this system has no seccomp";
+  }
 }
 
 }  // namespace

@@ -6,6 +6,8 @@
 
 #ifdef ZRAFT_URING
 #include <liburing.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #endif
 
 #include <cerrno>
@@ -30,9 +32,9 @@ class TcpCalls::Ring {
   Ring(const Ring&) = delete;
   Ring& operator=(const Ring&) = delete;
 
-  // False if the kernel does not allow io_uring, or is older than 5.6.
+  // False if the kernel does not allow io_uring, or is older than 5.6. seccomp may forbid each of its calls.
   [[nodiscard]] bool can_receive() {
-    if (!is_open_) return false;
+    if (!is_open_ || ::syscall(SYS_io_uring_enter, ring_.ring_fd, 0, 0, 0, nullptr, 0L) != 0) return false;
     io_uring_probe* probe = io_uring_get_probe_ring(&ring_);
     const bool can = probe != nullptr && io_uring_opcode_supported(probe, IORING_OP_RECV) != 0;
     io_uring_free_probe(probe);

@@ -3,6 +3,8 @@
 // The implementation with io_uring, which the loop alone uses. The kernel reports completions through the descriptor of
 // the ring. A thread of its own for the log makes puts 11 to 18 % slower, and so does a separate step for the sync.
 #include <liburing.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <map>
@@ -42,15 +44,17 @@ class RingIo final : public AsyncIo {
     }
     node::order_rings();
     io_uring_probe* probe = io_uring_get_probe_ring(&ring_);
+    // seccomp may forbid each call of io_uring.
     const bool is_enough = probe != nullptr && io_uring_opcode_supported(probe, IORING_OP_WRITEV) != 0 &&
-                           io_uring_opcode_supported(probe, IORING_OP_FSYNC) != 0;
+                           io_uring_opcode_supported(probe, IORING_OP_FSYNC) != 0 &&
+                           ::syscall(SYS_io_uring_enter, ring_.ring_fd, 0, 0, 0, nullptr, 0L) == 0;
     io_uring_free_probe(probe);
     is_open_ = is_enough && loop_.on_completions(ring_.ring_fd, [this] { take_completions(); });
     if (is_open_) return {};
     node::order_rings();
     io_uring_queue_exit(&ring_);
     return fail(Code::unsupported, is_enough ? "io_uring: the event loop cannot wait for it"
-                                             : "io_uring: this kernel lacks an operation that is needed");
+                                             : "io_uring: this kernel lacks or forbids an operation that is needed");
   }
 
   void start(std::unique_ptr<Transfer> transfer) override { go_on(std::move(transfer)); }
