@@ -239,6 +239,7 @@ TEST(EventLoop, DestroysTheCallbacksOfDescriptorsWhichMayStillCallIt) {
   {
     const auto loop = *EventLoop::open();
     const auto calls_back = [&ends, token, alive = loop.get()](void*) {
+      alive->report_ready(ends[1], false, false);
       alive->forget(ends[1]);
       alive->post([token] {});
     };

@@ -320,6 +320,7 @@ bool EventLoop::on_completions(int ring, std::function<void()> ready) {
 }
 
 void EventLoop::report_ready(int descriptor, bool to_read, bool to_write) {
+  if (static_cast<std::size_t>(descriptor) >= impl_->watches.size()) return;  // the loop is being destroyed
   const std::uint32_t events = (to_read ? std::uint32_t{EPOLLIN} : 0) | (to_write ? std::uint32_t{EPOLLOUT} : 0);
   static_cast<void>(impl_->control(EPOLL_CTL_MOD, descriptor, events));
 }
