@@ -4,6 +4,7 @@
 // directories, checkpoints for snapshots, and the exchange during a restore. Only this folder uses RocksDB's types.
 #include "zraft/machines/rocksdb_kv.h"
 
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
@@ -11,6 +12,7 @@
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/write_batch.h>
 
+#include <algorithm>
 #include <cstdarg>
 #include <filesystem>
 #include <system_error>
@@ -99,8 +101,10 @@ rocksdb::Options options(bool must_exist) {
   // Each write checks whether the key exists. For most new keys the filter avoids reading a block.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   // Snapshots and backups consist of these tables, and go to nodes with other versions of RocksDB. Newer ones would
-  // choose a format that Debian 12's cannot read.
+  // choose a format that Debian 12's cannot read, and a compression that not each build has.
   table.format_version = 5;
+  const bool has_snappy = std::ranges::count(rocksdb::GetSupportedCompressions(), rocksdb::kSnappyCompression) > 0;
+  options.compression = has_snappy ? rocksdb::kSnappyCompression : rocksdb::kNoCompression;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return options;
 }
