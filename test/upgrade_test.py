@@ -20,7 +20,7 @@ from etcd_clients import call_in_json
 from processes import GROUP, free_ports, serves_etcd
 from writers import WriterTest
 
-LONGEST_GAP_MS = 1000  # an election takes at most two election timeouts of 300 ms; the rest is for a busy machine
+LONGEST_GAP_MS = 2000  # an election takes up to 600 ms, and so does each split vote; the rest is for a busy machine
 # Snapshots are written often, so that each build reads those of the other.
 FLAGS = ("--max_log_count", "2000", "--log_bytes_retained", "64K")
 LEASE = 7

@@ -113,7 +113,9 @@ leader() {
 }
 # member_count: prints the number of members, as the leader knows it.
 member_count() { "$bin/zraft" members kv 2>/dev/null | awk 'NR > 1' | wc -l; }
-has_leader() { [[ -n $(leader) ]]; }
+has_members() { [[ $(member_count) == "$1" ]]; }
+# has_leader: sets `leading`, because the next question may meet an election.
+has_leader() { leading=$(leader); }
 has_caught_up() {
   local chief behind
   chief=$(status applied "$(leader)") behind=$(status applied "$1")
@@ -171,7 +173,8 @@ run put colour blue || fail "the second write did not succeed"
 expect_value colour blue
 "$bin/zraft" store kv | grep -q '(counted)' || fail "the group does not count its revisions"
 
-chief=$(leader)
+until_true "no leader is shown" has_leader
+chief=$leading
 say "Kill the leader, $chief (process ${pid[$chief]})"
 kill -KILL "${pid[$chief]}"
 wait "${pid[$chief]}" 2>/dev/null
@@ -181,7 +184,7 @@ echo "written $(($(milliseconds) - begin)) ms after the kill; the earlier writes
 expect_value news "$chief was killed"
 expect_value colour blue
 until_true "no other leader is shown" has_leader
-echo "$(leader) leads now"
+echo "$leading leads now"
 
 say "Restart $chief"
 start "$chief"
@@ -205,7 +208,8 @@ run add kv "$(peer_of "$newcomer")" || fail "$newcomer was not added"
 until_true "$newcomer did not catch up" has_caught_up "$newcomer"
 installed=$(grep -o 'has installed the snapshot up to .*' "$data/$newcomer.log") || fail "$newcomer got no snapshot"
 echo "$newcomer $installed"
-leaving=$(leader)
+until_true "no leader is shown" has_leader
+leaving=$leading
 if [[ $leaving == n1 ]]; then # n1 stays, because the commands in README.md use it
   "$bin/zraft" transfer kv "$(peer_of n2)" || fail "n2 did not take over the leadership"
   leaving=n2
@@ -213,7 +217,7 @@ fi
 say "Remove $leaving, the current leader"
 run remove kv "$(peer_of "$leaving")" || fail "$leaving was not removed"
 until_true "no leader is shown" has_leader
-[[ $(member_count) == 3 ]] || fail "the group has $(member_count) members, not 3"
+until_true "the group does not have 3 members" has_members 3
 run members kv || fail "no members"
 run put news "$leaving has left" || fail "no write succeeded after $leaving was removed"
 expect_value news "$leaving has left"
@@ -231,7 +235,7 @@ begin "$data/watch.txt" --output json watch --prefix who/
 watching=$!
 pid[watch]=$watching
 until_true "the watch was not set" grep -q watching "$data/watch.txt"
-begin "$data/elect.txt" elect who "the owner" --session-timeout 1
+begin "$data/elect.txt" elect who "the owner" --session-timeout 2
 owner=$!
 pid[owner]=$owner
 until_true "nobody was elected" grep -q 'is elected' "$data/elect.txt"
@@ -252,6 +256,7 @@ if [[ -n ${ONCE:-} ]]; then
   printf '\ndemo: all steps succeeded\n'
   exit 0
 fi
+until_true "no leader is shown" has_leader
 cat <<END
 
 == Try it yourself, in another terminal
@@ -265,13 +270,13 @@ $bin/zraft store kv
 $bin/zraft destroy kv $(peer_of "$leaving")       # delete the data that $leaving still has
 $bin/zraft add kv $(peer_of "$leaving")           # add it again
 $bin/zraft transfer kv
-kill -9 ${pid[$(leader)]}        # kill the leader, $(leader), and continue to write
+kill -9 ${pid[$leading]}        # kill the leader, $leading, and continue to write
 Clients of etcd see the same keys:
 ETCDCTL_API=3 etcdctl --endpoints $(etcd_of n1) get greeting
 curl http://$(etcd_of n1)/v3/kv/range -d '{"key": "$(printf greeting | base64)"}'
 The logs of the nodes are in $data/n*.log. Stop the demo with Ctrl-C.
 
-Dashboard: $(dashboard_of "$(leader)")
+Dashboard: $(dashboard_of "$leading")
 END
 have_nodes() {
   for node in "${nodes[@]}"; do [[ -n ${pid[$node]:-} ]] && return; done

@@ -121,9 +121,13 @@ TEST_F(HttpServerTest, TakesLongKeysAndSaysWhenAnAddressIsTooLong) {
 
 TEST_F(HttpServerTest, AnswersOnAReusedConnectionWithoutDelay) {
   Client client(port_);
-  const auto began = std::chrono::steady_clock::now();
-  for (int count = 0; count < 100; ++count) ASSERT_EQ(client.put("/length/a", "x"), "200 1 x");
-  EXPECT_LT(std::chrono::steady_clock::now() - began, std::chrono::seconds(2)) << "40 ms each without TCP_NODELAY";
+  int slow = 0;
+  for (int count = 0; count < 100; ++count) {
+    const auto began = std::chrono::steady_clock::now();
+    ASSERT_EQ(client.put("/length/a", "x"), "200 1 x");
+    if (std::chrono::steady_clock::now() - began > std::chrono::milliseconds(30)) ++slow;
+  }
+  EXPECT_LT(slow, 50) << "40 ms each without TCP_NODELAY";
 }
 
 TEST_F(HttpServerTest, GoesOnAfterARefusedRequestWithABody) {

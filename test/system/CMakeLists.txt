@@ -22,6 +22,9 @@ foreach(name ${names})
   set_tests_properties(system_${name} PROPERTIES LABELS system TIMEOUT ${timeout}
     ENVIRONMENT "ZRAFT_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+if(TEST system_leader)
+  set_tests_properties(system_leader PROPERTIES RUN_SERIAL ON)  # it compares times with the election timeout
+endif()
 
 # The examples, built with the tree, and a C program. test/install_test.sh builds the examples against the installed
 # package.

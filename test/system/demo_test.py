@@ -9,6 +9,7 @@ import subprocess
 import unittest
 
 import wait
+from harness.ports import own_prefix
 from processes import BIN, SystemTest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -19,7 +20,8 @@ class Demo(SystemTest):
         log = self.place / "log"
         with open(log, "w") as out:
             demo = subprocess.Popen([ROOT / "tools/demo.sh"], stdout=out, stderr=out, start_new_session=True,
-                                    env=os.environ | {"BIN": str(BIN), "DATA": str(self.place / "data")})
+                                    env=os.environ | {"BIN": str(BIN), "DATA": str(self.place / "data"),
+                                                      "PORTS": f"{own_prefix(1000)}1"})
         self.addCleanup(demo.wait)
         self.addCleanup(lambda: demo.poll() is None and os.killpg(demo.pid, signal.SIGKILL))
         wait.until("the demo is ready", lambda: "Stop the demo" in log.read_text(), 4 * wait.PATIENCE)

@@ -21,7 +21,7 @@ class HttpSessions(AdminTest):
 
     def test_a_lock_is_released_after_the_session_timeout_of_its_holder(self):
         first, second, _ = self.start_with_admin()
-        dead, living = self.open(first, 1), self.open(second, 30)
+        dead, living = self.open(first, 4), self.open(second, 30)
         status, held = self.lock(first, dead)
         self.assertEqual(status, 200, held)
         status, refused = self.lock(second, living)

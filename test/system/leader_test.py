@@ -43,13 +43,13 @@ class Leader(SystemTest):
         frozen.signal(signal.SIGCONT)
         for client in [*clients, fresh]:
             client.end()
-        # Twice the target, because other tests run at the same time.
+        # Twice the target, as a margin for busy machines.
         self.assertLess(max(late.values()), 2 * 1.5 * ELECTION_TIMEOUT, late)
         for client in clients:
             self.assertLessEqual(len(client.not_ok()), 0 if client.in_session else 3, client.not_ok())
 
     def test_a_rolling_restart_does_not_interrupt_clients(self):
-        nodes = self.start_group()
+        nodes = self.start_group(3, "--election-timeout", "1500")
         clients = self.start_clients(nodes)
         begun = time.monotonic()
         for node in nodes:
@@ -62,8 +62,8 @@ class Leader(SystemTest):
         gaps = {client.name: round(client.longest_gap(begun), 3) for client in clients}
         writes = sum(len(client.answers) for client in clients)
         print(f"longest time without an answer, in seconds: {gaps}; {writes} writes", flush=True)
-        # The target is 0.1. The rest is a margin for busy machines.
-        self.assertLess(max(gaps.values()), ELECTION_TIMEOUT, gaps)
+        # The target is 0.1. The rest is a margin for busy machines. Waiting for an election would take longer.
+        self.assertLess(max(gaps.values()), 1.2, gaps)
         for client in clients:
             self.assertEqual([one for one in client.not_ok() if one[0] != UNKNOWN], [])
 

@@ -58,14 +58,15 @@ class Monitoring(SystemTest):
         leader = self.wait_for_leader()
         others = [node for node in self.nodes if node is not leader]
         # Writes are in flight all the time. A write that is sent later could arrive after the leader has stepped down.
-        writer = self.begin_zraft("bench", "--seconds", "2")
+        writer = self.begin_zraft("bench", "--seconds", "60")
+        self.addCleanup(writer.communicate)
+        self.addCleanup(writer.kill)
         wait.until("keys are written", lambda: self.zraft("get", "key00000000").returncode == 0)
         for node in others:
             node.signal(signal.SIGSTOP)
         line = wait.until("the request is logged", lambda: re.search(
             r"WARNING group kv: a (read|write) failed after \d+ ms: .*\d+ ms waiting for a majority", leader.log()))
         self.assertTrue(line)
-        writer.communicate(timeout=wait.PATIENCE)
 
     def test_sighup_changes_the_log_level(self):
         settings = self.place / "zraftd.toml"

@@ -42,10 +42,9 @@ class Serving(SystemTest):
 
     def test_status_shows_every_member_with_one_leader(self):
         self.start_group()
-        self.wait_for_leader()
-        rows = self.status()
-        self.assertEqual(sorted(rows), ["n1", "n2", "n3"])
-        self.assertEqual(sorted(row["role"] for row in rows.values()), ["follower", "follower", "leader"])
+        wait.until("two follow the third",
+                   lambda: sorted(row["role"] for row in self.status().values()) == ["follower", "follower", "leader"])
+        self.assertEqual(sorted(self.status()), ["n1", "n2", "n3"])
         wait.until("all members have applied the same", self.all_applied_the_same)
 
     def test_two_groups_run_on_the_same_nodes(self):

@@ -68,7 +68,7 @@ class Sessions(WithLeader):
     def test_an_ephemeral_key_is_deleted_with_its_session_and_reported(self):
         watch = Lines(self, "--output", "json", "watch", "--prefix", "who/")
         watch.wait_for("watching")
-        session = Lines(self, "session", "--session-timeout", "1")
+        session = Lines(self, "session", "--session-timeout", "3")
         session.say("put --ephemeral who/a me")
         session.wait_for("ok, version")
         self.expect("me\n", 0, "get", "who/a")
@@ -82,7 +82,8 @@ class Sessions(WithLeader):
 
     def test_a_suspended_command_goes_on_when_it_is_continued(self):
         """As after Ctrl-Z and `fg`."""
-        watch = Lines(self, "watch", "--prefix", "key")
+        watch = Lines(self, "--output", "json", "watch", "--prefix", "key")
+        watch.wait_for("watching")
         session = Lines(self, "session")
         session.say("watch key1")
         session.wait_for("watch 1 is set")
@@ -92,7 +93,7 @@ class Sessions(WithLeader):
                 command.process.send_signal(signal.SIGSTOP)
                 command.process.send_signal(signal.SIGCONT)
             session.say(f"put key{number} x")
-            watch.wait_for(f"key{number} = x")
+            watch.wait_for(f'"key{number}"')
         self.assertEqual([command.process.poll() for command in waiting], [None, None])
 
     def test_closing_a_session_deletes_its_keys_at_once(self):
@@ -123,11 +124,11 @@ class Sessions(WithLeader):
         session.wait_for("is connected")
 
     def test_the_candidate_that_has_waited_longest_is_elected(self):
-        first = Lines(self, "elect", "boss", "a", "--session-timeout", "1")
+        first = Lines(self, "elect", "boss", "a", "--session-timeout", "3")
         first.wait_for("a is elected")
-        second = Lines(self, "--output", "json", "elect", "boss", "b", "--session-timeout", "1")
+        second = Lines(self, "--output", "json", "elect", "boss", "b", "--session-timeout", "3")
         second.wait_for("waits")
-        third = Lines(self, "--output", "json", "elect", "boss", "c", "--session-timeout", "1")
+        third = Lines(self, "--output", "json", "elect", "boss", "c", "--session-timeout", "3")
         third.wait_for("waits")
         first.process.kill()
         second.wait_for("elected")

@@ -38,6 +38,10 @@ class SnapshotTest(WriterTest):
         rows = self.rows()
         return rows if all(rows.get(node.name, {}).get("snapshot", 0) > 0 for node in self.nodes) else None
 
+    def are_logs_cut(self):
+        rows = self.rows()
+        return all(rows.get(node.name, {}).get("first", 0) > 1 for node in self.nodes)
+
     def fill(self, keys=KEYS, value_bytes=VALUE_BYTES):
         """Writes the keys key00000000, key00000001 and so on once."""
         filling = self.begin_zraft("--timeout", "60", "bench", "--op", "get", "--keys", str(keys), "--value-bytes",
@@ -214,7 +218,7 @@ class SmallSnapshots(SnapshotTest):
         where = re.search(r"and on (127\.0\.0\.1:\d+) for snapshots", first.log()).group(1)
         self.assertNotEqual(where, first.address)
         self.expect(None, 0, "snapshot", "take", GROUP)
-        wait.until("the log is cut", lambda: int(self.status()[first.name]["first"]) > 1)
+        wait.until("the log is cut", self.are_logs_cut)
         newcomer = self.start_another(*flags)
         self.expect(None, 0, "--timeout", "20", "add", GROUP, newcomer.peer)
         self.assertRegex(newcomer.log(), rf"fetches the snapshot .* at {re.escape(where)}")
@@ -270,7 +274,7 @@ class SmallSnapshots(SnapshotTest):
             read = self.zraft("get", "a", "--stale", hosts=[node.address])
             self.assertEqual(read.stdout, "1\n")
         self.expect(None, 0, "snapshot", "take", GROUP)
-        wait.until("the logs are cut", lambda: all(int(row["first"]) > 1 for row in self.status().values()))
+        wait.until("the logs are cut", self.are_logs_cut)
         newcomer = self.start_another(*self.FLAGS)
         self.expect(None, 0, "--timeout", "20", "add", GROUP, newcomer.peer)
         self.assertIn("fetches the snapshot", newcomer.log())

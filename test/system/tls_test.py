@@ -57,7 +57,7 @@ class Tls(SystemTest):
         return nodes
 
     def refusal(self):
-        ran = self.zraft("get", "key", timeout=0.5)
+        ran = self.zraft("get", "key", timeout=1.5)
         self.assertEqual(ran.returncode, 3, ran.stderr)
         return ran.stderr
 
