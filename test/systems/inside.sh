@@ -98,8 +98,9 @@ conan_recipe() {
   conan install --requires 'zraft/[*]' --generator CMakeToolchain --generator CMakeDeps --output-folder /src/conan
   installed_counter -DCMAKE_TOOLCHAIN_FILE=/src/conan/conan_toolchain.cmake
   tools/install_deps.sh build
-  conan create deploy/conan -o 'zraft/*:server=True'
-  conan install --requires 'zraft/[*]' -o 'zraft/*:server=True' --deployer direct_deploy --output-folder /src/conan
+  local server=(-o 'zraft/*:server=True' -s build_type=Debug)
+  conan create deploy/conan "${server[@]}"
+  conan install --requires 'zraft/[*]' "${server[@]}" --deployer direct_deploy --output-folder /src/conan
   /src/conan/direct_deploy/zraft/bin/zraftd --version
   conan --version
 }
