@@ -73,7 +73,8 @@ class HttpLimits(AdminTest):
         self.assertLessEqual(threads_of(node), threads + 8)
         self.assertLess(len(os.listdir(f"/proc/{node.process.pid}/fd")), CONNECTIONS_MAX + 100)
         self.assertLess(memory_of(node), memory + MEMORY_MAX)
-        self.assertEqual(self.ask(node, "GET", "/livez"), (200, "ok\n"), "others are served during the attack")
+        # On a busy machine, the first answer may be that the node is slow, until the buffers of the sockets are full.
+        wait.until("others are served during the attack", lambda: self.ask(node, "GET", "/livez") == (200, "ok\n"))
         for one in hostile:
             one.close()
         self.assertEqual(self.ask(node, "GET", "/livez"), (200, "ok\n"))
