@@ -94,12 +94,13 @@ conan_recipe() {
   export PATH=$PATH:/opt/forge/bin
   tools/install_deps.sh library
   conan profile detect --force
-  conan create deploy/conan
+  cd /src  # Conan writes presets into a source tree
+  conan create zraft/deploy/conan
   conan install --requires 'zraft/[*]' --generator CMakeToolchain --generator CMakeDeps --output-folder /src/conan
   installed_counter -DCMAKE_TOOLCHAIN_FILE=/src/conan/conan_toolchain.cmake
-  tools/install_deps.sh build
+  zraft/tools/install_deps.sh build
   local server=(-o 'zraft/*:server=True' -s build_type=Debug)
-  conan create deploy/conan "${server[@]}"
+  conan create zraft/deploy/conan "${server[@]}"
   conan install --requires 'zraft/[*]' "${server[@]}" --deployer direct_deploy --output-folder /src/conan
   /src/conan/direct_deploy/zraft/bin/zraftd --version
   conan --version
