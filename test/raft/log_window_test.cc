@@ -124,7 +124,6 @@ TEST(LogWindow, P46_ATruncationRestoresThePreviousMembership) {
 }
 
 TEST(LogWindowDeathTest, RefusesGapsDecreasingTermsAndInvalidIndexes) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   LogWindow log = log_of({1, 2});
   EXPECT_DEATH(log.append(entry(2, 4)), "leaves a gap");
   EXPECT_DEATH(log.append(entry(1, 3)), "older than that of the last one");

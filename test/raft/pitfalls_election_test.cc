@@ -71,7 +71,6 @@ TEST(Pitfall, P04_ALeaderThatStepsDownInItsTermKeepsItsVote) {
 }
 
 TEST(PitfallDeathTest, P05_AMemberWithALogButNoTermDoesNotStart) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(OneCore({.log = {1, 1, 2}}), "later term than the saved one");
   EXPECT_DEATH(OneCore({.log = {1, 5}, .hard_state = {{4}, {}}}), "later term than the saved one");
 }

@@ -123,7 +123,6 @@ TEST(Promises, TheOldestWriteShowsHowLongTheDiskHangs) {
 }
 
 TEST(PromisesDeathTest, CompletionsArriveInOrderAndOnce) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   Promises promises({5});
   const WriteId first = promises.open(Instant{});
   const WriteId second = promises.open(Instant{});

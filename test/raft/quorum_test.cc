@@ -109,7 +109,6 @@ TEST(Quorum, AnyTwoQuorumsOverlap) {
 }
 
 TEST(QuorumDeathTest, AnEmptyListHasNoMajority) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH((void)is_quorum(Membership{}, [](NodeId) { return true; }), "there are no voters");
 }
 
