@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Builds and tests the last commit on the systems of docs/versions.md: all of them, or the named ones. Each is a new
-# Debian, in which inside.sh runs. Needs root, a network, and for the last three micromamba. All take three hours on two
+# Debian, in which inside.sh runs. Needs root, a network, and for the last three micromamba. All take four hours on two
 # cores. With ZRAFT_SYSTEMS, the systems stay in this directory, and the next run builds only what has changed.
 #
 #   test/systems/run.sh [debian-12] [debian-13] [libc++] [aarch64] [newest] [conan] [vcpkg]        (make test-systems)
