@@ -25,7 +25,9 @@ constexpr char moved = '\xF2';
 // The line of the first character, or escape sequence, that would be taken for a moved one; or 0.
 int line_of_unassigned(std::string_view text) {
   for (int line = 1; !text.empty(); text.remove_prefix(text.starts_with("\\\\") ? 2 : 1)) {
-    const bool is_escaped = text.starts_with("\\U000") && text.substr(5, 1).find_first_of("89abAB") == 0;
+    const bool is_escaped = text.starts_with("\\U000") && text.size() >= 10 &&
+                            std::string_view("89abAB").contains(text[5]) &&
+                            text.find_first_not_of("0123456789abcdefABCDEF", 6) >= 10;
     if (text[0] == moved || is_escaped) return line;
     if (text[0] == '\n') ++line;
   }

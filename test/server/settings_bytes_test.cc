@@ -74,7 +74,7 @@ TEST(SettingsBytes, UnassignedCharactersAreNotReadAsOthers) {
   for (const char* text : {"\ndata = '\U00080080'", "\ndata = \"\\U000BFFFF\"", "\ndata = \"\\\\\\U00090000\""}) {
     EXPECT_TRUE(problems_of_file(text).at(0).starts_with("file:2: invalid TOML: not a character")) << text;
   }
-  EXPECT_EQ(problems_of_file(R"(data = "\\U00090000 \U0001F600")"), Problems{});
+  EXPECT_EQ(problems_of_file(R"(data = "\\U00090000 \U0001F600"  # \U000a is no escape)"), Problems{});
 }
 
 TEST(SettingsBytes, TheCorpusOfTheFuzzerContainsSettingsFiles) {
