@@ -4,6 +4,7 @@
 # end with the test, even if the test itself is killed.
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -38,7 +39,10 @@ class SystemTest(unittest.TestCase):
         if any(test is self for test, _ in outcome.failures + outcome.errors):
             for node in self.nodes:
                 print(f"--- {node.name}\n" + "\n".join(node.log().splitlines()[-30:]))
+        # The other nodes may have carried the test on.
+        reports = [log for node in self.nodes if re.search("Sanitizer|runtime error: ", log := node.log())]
         shutil.rmtree(self.place, ignore_errors=True)
+        self.assertFalse(reports, "a sanitizer has found a fault in a node:\n" + "\n".join(reports))
 
     def add_nodes(self, count, *flags):
         """Creates nodes without starting them."""

@@ -26,12 +26,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--revisions", choices=("counted", "index"), default="counted")
     arguments = parser.parse_args()
-    try:
-        program = build_go(pathlib.Path(__file__).resolve().with_name("compare"))
-    except (FileNotFoundError, SystemExit) as problem:
-        print(problem, file=sys.stderr)
-        print("skipped: this machine cannot build etcd; it needs a current Go and its registry")
-        return 0
+    program = build_go(pathlib.Path(__file__).resolve().with_name("compare"))
     with EtcdCluster("zraft", BUILT / "compare.nodes", revisions=arguments.revisions) as cluster:
         words = [program, "--seed", arguments.seed, "--seconds", arguments.seconds, "--rounds",
                  arguments.rounds, f"--gaps={arguments.revisions == 'index'}", *cluster.endpoints]
