@@ -40,17 +40,20 @@ help:
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"
 	@echo "make clean         remove build/"
 
-# A first configuration excludes the tests. An existing one stays, unless it is the demo's. One that has failed, because
-# a library was missing, has written no build.ninja.
+# A first configuration excludes the tests. An existing one stays, unless it is the demo's; only ZRAFT_WERROR always
+# follows the environment. One that has failed, because a library was missing, has written no build.ninja.
 IS_CONFIGURED = test -f build/release/build.ninja
-CONFIGURE = if ! $(IS_CONFIGURED); then cmake --preset release -DZRAFT_TESTS=OFF; \
-	elif grep -q '^ZRAFT_QUICK:BOOL=ON' build/release/CMakeCache.txt; then cmake --preset release; fi >/dev/null
+RECONFIGURE = cmake -DZRAFT_WERROR=$(ZRAFT_WERROR) build/release
+CONFIGURE = if ! $(IS_CONFIGURED); then cmake --preset release --fresh -DZRAFT_TESTS=OFF; \
+	elif grep -q '^ZRAFT_QUICK:BOOL=ON' build/release/CMakeCache.txt; then cmake --preset release; \
+	else $(RECONFIGURE); fi >/dev/null
 
 # Without a release, the demo makes a quick build, which all other targets replace. zraft_c is built too, so that the
 # result can be installed.
 demo:
 	@tools/install_deps.sh build
-	@$(IS_CONFIGURED) || cmake --preset release -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON >/dev/null
+	@if $(IS_CONFIGURED); then $(RECONFIGURE); \
+		else cmake --preset release --fresh -DZRAFT_TESTS=OFF -DZRAFT_QUICK=ON; fi >/dev/null
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli zraft_c
 	@ONCE=$(ONCE) tools/demo.sh
 
@@ -150,7 +153,6 @@ fuzz:
 bench-build:
 	@tools/install_deps.sh build bench
 	@$(CONFIGURE)
-	@cmake build/release >/dev/null  # finds SQLite if it was installed after the first configuration
 	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load example_sqlite
 
 bench-all: bench-build
@@ -163,7 +165,6 @@ bench-peers: bench-build
 bench-micro:
 	@tools/install_deps.sh build micro
 	@$(CONFIGURE)
-	@cmake build/release >/dev/null  # finds the library if it was installed after the first configuration
 	@cmake --build --preset release -j $(JOBS) --target micro
 	@build/release/bin/micro
 

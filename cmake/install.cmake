@@ -46,8 +46,8 @@ function(install_program target component)
     if(CMAKE_INSTALL_PREFIX MATCHES \"/usr$\" AND EXISTS /etc/debian_version)
       set(zsh \"\${share}/zsh/vendor-completions\")
     endif()
-    execute_process(COMMAND ${PROJECT_SOURCE_DIR}/tools/help_pages.py $<TARGET_FILE:${target}> \${share} \${zsh}
-      RESULT_VARIABLE failed)
+    execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/tools/help_pages.py\" \"$<TARGET_FILE:${target}>\"
+      \${share} \${zsh} RESULT_VARIABLE failed)
     if(failed)
       message(WARNING \"No man pages and completions of ${target}: tools/help_pages.py failed\")
     endif()" COMPONENT ${component})

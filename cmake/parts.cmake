@@ -4,7 +4,9 @@
 # With ZRAFT_SERVER, all other parts are required. Otherwise a part exists if its packages are installed, so that a
 # program needs only the packages of what it links.
 
-# The folders that the user has chosen for single packages.
+# The folders that the parent project has chosen, and those of the user for single packages. They come first.
+get_directory_property(zraft_parent_includes INCLUDE_DIRECTORIES)
+get_directory_property(zraft_parent_libraries LINK_DIRECTORIES)
 set(zraft_chosen_openssl/ssl.h ${OPENSSL_INCLUDE_DIR})
 if(OPENSSL_ROOT_DIR)
   list(APPEND zraft_chosen_openssl/ssl.h ${OPENSSL_ROOT_DIR}/include)
@@ -14,25 +16,29 @@ set(zraft_chosen_nghttp2/nghttp2.h ${NGHTTP2_INCLUDE_DIR})
 
 # Sets `result` to whether the header exists. zraft's own sources then find it, also outside the compiler's folders.
 function(zraft_find_header result header)
-  get_directory_property(inherited INCLUDE_DIRECTORIES)
   unset(zraft_folder)
-  find_path(zraft_folder ${header} PATHS ${zraft_chosen_${header}} ${inherited} NO_DEFAULT_PATH NO_CACHE)
+  find_path(zraft_folder ${header} PATHS ${zraft_chosen_${header}} ${zraft_parent_includes} NO_DEFAULT_PATH
+    NO_CMAKE_FIND_ROOT_PATH NO_CACHE)
   find_path(zraft_folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_CACHE)
   set(${result} ${zraft_folder} PARENT_SCOPE)
-  if(zraft_folder AND NOT zraft_folder IN_LIST inherited)
+  if(zraft_folder AND NOT zraft_folder IN_LIST zraft_parent_includes)
     include_directories(SYSTEM ${zraft_folder})
   endif()
 endfunction()
 
-# Sets `result` to what a target links for this library: its path, but only if the linker would not find it. The plain
-# name is right on other machines too, and also names a target of the parent project.
+# Sets `result` to what a target links for this library, and `result`_file to its file, if that is found. The plain name
+# is enough if the linker finds it, and also names a target of the parent project. An installed zraft only hints at
+# another folder, which its next machine may lack.
 function(zraft_find_library result name)
-  set(${result} ${name} PARENT_SCOPE)
   unset(zraft_file)
-  find_library(zraft_file ${name} NO_CACHE)
+  find_library(zraft_file ${name} PATHS ${zraft_parent_libraries} NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH NO_CACHE)
+  find_library(zraft_file ${name} HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CACHE)
+  set(${result} ${name} PARENT_SCOPE)
+  set(${result}_file ${zraft_file} PARENT_SCOPE)
   cmake_path(GET zraft_file PARENT_PATH folder)
   if(zraft_file AND NOT TARGET ${name} AND NOT folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
-    set(${result} ${zraft_file} PARENT_SCOPE)
+    set(hint "-L'${folder}' -Wl,-rpath,'${folder}' -l${name}")
+    set(${result} "$<BUILD_INTERFACE:${zraft_file}>$<INSTALL_INTERFACE:${hint}>" PARENT_SCOPE)
   endif()
 endfunction()
 
@@ -89,7 +95,8 @@ function(zraft_refuse what lacks)
   list(JOIN files "\n  " files)
   list(JOIN packages " " packages)
   message(FATAL_ERROR "${what} more libraries. Install the packages that have these files:\n  ${files}\n"
-    "On Debian, install: ${packages}\nFor libraries in another place, set CMAKE_PREFIX_PATH.")
+    "On Debian, install: ${packages}\nFor libraries in another place, set CMAKE_PREFIX_PATH, and remove "
+    "${CMAKE_BINARY_DIR}/CMakeCache.txt.")
 endfunction()
 
 # Sets `result` to the targets of `directory` and of all directories below it.
@@ -136,8 +143,9 @@ zraft_part(rocksdb TARGETS rocksdb HEADERS rocksdb/db.h librocksdb-dev)
 if(ZRAFT_SERVER OR NOT (PROJECT_IS_TOP_LEVEL OR ZRAFT_INSTALL))
   zraft_part(http NEEDS host TARGETS http HEADERS zlib.h zlib1g-dev brotli/decode.h libbrotli-dev)
   # Since version 22, only the package file of protobuf knows what else to link. The parent project or the user may have
-  # chosen. A folder such as conda's that is merely on PATH would bring its other libraries too.
-  if(NOT (TARGET protobuf::libprotobuf OR Protobuf_INCLUDE_DIR OR Protobuf_LIBRARY))
+  # chosen. A folder such as conda's that is merely on PATH would bring its other libraries too. A package file that
+  # was found stays the choice, even if a later search of the parent has filled the other variables.
+  if(NOT TARGET protobuf::libprotobuf AND (Protobuf_DIR OR NOT (Protobuf_INCLUDE_DIR OR Protobuf_LIBRARY)))
     find_package(Protobuf CONFIG QUIET NO_SYSTEM_ENVIRONMENT_PATH)
   endif()
   if(NOT TARGET protobuf::libprotobuf)

@@ -5,10 +5,10 @@
 set(zraft_uring "")
 set(zraft_uring_flags "")
 zraft_find_header(is_usable liburing.h)
-find_library(zraft_uring_file uring HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CACHE)
+zraft_find_library(zraft_liburing uring)
 if(TARGET uring)
   set(is_usable TRUE)  # the parent project builds it
-elseif(NOT zraft_uring_file)
+elseif(NOT zraft_liburing_file)
   set(is_usable FALSE)  # a cross build may see the header of another architecture
 elseif(is_usable)
   include(CheckCXXSourceCompiles)
@@ -27,7 +27,7 @@ endif()
 
 # The installed package has its own copy of liburing, so that programs which link it need no liburing-dev. Some systems
 # have no archive to copy.
-zraft_find_library(zraft_uring uring)
+set(zraft_uring ${zraft_liburing})
 set(zraft_uring_flags -luring)
 if(ZRAFT_INSTALL)
   find_library(ZRAFT_URING_ARCHIVE liburing.a HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CMAKE_SYSTEM_PATH)

@@ -203,6 +203,15 @@ said=$(PATH=$PATH:$place/other/bin configure_parent --fresh "-DYAML_INCLUDE_DIR=
   { echo "$said" && exit 1; }
 grep -q -- "-isystem $place/own" "$parent/tree/build.ninja"
 
+# A library of CMAKE_PREFIX_PATH is compiled with its own headers, even if the system has that library too.
+mkdir -p "$place/other/include"
+ln -s "$(folder_of zstd.h)/zstd.h" "$place/other/include"
+ln -s "$("$cxx" -print-file-name=libzstd.so)" "$place/other/lib"
+rm -r "$place/other/lib/cmake"
+said=$(configure_parent --fresh "-DCMAKE_PREFIX_PATH=$place/other") || { echo "$said" && exit 1; }
+grep -q -- "-isystem $place/other/include" "$parent/tree/build.ninja"
+grep -q "$place/other/lib/libzstd.so" "$parent/tree/build.ninja"
+
 # A parent that asks for the server may bring headers where CMake does not look.
 said=$(configure_parent --fresh -DZRAFT_SERVER=ON -DCMAKE_FIND_ROOT_PATH="$sysroot" \
   -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY "-DZLIB_INCLUDE_DIR=$(folder_of zlib.h)" \
@@ -280,4 +289,4 @@ if [[ -n $(type -p zsh) ]]; then
   [[ $(complete_with_zsh zraft create --back) == *--backend:Backend* ]]
   [[ $(complete_with_zsh zraft --output j) == "table json" ]]
 fi
-echo "install_test: 15 passed, 0 failed"
+echo "install_test: 16 passed, 0 failed"

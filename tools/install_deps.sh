@@ -6,7 +6,7 @@
 # left to CMake, which names what is really missing.
 #
 #   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [systems] [etcd_test] [go]      (no group: build)
+#     [package_test] [systems] [etcd_test] [go] [aarch64]      (no group: build)
 set -euo pipefail
 
 library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
@@ -28,6 +28,7 @@ bench=(etcd-server golang-go maven zookeeper libnghttp2-dev redis-tools python3 
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)
+aarch64=(cmake ninja-build g++-aarch64-linux-gnu qemu-user)
 
 wanted=()
 for group in "${@:-build}"; do
@@ -42,6 +43,7 @@ for group in "${@:-build}"; do
     micro) wanted+=("${micro[@]}") ;;
     profile) wanted+=("${profile[@]}") ;;
     go) wanted+=("${go[@]}") ;;
+    aarch64) wanted+=("${aarch64[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
     systems) wanted+=("${systems[@]}") ;;

@@ -39,8 +39,8 @@ libcxx() {
 # The libraries, under qemu-user. On aarch64, `char` has no sign, and CRC32C has other instructions.
 aarch64() {
   dpkg --add-architecture arm64 && apt-get -qq update
-  add g++-aarch64-linux-gnu qemu-user cmake ninja-build python3 nlohmann-json3-dev \
-    lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
+  tools/install_deps.sh aarch64
+  add python3 nlohmann-json3-dev lib{ssl,uring,zstd,rocksdb,sqlite3,gtest}-dev:arm64
   cmake --preset release -DZRAFT_TESTS=libraries -DZRAFT_QUICK=ON -DCMAKE_SYSTEM_NAME=Linux \
     -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc \
     -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64

@@ -7,12 +7,16 @@ find_package(OpenSSL 3 REQUIRED)
 find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 find_library(CRYPT_LIBRARY crypt REQUIRED)  # libxcrypt, for bcrypt
 
+set(protoc protobuf::protoc)
+if(Protobuf_PROTOC_EXECUTABLE)  # as in a cross build; the package file of protobuf ignores it
+  set(protoc ${Protobuf_PROTOC_EXECUTABLE})
+endif()
 file(GLOB protos CONFIGURE_DEPENDS messages/*.proto)
 set(generated "")
 foreach(name auth election files health kv lock rpc)
   set(output ${CMAKE_CURRENT_BINARY_DIR}/generated/zraft/etcd/messages/${name}.pb)
   add_custom_command(OUTPUT ${output}.cc ${output}.h
-    COMMAND protobuf::protoc --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated
+    COMMAND ${protoc} --proto_path=${PROJECT_SOURCE_DIR} --cpp_out=${CMAKE_CURRENT_BINARY_DIR}/generated
       zraft/etcd/messages/${name}.proto
     DEPENDS ${protos} VERBATIM)
   list(APPEND generated ${output}.cc)
