@@ -18,7 +18,8 @@ option(ZRAFT_SERVER "build zraftd and zraft, and require all that they need; OFF
 if(NOT ZRAFT_SERVER)
   set(with_tests OFF)
 endif()
-option(ZRAFT_TESTS "build the tests and the simulator, and so the server too; `libraries`: only their tests" ${with_tests})
+option(ZRAFT_TESTS "build the tests and the simulator, and so the server too; `libraries`: only their tests"
+  ${with_tests})
 option(ZRAFT_INSTALL "install zraft, and build its packages" ${PROJECT_IS_TOP_LEVEL})
 option(ZRAFT_FUZZ "build the fuzzers (clang only), and so the server too" OFF)
 if(ZRAFT_TESTS STREQUAL "libraries")

@@ -47,7 +47,8 @@ aarch64() {
   cmake --build --preset release -- -k 0
   # qemu reports the abort on stderr, which the one test has filled. The other traces the calls of the processor's own
   # programs.
-  ctest --preset release -j "$(nproc)" --no-tests=error -E 'EndsTheProcessEvenIfStandardErrorIsBlocked|net_real_zero_copy'
+  ctest --preset release -j "$(nproc)" --no-tests=error \
+    -E 'EndsTheProcessEvenIfStandardErrorIsBlocked|net_real_zero_copy'
 }
 
 # expect_refusal WORD...: `make demo` fails, and says all these words.
