@@ -338,12 +338,12 @@ TEST_F(Handles, ShareThreadsAndConnections) {
   };
   const auto before = count("/proc/self/task") + count("/proc/self/fd");
   std::vector<std::unique_ptr<LocalMember>> members;
-  for (int number = 0; number < 80; ++number) {
+  for (int number = 0; number < 300; ++number) {
     propose_many(*members.emplace_back(handle(1)), number, number + 1, told_);
   }
-  told_.first(80);
-  EXPECT_LT(count("/proc/self/task") + count("/proc/self/fd"), before + 40);
-  EXPECT_EQ(applied_[1].first(80).size(), 80U);
+  told_.first(300);
+  EXPECT_LT(count("/proc/self/task") + count("/proc/self/fd"), before + 50);
+  EXPECT_EQ(applied_[1].first(300).size(), 300U);
 }
 
 struct Detached {

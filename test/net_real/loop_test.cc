@@ -7,6 +7,7 @@
 #include <linux/sched.h>  // CLONE_NEWTIME, which the C library has only since glibc 2.36
 #include <pthread.h>
 #include <sched.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -184,6 +185,34 @@ TEST(EventLoop, LooksAtItsSocketsBetweenManyTasksOrTimers) {
     EXPECT_GT(left, 100) << (are_timers ? "timers" : "tasks");
     loop->forget(ends[0]);
     for (const int end : ends) ::close(end);
+  }
+}
+
+// It takes longer than a turn only to count them.
+TEST(EventLoop, GetsThroughVeryManyTasksOrTimers) {
+  for (const bool are_timers : {false, true}) {
+    const auto loop = *EventLoop::open();
+    int left = 500'000;
+    const auto work = [&] {
+      if (--left == 0) loop->stop();
+    };
+    for (int i = 0; i < left; ++i) {
+      if (are_timers) {
+        loop->wake_at({}, work);
+      } else {
+        loop->post(work);
+      }
+    }
+    int left_before = left + 1;
+    int idle_turns = 0;
+    const int ready = ::eventfd(1, 0);
+    ASSERT_TRUE(loop->on_readable(ready, [&] {
+      if (std::exchange(left_before, left) == left && ++idle_turns == 50) loop->stop();
+    }));
+    loop->run();
+    EXPECT_EQ(left, 0) << (are_timers ? "timers" : "tasks");
+    loop->forget(ready);
+    ::close(ready);
   }
 }
 

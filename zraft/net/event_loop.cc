@@ -92,7 +92,6 @@ struct EventLoop::Impl {
   [[nodiscard]] int milliseconds_to_wait();
   void run_timers(Instant end);
   bool run_posted(Instant end);
-  void keep(std::vector<node::Task> tasks, std::size_t from);
   [[nodiscard]] bool control(int operation, int descriptor, std::uint32_t events);
   void read_signals();
   void destroy_tasks();
@@ -107,7 +106,8 @@ struct EventLoop::Impl {
   std::vector<node::Task> inbox;
   bool is_asleep = false;
 
-  std::vector<node::Task> spare;  // empty; the memory of the next inbox
+  std::vector<node::Task> taken;  // from the inbox; when all have run, its memory serves the next inbox
+  std::size_t next_taken = 0;
   std::map<TimerKey, node::Task> timers;
   std::uint64_t last_timer = 0;
 
@@ -143,7 +143,7 @@ Result<> EventLoop::Impl::open() {
 
 int EventLoop::Impl::milliseconds_to_wait() {
   const std::lock_guard lock(mutex);
-  is_asleep = inbox.empty() && !is_stopped;
+  is_asleep = taken.empty() && inbox.empty() && !is_stopped;
   if (!is_asleep) return 0;
   if (timers.empty()) return -1;
   constexpr std::int64_t longest = std::numeric_limits<int>::max();
@@ -181,46 +181,33 @@ void EventLoop::Impl::destroy_forgotten() {
 void EventLoop::Impl::run_timers(Instant end) {
   if (timers.empty()) return;
   const Instant now = read_clock();
-  // Only timers that have expired by now. A task can set a timer in the past; it runs in the next turn, so the loop
-  // stays responsive.
-  std::vector<TimerKey> due;
-  for (const auto& [key, task] : timers) {
-    if (now < key.first) break;
-    due.push_back(key);
-  }
-  for (const TimerKey& key : due) {
+  // Only timers that exist and have expired by now. A task can set a timer in the past; it runs in the next turn, so
+  // the loop stays responsive.
+  const std::uint64_t last_old = last_timer;
+  for (auto next = timers.begin(); next != timers.end() && next->first.first <= now;) {
     if (is_stopped || end < EventLoop::read_clock()) return;
-    auto timer = timers.extract(key);
-    if (!timer.empty()) timer.mapped()();  // else an earlier task has cancelled it
+    const TimerKey key = next->first;
+    if (key.second <= last_old) timers.extract(next).mapped()();
+    next = timers.upper_bound(key);  // the task may have cancelled others
   }
 }
 
-// Returns false if there was nothing to run, or the time is up.
+// Returns false if there was nothing to run, or the time is up. The remaining tasks stay until the next turn; those of
+// a stopped loop until it is destroyed, because other objects may still refer to what they own.
 bool EventLoop::Impl::run_posted(Instant end) {
-  std::vector<node::Task> tasks = std::move(spare);
-  {
+  if (taken.empty()) {
     const std::lock_guard lock(mutex);
-    tasks.swap(inbox);
+    if (inbox.empty()) return false;
+    taken.swap(inbox);
   }
-  for (std::size_t at = 0; at < tasks.size(); ++at) {
-    if (is_stopped || end < EventLoop::read_clock()) {
-      keep(std::move(tasks), at);
-      return false;
-    }
-    std::exchange(tasks[at], nullptr)();
+  while (next_taken < taken.size()) {
+    if (is_stopped || end < EventLoop::read_clock()) return false;
+    std::exchange(taken[next_taken++], nullptr)();
   }
-  const bool has_run = !tasks.empty();
-  tasks.clear();
-  if (tasks.capacity() <= spare_tasks_max) spare = std::move(tasks);
-  return has_run;
-}
-
-// Keeps the remaining tasks: until the next turn, or of a stopped loop until it is destroyed, because other objects may
-// still refer to what they own.
-void EventLoop::Impl::keep(std::vector<node::Task> tasks, std::size_t from) {
-  const std::lock_guard lock(mutex);
-  const auto first = tasks.begin() + static_cast<std::ptrdiff_t>(from);
-  inbox.insert(inbox.begin(), std::make_move_iterator(first), std::make_move_iterator(tasks.end()));
+  next_taken = 0;
+  taken.clear();
+  if (taken.capacity() > spare_tasks_max) taken.shrink_to_fit();
+  return true;
 }
 
 bool EventLoop::Impl::control(int operation, int descriptor, std::uint32_t events) {
@@ -236,6 +223,7 @@ void EventLoop::Impl::read_signals() {
 // Destructors of tasks and callbacks may call the loop, which they cannot while it destroys its members. They may also
 // add tasks, so repeat until nothing is left.
 void EventLoop::Impl::destroy_tasks() {
+  taken.clear();
   for (;;) {
     std::vector<node::Task> tasks;
     {
