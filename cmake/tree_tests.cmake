@@ -24,6 +24,9 @@ add_test(NAME mutants_apply COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/t
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
   ${PROJECT_SOURCE_DIR}/zraft/*.h ${PROJECT_SOURCE_DIR}/server/*.h ${PROJECT_SOURCE_DIR}/cli/*.h
   ${PROJECT_SOURCE_DIR}/sim/*.h)
+if(NOT zraft_uring)
+  list(REMOVE_ITEM headers zraft/node/ring.h)
+endif()
 set(alone "")
 foreach(header ${headers})
   string(REGEX REPLACE "h$" "cc" own ${PROJECT_SOURCE_DIR}/${header})
@@ -39,6 +42,8 @@ if(alone AND NOT ZRAFT_SANITIZE)
   target_include_directories(headers_alone PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(headers_alone PRIVATE zraft_etcd_messages)
 endif()
+
+add_test(NAME cmake_search_test COMMAND ${PROJECT_SOURCE_DIR}/test/cmake_search_test.sh ${CMAKE_CXX_COMPILER})
 
 # These tests build programs against the installed libraries. With sanitizers, these programs would need the same flags.
 if(NOT ZRAFT_SANITIZE)

@@ -4,19 +4,16 @@
 // results are there when io_uring_submit() returns.
 #include "zraft/net/tcp_calls.h"
 
-#ifdef ZRAFT_URING
-#include <liburing.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-#endif
-
 #include <cerrno>
 #include <thread>
 #include <utility>
 
 #include "zraft/base/check.h"
 #include "zraft/net/tcp_writer.h"
-#include "zraft/node/ring_order.h"
+
+#ifdef ZRAFT_URING
+#include "zraft/node/ring.h"
+#endif
 
 namespace zraft::net {
 
@@ -24,22 +21,15 @@ namespace zraft::net {
 
 class TcpCalls::Ring {
  public:
-  Ring() : is_open_(io_uring_queue_init(calls_max, &ring_, 0) == 0) { node::order_rings(); }
+  Ring() : is_open_(node::open_ring(ring_, calls_max, {IORING_OP_RECV})) {}
   ~Ring() {
-    node::order_rings();
-    if (is_open_) io_uring_queue_exit(&ring_);
+    if (is_open_) node::close_ring(ring_);
   }
   Ring(const Ring&) = delete;
   Ring& operator=(const Ring&) = delete;
 
-  // False if the kernel does not allow io_uring, or is older than 5.6. seccomp may forbid each of its calls.
-  [[nodiscard]] bool can_receive() {
-    if (!is_open_ || ::syscall(SYS_io_uring_enter, ring_.ring_fd, 0, 0, 0, nullptr, 0L) != 0) return false;
-    io_uring_probe* probe = io_uring_get_probe_ring(&ring_);
-    const bool can = probe != nullptr && io_uring_opcode_supported(probe, IORING_OP_RECV) != 0;
-    io_uring_free_probe(probe);
-    return can;
-  }
+  // False if the kernel does not allow io_uring, or is older than 5.6.
+  [[nodiscard]] bool can_receive() const { return is_open_; }
 
   void add(const Call& call, std::size_t number) {
     io_uring_sqe* entry = io_uring_get_sqe(&ring_);

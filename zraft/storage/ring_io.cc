@@ -3,8 +3,6 @@
 // The implementation with io_uring, which the loop alone uses. The kernel reports completions through the descriptor of
 // the ring. A thread of its own for the log makes puts 11 to 18 % slower, and so does a separate step for the sync.
 #include <liburing.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <map>
@@ -13,7 +11,7 @@
 #include <vector>
 
 #include "zraft/base/check.h"
-#include "zraft/node/ring_order.h"
+#include "zraft/node/ring.h"
 #include "zraft/storage/async_io.h"
 
 namespace zraft::storage {
@@ -34,27 +32,17 @@ class RingIo final : public AsyncIo {
       transfers_.erase(static_cast<Transfer*>(io_uring_cqe_get_data(completion)));
       io_uring_cqe_seen(&ring_, completion);
     }
-    node::order_rings();
-    io_uring_queue_exit(&ring_);
+    node::close_ring(ring_);
   }
 
   Result<> open() {
-    if (const int error = io_uring_queue_init(ring_entries, &ring_, 0); error < 0) {
-      return fail(Code::unsupported, system_error("io_uring_setup", -error).text);
+    if (Result<> opened = node::open_ring(ring_, ring_entries, {IORING_OP_WRITEV, IORING_OP_FSYNC}); !opened) {
+      return opened;
     }
-    node::order_rings();
-    io_uring_probe* probe = io_uring_get_probe_ring(&ring_);
-    // seccomp may forbid each call of io_uring.
-    const bool is_enough = probe != nullptr && io_uring_opcode_supported(probe, IORING_OP_WRITEV) != 0 &&
-                           io_uring_opcode_supported(probe, IORING_OP_FSYNC) != 0 &&
-                           ::syscall(SYS_io_uring_enter, ring_.ring_fd, 0, 0, 0, nullptr, 0L) == 0;
-    io_uring_free_probe(probe);
-    is_open_ = is_enough && loop_.on_completions(ring_.ring_fd, [this] { take_completions(); });
+    is_open_ = loop_.on_completions(ring_.ring_fd, [this] { take_completions(); });
     if (is_open_) return {};
-    node::order_rings();
-    io_uring_queue_exit(&ring_);
-    return fail(Code::unsupported, is_enough ? "io_uring: the event loop cannot wait for it"
-                                             : "io_uring: this kernel lacks or forbids an operation that is needed");
+    node::close_ring(ring_);
+    return fail(Code::unsupported, "io_uring: the event loop cannot wait for it");
   }
 
   void start(std::unique_ptr<Transfer> transfer) override { go_on(std::move(transfer)); }
