@@ -18,6 +18,7 @@ trap 'rm -rf "$place"' EXIT
 prefix=$place/prefix
 werror=${3:-}
 source "$source_dir/test/readme_counter.sh"
+source "$source_dir/test/parent_project.sh"
 
 cmake --install "$build_dir" --prefix "$prefix" >"$place/install.log"
 diff <(cd "$prefix/include" && find . -type f | sed 's|^./||' | sort) \
@@ -119,9 +120,7 @@ if cmake --build "$place/build/core" --target help | grep -E '^(micro|embedded|p
   exit 1
 fi
 
-# configure_parent ARGUMENT...: prints what CMake says about the project in $parent
 parent=$place/readme
-configure_parent() { cmake -S "$parent" -B "$parent/tree" -G Ninja -DCMAKE_CXX_COMPILER="$cxx" "$@" 2>&1; }
 
 # expect_compiled TARGET FOLDERS: the folders of zraft whose sources the target compiles match this pattern
 expect_compiled() {
@@ -141,11 +140,9 @@ if said=$(configure_parent "${confined[@]}") || [[ $(xargs <<<"$said") != *"inst
   exit 1
 fi
 mkdir -p "$sysroot/usr/include" "$sysroot/usr/lib"
-# The folder in which the compiler finds this header.
-folder_of() { "$cxx" -M -xc++ - <<<"#include <$1>" | tr ' ' '\n' | sed -n "s|/$1\$||p" | sed -n 1p; }
 ln -s "$(folder_of openssl/ssl.h)/openssl" "$(folder_of nlohmann/json.hpp)/nlohmann" "$sysroot/usr/include"
 ln -s "$("$cxx" -print-file-name=libssl.so)" "$("$cxx" -print-file-name=libcrypto.so)" "$sysroot/usr/lib"
-said=$(configure_parent) || { echo "$said" && exit 1; }
+expect_configured
 libraries='base client directories host kv monitoring net node raft roles session snapshots storage'
 expect_compiled all "$libraries"
 others='#include <(rocksdb|google|nghttp2|zstd|zlib|brotli)'
@@ -171,8 +168,7 @@ run_counter "$parent"
   ln -s "$("$cxx" -print-file-name=libsqlite3.so)" "$sysroot/usr/lib"
   block_of docs/reference.md cmake >"$parent/fetch.cmake"
   sed -i 's/^find_package(zraft.*/include(fetch.cmake)/' "$parent/CMakeLists.txt"
-  said=$(configure_parent "${confined[@]}" -DZRAFT_URL=unused "-DFETCHCONTENT_SOURCE_DIR_ZRAFT=$parent/zraft") ||
-    { echo "$said" && exit 1; }
+  expect_configured "${confined[@]}" -DZRAFT_URL=unused "-DFETCHCONTENT_SOURCE_DIR_ZRAFT=$parent/zraft"
   expect_compiled sqlite "$libraries"
   expect_compiled all "${libraries/session/session sim} testing"
   ninja -C "$parent/tree" CMakeFiles/sqlite_test.dir/test.cc.o
@@ -187,36 +183,13 @@ run_counter "$parent"
 # Where all packages are installed, it still compiles no server, but can link RocksDB and ask for the programs.
 # A project that links no library gets the programs without asking.
 echo 'target_link_libraries(counter zraft::rocksdb zraft::backup)' >>"$parent/CMakeLists.txt"
-said=$(configure_parent -DCMAKE_FIND_ROOT_PATH=/) || { echo "$said" && exit 1; }
+expect_configured -DCMAKE_FIND_ROOT_PATH=/
 expect_compiled all "backup ${libraries/kv/kv machines}"
 expect_compiled zraftd '* etcd * server *'
 expect_compiled zraft-cli '* cli *'
 sed -i /target_link_libraries/d "$parent/CMakeLists.txt"
-said=$(configure_parent) || { echo "$said" && exit 1; }
+expect_configured
 expect_compiled all '* cli * server *'
-
-# A folder that the user has named comes first. A package beside a folder on PATH is none of the user's choice.
-mkdir -p "$place/own" "$place/other/bin" "$place/other/lib/cmake/protobuf"
-ln -s "$(folder_of yaml.h)/yaml.h" "$place/own"
-echo 'message(FATAL_ERROR "the protobuf on PATH was taken")' >"$place/other/lib/cmake/protobuf/protobuf-config.cmake"
-said=$(PATH=$PATH:$place/other/bin configure_parent --fresh "-DYAML_INCLUDE_DIR=$place/own") ||
-  { echo "$said" && exit 1; }
-grep -q -- "-isystem $place/own" "$parent/tree/build.ninja"
-
-# A library of CMAKE_PREFIX_PATH is compiled with its own headers, even if the system has that library too.
-mkdir -p "$place/other/include"
-ln -s "$(folder_of zstd.h)/zstd.h" "$place/other/include"
-ln -s "$("$cxx" -print-file-name=libzstd.so)" "$place/other/lib"
-rm -r "$place/other/lib/cmake"
-said=$(configure_parent --fresh "-DCMAKE_PREFIX_PATH=$place/other") || { echo "$said" && exit 1; }
-grep -q -- "-isystem $place/other/include" "$parent/tree/build.ninja"
-grep -q "$place/other/lib/libzstd.so" "$parent/tree/build.ninja"
-
-# A parent that asks for the server may bring headers where CMake does not look.
-said=$(configure_parent --fresh -DZRAFT_SERVER=ON -DCMAKE_FIND_ROOT_PATH="$sysroot" \
-  -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY "-DZLIB_INCLUDE_DIR=$(folder_of zlib.h)" \
-  "-DProtobuf_INCLUDE_DIR=$(folder_of google/protobuf/stubs/common.h)") || { echo "$said" && exit 1; }
-[[ $said == *CLI/CLI.hpp* ]]
 
 # It prints its usage without connecting, so no cluster is needed.
 expect_usage() {

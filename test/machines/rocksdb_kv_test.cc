@@ -77,7 +77,9 @@ TEST(RocksKv, WritesTablesThatTheOldestSupportedRocksDbReads) {
   feed(*machine, 1, 100);
   std::vector<Bytes> versions;
   for (const auto& [name, bytes] : files_of(*machine)) {
-    if (name.ends_with(".sst")) versions.push_back(bytes.substr(bytes.size() - 12, 4));
+    if (!name.ends_with(".sst")) continue;
+    versions.push_back(bytes.substr(bytes.size() - 12, 4));
+    EXPECT_TRUE(bytes.contains("Snappy")) << "its properties name the compression";
   }
   EXPECT_EQ(versions, std::vector{Bytes("\5\0\0\0", 4)});
 }
