@@ -20,27 +20,44 @@ function(zraft_find_header result header)
   find_path(zraft_folder ${header} PATHS ${zraft_chosen_${header}} ${zraft_parent_includes} NO_DEFAULT_PATH
     NO_CMAKE_FIND_ROOT_PATH NO_CACHE)
   find_path(zraft_folder ${header} HINTS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_CACHE)
+  string(REGEX REPLACE "/$" "" zraft_folder "${zraft_folder}")
   set(${result} ${zraft_folder} PARENT_SCOPE)
+  set_property(GLOBAL PROPERTY zraft_folder_of_${header} ${zraft_folder})
   if(zraft_folder AND NOT zraft_folder IN_LIST zraft_parent_includes)
     include_directories(SYSTEM ${zraft_folder})
   endif()
 endfunction()
 
-# Sets `result` to what a target links for this library, and `result`_file to its file, if that is found. The plain name
-# is enough if the linker finds it, and also names a target of the parent project. An installed zraft only hints at
-# another folder, which its next machine may lack.
-function(zraft_find_library result name)
+# Sets `result` to what a target links for this library. One beside its `header` comes first. The plain name is enough
+# if the linker finds it, and also names a target of the parent project. An installed zraft only hints at another
+# folder, which its next machine may lack. Also sets the properties zraft_folder_of_<name>, and zraft_flags_of_<name>
+# for pkg-config.
+function(zraft_find_library result name header)
+  get_property(headers GLOBAL PROPERTY zraft_folder_of_${header})
+  set(first ${zraft_parent_libraries})
+  if(headers)
+    cmake_path(GET headers PARENT_PATH prefix)
+    list(APPEND first ${prefix}/lib/${CMAKE_LIBRARY_ARCHITECTURE} ${prefix}/lib ${prefix}/lib64)
+  endif()
   unset(zraft_file)
-  find_library(zraft_file ${name} PATHS ${zraft_parent_libraries} NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH NO_CACHE)
+  find_library(zraft_file ${name} PATHS ${first} NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH NO_CACHE)
   find_library(zraft_file ${name} HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CACHE)
-  set(${result} ${name} PARENT_SCOPE)
-  set(${result}_file ${zraft_file} PARENT_SCOPE)
   cmake_path(GET zraft_file PARENT_PATH folder)
+  set(${result} ${name} PARENT_SCOPE)
+  set(flags -l${name})
   if(zraft_file AND NOT TARGET ${name} AND NOT folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
-    set(hint "-L'${folder}' -Wl,-rpath,'${folder}' -l${name}")
+    set(flags "-L'${folder}' -Wl,-rpath,'${folder}' ${flags}")
+    string(REPLACE "," "$<COMMA>" hint "${flags}")
     set(${result} "$<BUILD_INTERFACE:${zraft_file}>$<INSTALL_INTERFACE:${hint}>" PARENT_SCOPE)
   endif()
+  set_property(GLOBAL PROPERTY zraft_flags_of_${name} "${flags}")
+  set_property(GLOBAL PROPERTY zraft_folder_of_${name} "${folder}")
 endfunction()
+
+# Installed programs find such libraries too.
+if(NOT DEFINED CMAKE_INSTALL_RPATH_USE_LINK_PATH)
+  set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)
+endif()
 
 # zraft_part(name [NEEDS part...] TARGETS target... HEADERS header package ... [IMPORTS target package ...]) sets
 # zraft_has_<name>. Each file stands for the Debian package after it. The property zraft_lacks_<target> lists the files

@@ -4,21 +4,14 @@
 # zraft_uring to what the libraries link, and zraft_uring_flags to the same for pkg-config. Both may be empty.
 set(zraft_uring "")
 set(zraft_uring_flags "")
-zraft_find_header(is_usable liburing.h)
-zraft_find_library(zraft_liburing uring)
+zraft_find_header(uring_headers liburing.h)
+zraft_find_library(zraft_liburing uring liburing.h)
+get_property(uring_folder GLOBAL PROPERTY zraft_folder_of_uring)
+set(is_usable FALSE)
 if(TARGET uring)
   set(is_usable TRUE)  # the parent project builds it
-elseif(NOT zraft_liburing_file)
-  set(is_usable FALSE)  # a cross build may see the header of another architecture
-elseif(is_usable)
-  include(CheckCXXSourceCompiles)
-  block()
-    get_directory_property(CMAKE_REQUIRED_INCLUDES INCLUDE_DIRECTORIES)
-    set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
-    check_cxx_source_compiles("#include <liburing.h>
-      auto write_with_flags = &io_uring_prep_writev2;" ZRAFT_URING_IS_RECENT)
-  endblock()
-  set(is_usable ${ZRAFT_URING_IS_RECENT})
+elseif(uring_headers AND uring_folder)  # a cross build may see the header of another architecture
+  file(STRINGS ${uring_headers}/liburing.h is_usable REGEX "void io_uring_prep_writev2")
 endif()
 if(NOT is_usable)
   message(STATUS "zraft: does not use io_uring, which is faster and needs liburing 2.2 (Debian: liburing-dev)")
@@ -28,9 +21,9 @@ endif()
 # The installed package has its own copy of liburing, so that programs which link it need no liburing-dev. Some systems
 # have no archive to copy.
 set(zraft_uring ${zraft_liburing})
-set(zraft_uring_flags -luring)
+get_property(zraft_uring_flags GLOBAL PROPERTY zraft_flags_of_uring)
 if(ZRAFT_INSTALL)
-  find_library(ZRAFT_URING_ARCHIVE liburing.a HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_CMAKE_SYSTEM_PATH)
+  find_library(ZRAFT_URING_ARCHIVE liburing.a PATHS ${uring_folder} NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH)
 endif()
 if(ZRAFT_INSTALL AND ZRAFT_URING_ARCHIVE)
   set(zraft_uring $<BUILD_INTERFACE:${zraft_uring}> $<INSTALL_INTERFACE:zraft::uring>)

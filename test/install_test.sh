@@ -262,4 +262,4 @@ if [[ -n $(type -p zsh) ]]; then
   [[ $(complete_with_zsh zraft create --back) == *--backend:Backend* ]]
   [[ $(complete_with_zsh zraft --output j) == "table json" ]]
 fi
-echo "install_test: 16 passed, 0 failed"
+echo "install_test: 13 passed, 0 failed"

@@ -8,7 +8,8 @@ find_library(NGHTTP2_LIBRARY nghttp2 REQUIRED)
 find_library(CRYPT_LIBRARY crypt REQUIRED)  # libxcrypt, for bcrypt
 
 set(protoc protobuf::protoc)
-if(Protobuf_PROTOC_EXECUTABLE)  # as in a cross build; the package file of protobuf ignores it
+# The package file of protobuf ignores this variable. In other builds, it may be left from a search for another version.
+if(CMAKE_CROSSCOMPILING AND Protobuf_PROTOC_EXECUTABLE)
   set(protoc ${Protobuf_PROTOC_EXECUTABLE})
 endif()
 file(GLOB protos CONFIGURE_DEPENDS messages/*.proto)
