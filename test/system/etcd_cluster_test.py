@@ -115,7 +115,12 @@ class EtcdClusterTest(SystemTest):
         self.assertIn("in sync with leader", first.run("member", "promote", f"{added:x}").stderr)
         second.flags = [f"{first.flags[0]},second={second.peer_url}", "--initial-cluster-state=existing"]
         self.start_all([second])
-        self.assertIn("promoted", first.run("member", "promote", f"{added:x}", "-w", "simple").stdout)
+
+        def promote():  # as in etcd, a learner may be ready before the leader has its acknowledgement
+            ran = first.run("member", "promote", f"{added:x}", "-w", "simple")
+            return "in sync with leader" not in ran.stderr and ran.stdout + ran.stderr
+
+        self.assertIn("promoted", wait.until("the learner is in step", promote))
         listed = {"ID": added, "name": "second", "peerURLs": [second.peer_url], "clientURLs": [second.url]}
         self.assertIn(listed, first.members())
 
