@@ -112,6 +112,7 @@ vcpkg_port() {
   export VCPKG_DISABLE_METRICS=1
   tools/install_deps.sh library
   add ninja-build git curl zip unzip pkgconf
+  vcpkg remove zraft  # of an earlier run, which vcpkg would not build again
   vcpkg install zraft --overlay-ports=deploy/vcpkg --editable
   installed_counter "-DCMAKE_TOOLCHAIN_FILE=$VCPKG_ROOT/scripts/buildsystems/vcpkg.cmake"
   tools/install_deps.sh build
