@@ -147,6 +147,7 @@ has_value new
 stop_unit
 END
 inside env <<'END'
+. /root/in_place.sh
 apt-get -qq -y install --reinstall /packages/etcd-server_*.deb >/dev/null
 lacks '(start|stop) etcd' /root/systemctl
 find /var/lib/etcd -type f -exec md5sum {} + >/root/data
