@@ -11,6 +11,7 @@
 #include <fstream>
 #include <memory>
 #include <sstream>
+#include <string_view>
 
 namespace zraft::server {
 namespace {
@@ -29,6 +30,27 @@ std::string contents_of_file(const std::string& path) {
   std::ostringstream text;
   text << std::ifstream(path).rdbuf();
   return text.str();
+}
+
+// Returns the word after `name`, in a file such as memory.stat. Empty: there is none.
+std::string word_after(const std::string& text, std::string_view name) {
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (word == name && words >> word) return word;
+  }
+  return {};
+}
+
+std::optional<std::uint64_t> number_in(const std::string& text) {
+  std::uint64_t number = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), number).ec != std::errc()) return std::nullopt;
+  return number;
+}
+
+std::optional<std::uint64_t> bytes_in_meminfo(const ReadFile& read, std::string_view name) {
+  return number_in(word_after(read("/proc/meminfo"), name)).transform([](std::uint64_t kibibytes) {
+    return kibibytes << 10;
+  });
 }
 
 // Lowers a setting that has its default value.
@@ -54,13 +76,12 @@ void fit_log(host::Options& options, std::uint64_t log_bytes) {
 }  // namespace
 
 // A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parent cgroups are
-// read too: in a container, the path may be the machine's, while the root cgroup has the limit.
+// read too: in a container, the path may be the machine's, while the root cgroup has the limit. A cgroup above
+// the root of the container cannot be read. Version 1 tells its limit in memory.stat, and LXC in /proc/meminfo.
 std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
-  std::optional<std::uint64_t> least;
+  std::optional<std::uint64_t> least = bytes_in_meminfo(read, "MemTotal:");
   const auto take = [&least](const std::string& text) {
-    std::uint64_t limit = 0;
-    if (std::from_chars(text.data(), text.data() + text.size(), limit).ec != std::errc()) return;  // "max"
-    least = std::min(least.value_or(limit), limit);
+    if (const auto limit = number_in(text)) least = std::min(least.value_or(*limit), *limit);  // or it is "max"
   };
   std::istringstream lines(read(own_cgroups));
   for (std::string number, kinds, path;
@@ -73,6 +94,7 @@ std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
         take(read("/sys/fs/cgroup" + path + "/memory.high"));
       } else {
         take(read("/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes"));
+        take(word_after(read("/sys/fs/cgroup/memory" + path + "/memory.stat"), "hierarchical_memory_limit"));
       }
     }
   }
@@ -95,12 +117,8 @@ std::uint64_t usable_memory(int pid) {
 }
 
 std::uint64_t available_memory() {
-  std::istringstream lines(contents_of_file("/proc/meminfo"));
-  std::uint64_t kibibytes = 0;
-  for (std::string word; lines >> word;) {
-    if (word == "MemAvailable:" && lines >> kibibytes) return kibibytes << 10;
-  }
-  return usable_memory();
+  const std::optional<std::uint64_t> bytes = bytes_in_meminfo(contents_of_file, "MemAvailable:");
+  return bytes ? *bytes : usable_memory();
 }
 
 std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (1U << 20) - 1) >> 20) + " MiB"; }

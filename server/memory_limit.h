@@ -21,7 +21,7 @@ namespace zraft::server {
 using ReadFile = std::function<std::string(const std::string& path)>;
 
 // The least limit of the cgroups of this process and their parents, in version 1 or 2. `memory.high` counts too,
-// because the kernel stalls a process above it. Empty: there is none.
+// because the kernel stalls a process above it, and so does the memory that the machine seems to have. Empty: none.
 [[nodiscard]] std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read);
 // Of the process with this id; 0: of this one.
 [[nodiscard]] std::uint64_t usable_memory(int pid = 0);

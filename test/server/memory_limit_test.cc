@@ -35,6 +35,17 @@ TEST(MemoryLimit, IsAtTheRootOfVersionOneInAContainer) {
             900U);
 }
 
+TEST(MemoryLimit, IsFoundAboveTheRootOfAContainer) {
+  EXPECT_EQ(limit_with({{"/proc/self/cgroup", "0::/\n"},
+                        {"/sys/fs/cgroup/memory.max", "max\n"},
+                        {"/proc/meminfo", "MemTotal:       4 kB\nMemFree: 1 kB\n"}}),
+            4'096U);
+  EXPECT_EQ(limit_with({{"/proc/self/cgroup", "4:memory:/\n"},
+                        {"/sys/fs/cgroup/memory/memory.limit_in_bytes", "9000\n"},
+                        {"/sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 700\n"}}),
+            700U);
+}
+
 TEST(MemoryLimit, IsWhereTheKernelBeginsToStall) {
   EXPECT_EQ(limit_with({{"/proc/self/cgroup", "0::/a\n"},
                         {"/sys/fs/cgroup/a/memory.max", "700\n"},
