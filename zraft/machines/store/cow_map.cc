@@ -63,6 +63,16 @@ CowMap::Item::Item(const NewItem& fresh)
       is_deletion_(fresh.is_deletion),
       value_size_(fresh.place == nullptr ? static_cast<std::uint32_t>(fresh.value.size()) : fresh.place->size) {}
 
+const CowMap::Item::SharedKey* CowMap::Item::share_key(BytesView key, const Item* before) {
+  if (before != nullptr && before->shares_key()) {
+    before->shared_key()->holders.fetch_add(1, std::memory_order_relaxed);
+    return before->shared_key();
+  }
+  char* memory = static_cast<char*>(::operator new(sizeof(SharedKey) + key.size()));
+  key.copy(memory + sizeof(SharedKey), key.size());
+  return new (memory) SharedKey;
+}
+
 const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before) {
   static_assert(offsetof(Item, value_size_) + sizeof(value_size_) == members_size);
   static_assert(sizeof(Past) == 40 && sizeof(LargeValue) == large_value_bytes);
@@ -72,7 +82,11 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
   const bool is_large = fresh.place != nullptr || fresh.value.size() > small_value_bytes;
   const std::size_t large_size = is_large ? sizeof(LargeValue) : 0;
   const BytesView small_value = is_large ? BytesView() : fresh.value;
-  const std::size_t size = members_size + past_size + owner_size + fresh.key.size() + small_value.size();
+  const SharedKey* shared =
+      fresh.keeps_past && fresh.key.size() > own_key_size_max ? share_key(fresh.key, before) : nullptr;
+  const BytesView key =
+      shared == nullptr ? fresh.key : BytesView(reinterpret_cast<const char*>(&shared), key_pointer_size);
+  const std::size_t size = members_size + past_size + owner_size + key.size() + small_value.size();
   char* memory = static_cast<char*>(::operator new(large_size + std::max(size, sizeof(Item))));
   if (fresh.place != nullptr) {
     CHECK(fresh.place->size > small_value_bytes, "a small value cannot be on the disk");
@@ -92,7 +106,7 @@ const CowMap::Item* CowMap::Item::make(const NewItem& fresh, const Item* before)
     rest += sizeof past;
   }
   if (owner_size != 0) std::memcpy(rest, &fresh.owner, owner_size);
-  rest = std::copy(fresh.key.begin(), fresh.key.end(), rest + owner_size);
+  rest = std::copy(key.begin(), key.end(), rest + owner_size);
   std::copy(small_value.begin(), small_value.end(), rest);
   return item;
 }
@@ -145,7 +159,7 @@ std::uint64_t CowMap::Item::owner() const {
 std::uint64_t CowMap::Item::digest() const {
   const std::size_t length = std::size_t{key_size_} + value_size_;
   const std::uint64_t of_text =
-      large() == nullptr ? mix_some(revision_, {text(), length}) : mix_some(revision_, length, large()->head());
+      large() == nullptr ? mix_some(revision_, key(), small_value()) : mix_some(revision_, length, large()->head());
   const std::uint64_t digest = mix(mix(of_text, key_size_), owner());
   return create_revision() == revision_ && writes() == 1 ? digest : mix(mix(digest, create_revision()), writes());
 }
@@ -164,6 +178,10 @@ void CowMap::Item::hold(const Item* item) { item->holders_.fetch_add(1, std::mem
 
 void CowMap::Item::drop(const Item* item) {
   if (item->holders_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+  const SharedKey* key = item->shares_key() ? item->shared_key() : nullptr;
+  if (key != nullptr && key->holders.fetch_sub(1, std::memory_order_acq_rel) == 1) {
+    ::operator delete(const_cast<SharedKey*>(key));
+  }
   const LargeValue* large = item->large();
   const void* memory = large == nullptr ? static_cast<const void*>(item) : large;
   if (large != nullptr) large->~LargeValue();

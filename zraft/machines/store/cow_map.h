@@ -15,6 +15,7 @@
 //
 // A store that keeps the history of its keys (versioned_map.h) chains the items of each key: an item then takes 40
 // bytes more, and knows the item that it replaced. It does not own that item: whoever gets it from exchange() does.
+// The items of a chain share a long key, so a deletion takes at most 128 bytes.
 #pragma once
 
 #include <array>
@@ -43,7 +44,7 @@ class CowMap {
     BytesView value;
     std::uint64_t owner = 0;
     bool keeps_past = false;
-    bool is_deletion = false;   // the key was deleted in this revision; for maps of deleted keys. Needs keeps_past
+    bool is_deletion = false;  // the key was deleted in this revision; for maps of deleted keys. Needs keeps_past
     std::uint64_t create_revision = 0;  // 0: as follows from the item that it replaces
     std::uint64_t writes = 0;
     // If not null, it keeps `value` valid and unchanged, and a large value holds it instead of a copy.
@@ -54,8 +55,8 @@ class CowMap {
     const Item* made = nullptr;  // if not null, the map takes over this item instead of making one; `key` is its key
   };
 
-  // One allocation: a LargeValue if the value is large, the members, the past and the owner if there are any, the key,
-  // and the value if it is small.
+  // One allocation: a LargeValue if the value is large, the members, the past and the owner if there are any, the key
+  // or a pointer to it, and the value if it is small.
   class Item {
    public:
     [[nodiscard]] std::uint64_t revision() const { return revision_; }
@@ -72,14 +73,16 @@ class CowMap {
     [[nodiscard]] static const Item* at(const Item* item, std::uint64_t revision);
     // The same for each of several items, in place. Their chains are followed in turns, so they are loaded in parallel.
     static void each_at(std::span<const Item*> items, std::uint64_t revision);
-    [[nodiscard]] BytesView key() const { return {text(), key_size_}; }
+    [[nodiscard]] BytesView key() const { return {shares_key() ? shared_key()->bytes() : text(), key_size_}; }
     [[nodiscard]] std::size_t value_size() const { return value_size_; }
     // Null if the value is small.
     [[nodiscard]] const LargeValue* large() const {
       return value_size_ <= small_value_bytes ? nullptr : std::launder(reinterpret_cast<const LargeValue*>(this) - 1);
     }
     // Empty if the value is large.
-    [[nodiscard]] BytesView small_value() const { return {text() + key_size_, large() == nullptr ? value_size_ : 0}; }
+    [[nodiscard]] BytesView small_value() const {
+      return {text() + (shares_key() ? key_pointer_size : key_size_), large() == nullptr ? value_size_ : 0};
+    }
     // Requires: the value is not on the disk. That holds before version 11 of the group.
     [[nodiscard]] Piece value_in_memory() const {
       return large() == nullptr ? Piece{nullptr, small_value()} : std::get<Piece>(large()->find());
@@ -103,16 +106,30 @@ class CowMap {
       std::uint64_t depth : 8 = 0;  // number of previous items, modulo 256
     };
 
+    // Its bytes follow it.
+    struct SharedKey {
+      mutable std::atomic<std::uint32_t> holders = 1;
+
+      [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
+    };
+    static constexpr std::size_t own_key_size_max = 64;  // sharing would save little, and cost a miss of the cache
+    static constexpr std::size_t key_pointer_size = sizeof(const void*);
+
     Item(const NewItem& fresh);
+    [[nodiscard]] static const SharedKey* share_key(BytesView key, const Item* before);
+    [[nodiscard]] bool shares_key() const { return key_size_ > own_key_size_max && has_past_; }
+    [[nodiscard]] const SharedKey* shared_key() const {  // requires: shares_key()
+      const SharedKey* key = nullptr;
+      std::memcpy(static_cast<void*>(&key), text(), key_pointer_size);
+      return key;
+    }
     [[nodiscard]] const Item* step_towards(std::uint64_t revision) const;
     [[nodiscard]] Past past_after(const NewItem& fresh) const;
     // The rest begins directly after the last member, because padding would cost four bytes for each key.
     static constexpr std::size_t members_size = 20;
     [[nodiscard]] const char* rest() const { return reinterpret_cast<const char*>(this) + members_size; }
     [[nodiscard]] std::size_t past_size() const { return has_past_ ? sizeof(Past) : 0; }
-    [[nodiscard]] const char* text() const {
-      return rest() + past_size() + (has_owner_ ? sizeof(std::uint64_t) : 0);
-    }
+    [[nodiscard]] const char* text() const { return rest() + past_size() + (has_owner_ ? sizeof(std::uint64_t) : 0); }
     [[nodiscard]] Past past() const {  // requires: has_past_
       Past past;
       std::memcpy(static_cast<void*>(&past), rest(), sizeof past);
