@@ -17,6 +17,14 @@ class SlowMachine : public AnyMachineRunner {};
 INSTANTIATE_TEST_SUITE_P(Machines, SlowMachine, ::testing::Bool(), name_of_kind);
 
 // The loop must send heartbeats, and a query must not wait for all commands.
+TEST_P(SlowMachine, ReportsLargeOutcomesBeforeItMakesMore) {
+  make();
+  const std::string large(3'000'000, 'x');
+  runner->feed({entry(1, 1, large), entry(1, 2, large), entry(1, 3, large)});
+  loop.run();
+  EXPECT_EQ(applied_to, (Indices{2, 3}));
+}
+
 TEST_P(SlowMachine, W40_LetsOtherWorkRunBetweenItsCommands) {
   machine.on_apply = [this] { loop.pause(Duration::milliseconds(1)); };
   make();

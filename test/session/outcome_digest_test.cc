@@ -47,6 +47,17 @@ TEST(OutcomeDigestTest, P67_IsTheSameOnlyForTheSameOutcomes) {
   EXPECT_NE(a.digest_at(3 * interval), digest) << "the entries differ";
 }
 
+TEST(OutcomeDigestTest, IsTheSameForChangesThatAreListedLater) {
+  const auto digest_of = [](const node::Outcome& outcome) {
+    OutcomeDigest digest(1);
+    EXPECT_TRUE(digest.add({1}, outcome));
+    return digest.end(0);
+  };
+  const node::LongChanges listed = [](const node::ShowChange& show) { show("key", [] { return Bytes("event"); }); };
+  EXPECT_EQ(digest_of({.result = {}, .long_changes = listed}),
+            digest_of({.result = {}, .changes = {{"key", "event"}}}));
+}
+
 TEST(OutcomeDigestTest, P67_CoversTheChangesTheStateAndTheNumberOfSessions) {
   const raft::Index end{interval};
   const auto digest_of = [&](const node::Outcome& outcome, std::uint64_t state) {

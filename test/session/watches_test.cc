@@ -49,6 +49,25 @@ class WatchesTest : public ::testing::Test, private Watches::Sink {
   Watches watches{*this, 4'000, {10}};
 };
 
+TEST_F(WatchesTest, CopyOfALongListOnlyWhatTheyOrTheHistoryCanUse) {
+  int count = 10;
+  const node::LongChanges changes = [&count](const node::ShowChange& show) {
+    for (int key = 0; key < count; ++key) show("k" + std::to_string(key), [] { return Bytes("gone"); });
+  };
+  apply(11, watches.choose(changes, 1'000));
+  ASSERT_TRUE(add(first, {{"k9"}, {"k9999"}}, 10));
+  EXPECT_EQ(take(), (Strings{"1.1 at 11: k9=gone"})) << "the history has room for these";
+
+  ASSERT_TRUE(add(second, {{"k", true}}, 11));
+  count = 10'000;
+  std::vector<node::Change> chosen = watches.choose(changes, 1'000);
+  EXPECT_LT(chosen.size(), 200U);
+  EXPECT_TRUE(take().at(0).starts_with("1.2 ended: one write has changed more bytes"));
+  apply(12, std::move(chosen));
+  EXPECT_EQ(take(), (Strings{"1.1 at 12: k9=gone k9999=gone"}));
+  EXPECT_EQ(add(elsewhere, {{"k5000"}}, 11).error().code, Code::compacted);
+}
+
 TEST_F(WatchesTest, ReportChangesOfTheirKeyInOrder) {
   ASSERT_TRUE(add(first, {{"a"}}, 10));
   apply(11, {{"a", "1"}});

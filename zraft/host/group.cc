@@ -9,6 +9,7 @@
 
 #include "zraft/base/versions.h"
 #include "zraft/net/address.h"
+#include "zraft/net/frame.h"
 #include "zraft/raft/describe.h"
 #include "zraft/storage/directory.h"
 
@@ -355,6 +356,15 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
   if (watcher_ != nullptr) watcher_->on_applied(entry_, record, effects);
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();
+  if (effects.long_changes) {
+    effects.changes = watches_.choose(effects.long_changes, net::frame_body_max);
+    // An event may lack its value. The member stops with its next entry or query.
+    if (const auto failure = parts_.machine->large_state()->failure()) {
+      watches_.end_all({Code::stopped, failure->text});
+      watches_.on_installed(record.index());
+      effects.changes.clear();
+    }
+  }
   const bool has_changed = !effects.changes.empty();
   watches_.on_applied(record.index(), std::move(effects.changes));
   if (has_changed) {

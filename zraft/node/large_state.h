@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,6 +36,7 @@ struct StateUsage {
   std::optional<std::uint64_t> stored_bytes;    // set if a snapshot frees the disk: about the size that it needs
   bool has_waste = false;                       // the last snapshot has left some of that work to the next one
   bool has_much_unsaved = false;                // values for two snapshots have arrived since the last one began
+  std::uint64_t unlogged_bytes = 0;             // of those values, the ones that are not in the log
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;
@@ -43,6 +45,11 @@ struct StateUsage {
   bool has_alarm = false;
   std::uint64_t account_changes = 0;  // 0: authentication is off
 };
+
+// The changes of an entry that are too large to copy, such as those of a deletion of all keys. Calls `show` for each,
+// in order, also after later entries. `event` may read the disk; see LargeState::failure().
+using ShowChange = std::function<void(BytesView key, const std::function<Bytes()>& event)>;
+using LongChanges = std::function<void(const ShowChange& show)>;
 
 // Answers a query from a copy of the state, on any thread, while the state machine goes on.
 using FrozenQuery = MoveOnlyFunction<Result<Queried>()>;
@@ -69,6 +76,11 @@ class LargeState {
   [[nodiscard]] virtual bool is_long_query(BytesView query) const = 0;
   // Returns null if the query cannot run on a copy of the state.
   [[nodiscard]] virtual FrozenQuery freeze(BytesView query) = 0;
+
+  // Between these calls, StateMachine::apply() and expire() may return no changes although there are many.
+  // end_changes() then returns them, and otherwise null.
+  virtual void begin_changes() {}
+  [[nodiscard]] virtual LongChanges end_changes() { return nullptr; }
 
   [[nodiscard]] virtual StateUsage usage() const = 0;
   // The leader answers the entries from `first` on at `now`. Clients count a time to live from its answer.

@@ -33,6 +33,7 @@ struct Outcome {
   std::optional<std::uint64_t> digest = {};
   OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
   raft::Index repeats = {};  // the earlier entry that has applied the same write, if it is known
+  LongChanges long_changes = nullptr;  // if it is set, `changes` is empty
 };
 
 // A session that seems to have expired. `seen` is the time of its last activity. The entry that ends the session

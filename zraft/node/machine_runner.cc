@@ -19,6 +19,8 @@ constexpr std::size_t batch_max = 1024;
 // for many large commands. On the worker, only queries and a stop wait.
 constexpr Duration batch_time_on_loop = Duration::milliseconds(2);
 constexpr Duration batch_time_on_worker = Duration::milliseconds(50);
+// The outcomes of a job wait for its end, and a small entry may have a large one.
+constexpr std::size_t batch_outcome_bytes_max = std::size_t{4} << 20;
 constexpr std::uint64_t small_snapshot = std::uint64_t{16} << 20;
 constexpr std::uint64_t long_log = small_snapshot;
 constexpr std::size_t questions_max = 64;  // smaller, because answers may be large
@@ -55,6 +57,12 @@ Result<> apply_one(Machine& machine, const raft::Record& record, Outcome& outcom
                                    " is corrupt in memory: check the memory of this machine, then restart the node");
   }
   return vital(record.index(), [&] { return machine.apply_into(record, outcome); });
+}
+
+std::size_t bytes_of(const Outcome& outcome) {
+  std::size_t bytes = outcome.long_changes ? batch_outcome_bytes_max : outcome.result.size();
+  for (const Change& change : outcome.changes) bytes += sizeof change + change.key.size() + change.event.size();
+  return bytes;
 }
 
 // Tells when the time of a batch is up. Reading the clock takes as long as a small entry, so while entries are quick,
@@ -331,6 +339,7 @@ void MachineRunner::apply_batch() {
   on_machine<Batch>(
       can_sync_ ? "apply() or commit()" : "apply()", is_on_worker,
       [batch = std::move(batch), clock = clock, is_on_worker](Machine& machine) mutable {
+        std::size_t bytes = 0;
         for (const raft::Record& record : batch.records) {
           batch.is_next_long = !is_on_worker && machine.is_long(record);
           if (batch.is_next_long) break;
@@ -339,7 +348,8 @@ void MachineRunner::apply_batch() {
             batch.outcomes.pop_back();
             break;
           }
-          if (clock.is_up_after(record)) break;
+          bytes += bytes_of(batch.outcomes.back());
+          if (bytes >= batch_outcome_bytes_max || clock.is_up_after(record)) break;
         }
         if (batch.outcomes.empty()) return std::move(batch);
         // Nobody learns a result before its effect is in the state.
@@ -536,7 +546,8 @@ std::uint64_t MachineRunner::snapshot_work() const {
 }
 
 bool MachineRunner::has_long_log(std::uint64_t log_bytes) const {
-  return rules_.bytes > 0 && log_bytes >= std::min(rules_.bytes, usage_.snapshot_after.value_or(UINT64_MAX));
+  const std::uint64_t due_after = std::min(rules_.bytes, usage_.snapshot_after.value_or(UINT64_MAX));
+  return rules_.bytes > 0 && log_bytes + usage_.unlogged_bytes >= due_after;
 }
 
 // The number of entries from `index` to the next one at which all members may write a snapshot.
@@ -602,6 +613,7 @@ void MachineRunner::take() {
   }
   is_saving_ = true;
   usage_.has_much_unsaved = false;
+  usage_.unlogged_bytes = 0;
   saved_usage_ = usage_;
   served_ = std::move(waiting);
   on_machine<Result<SnapshotTask>>(

@@ -21,9 +21,13 @@ constexpr std::size_t blocks_min = 32;  // in a full history, so that little is 
 
 }  // namespace
 
+std::size_t counted_size(const node::Change& change) {
+  return change_overhead + change.key.size() + change.event.size();
+}
+
 std::size_t counted_size(const std::vector<node::Change>& changes) {
   std::size_t bytes = entry_overhead;
-  for (const node::Change& change : changes) bytes += change_overhead + change.key.size() + change.event.size();
+  for (const node::Change& change : changes) bytes += counted_size(change);
   return bytes;
 }
 

@@ -23,7 +23,8 @@ struct Changed {
   std::shared_ptr<const std::vector<node::Change>> changes;
 };
 
-// What the changes of one entry count towards the limit of the history.
+// What a change, and all changes of one entry, count towards the limit of the history.
+[[nodiscard]] std::size_t counted_size(const node::Change& change);
 [[nodiscard]] std::size_t counted_size(const std::vector<node::Change>& changes);
 
 class ChangeHistory {

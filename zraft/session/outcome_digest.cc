@@ -20,6 +20,9 @@ bool OutcomeDigest::add(raft::Index index, const node::Outcome& outcome) {
   if (outcome.refusal.code != Code::ok) hash_ = mix(hash_, static_cast<std::uint64_t>(outcome.refusal.code));
   if (!outcome.result.empty()) hash_ = mix_some(hash_, outcome.result);
   for (const node::Change& change : outcome.changes) hash_ = mix_some(mix_some(hash_, change.key), change.event);
+  if (outcome.long_changes) {
+    outcome.long_changes([this](BytesView key, const auto& event) { hash_ = mix_some(mix_some(hash_, key), event()); });
+  }
   return index == end_;
 }
 

@@ -187,10 +187,13 @@ Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& o
                          .time = record.time(),
                          .version = table_.version(),
                          .begins_term = record.type() == raft::EntryType::noop});
+  if (large_state_ != nullptr) large_state_->begin_changes();
   if (Result<> applied = apply_by_type(record, outcome); !applied) return applied;
+  if (large_state_ != nullptr) outcome.long_changes = large_state_->end_changes();
   if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return committed;
   if (digest_.add(record.index(), outcome)) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
-  return {};
+  const std::optional<Error> failure = outcome.long_changes ? large_state_->failure() : std::nullopt;
+  return failure ? std::unexpected(*failure) : Result<>();
 }
 
 Result<> SessionMachine::apply_by_type(const raft::Record& record, node::Outcome& outcome) {

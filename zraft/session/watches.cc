@@ -155,6 +155,28 @@ void Watches::on_applied(raft::Index index, std::vector<node::Change> changes) {
   if (told_bytes_ >= history_.bytes_max() / 2) tell_progress();
 }
 
+// The result begins with all changes, until they overflow the history. So the history never keeps an incomplete list.
+std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std::size_t bytes_max) {
+  std::vector<node::Change> chosen;
+  std::size_t counted = 0;
+  std::map<WatchId, std::size_t> heard_bytes;
+  changes([&](BytesView key, const auto& event) {
+    std::set<WatchId> hearing;
+    if (set_ != nullptr) set_->listeners.collect(key, [&hearing](WatchId watch) { hearing.insert(watch); });
+    if (hearing.empty() && counted > history_.bytes_max()) return;
+    const node::Change& change = chosen.emplace_back(node::Change{Bytes(key), event()});
+    counted += counted_size(change);
+    for (const WatchId watch : hearing) {
+      if ((heard_bytes[watch] += key.size() + change.event.size()) <= bytes_max) continue;
+      remove(watch);
+      sink_.on_ended(watch, {Code::too_large,
+                             "one write has changed more bytes that are watched than a message can have; read them, "
+                             "and watch again"});
+    }
+  });
+  return chosen;
+}
+
 bool Watches::tell(WatchId watch, const Changed& part) {
   Wanted& wanted = set_->watches.at(watch);
   // A resumed watch may have received this change from another member already.

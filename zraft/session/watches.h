@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "zraft/base/result.h"
+#include "zraft/node/large_state.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/session/change_history.h"
 
@@ -50,7 +51,7 @@ class Watches {
     virtual void on_changed(WatchId watch, const Changed& changed, bool is_last) = 0;
     // All persistent watches of the connection have received every event up to `index`. `watch` is one of them.
     virtual void on_progress(WatchId watch, raft::Index index) = 0;
-    // The last event of a watch. The code is leader_changed, session_expired, stopped or compacted.
+    // The last event of a watch. The code is leader_changed, session_expired, stopped, compacted or too_large.
     virtual void on_ended(WatchId watch, const Error& why) = 0;
   };
 
@@ -70,6 +71,8 @@ class Watches {
 
   // Call for every applied entry, in order, also while this member does not lead.
   void on_applied(raft::Index index, std::vector<node::Change> changes);
+  // Returns those of the changes that on_applied() needs. Ends each watch whose keys and events exceed `bytes_max`.
+  [[nodiscard]] std::vector<node::Change> choose(const node::LongChanges& changes, std::size_t bytes_max);
   void on_session_ended(SessionId session);
   // A snapshot has replaced entries, so their changes are not known. Ends the watches that would miss them.
   void on_installed(raft::Index index);
@@ -88,8 +91,6 @@ class Watches {
     // the number of changes times the number of watches.
     [[nodiscard]] std::map<WatchId, Changed> parts_of(const Changed& what) const;
     [[nodiscard]] bool hear(BytesView key) const;
-
-   private:
     template <class Tell>
     void collect(BytesView key, Tell tell) const;
   };

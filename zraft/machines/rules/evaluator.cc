@@ -16,6 +16,8 @@ namespace {
 
 using kv::Comparison;
 
+constexpr std::size_t erased_bytes_at_once = std::size_t{64} << 10;  // of the keys of a range
+
 const std::vector<kv::Operation>& branch_of(const kv::Txn& operations, bool has_held) {
   return has_held ? operations.then : operations.otherwise;
 }
@@ -108,15 +110,16 @@ std::expected<void, Evaluator::Why> Evaluator::put(kv::PutView put, const std::s
 
 void Evaluator::erase_keys_of(std::span<const std::uint64_t> owners) {
   revision_ = writable_->begin_change(entry_);
-  const std::size_t first = changes_.size();
+  have_expired_ = true;
   for (const std::uint64_t owner : owners) {
-    for (Bytes& key : take(store_.owned_by(owner))) changes_.push_back({.key = std::move(key), .event = {}});
+    while (const std::optional<BytesView> key = store_.first_owned(owner)) erase_key(Bytes(*key));
+    for (Bytes& key : take(store_.owned_by(owner))) erase_key(std::move(key));
   }
-  erase_changed_from(first, true);
 }
 
 Result<node::Applied> Evaluator::finish(Bytes&& result) {
   if (!state_) return fail(state_);
+  if (are_changes_long_) writable_->list_changes(first_revision_, have_expired_);
   return node::Applied{.result = std::move(result), .changes = std::move(changes_)};
 }
 
@@ -244,16 +247,22 @@ kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   return result;
 }
 
+// Only a store that reads its own writes gets a range of more than one key.
 kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
   kv::DeleteResult result;
-  const std::size_t first = changes_.size();
-  visit(erase.keys, [&](const KvItem& item) {
-    changes_.push_back({.key = Bytes(item.key), .event = {}});
-    if (erase.wants_previous) result.previous.push_back(stored_of(item, values_));
-    return true;
-  });
-  erase_changed_from(first, false);
-  result.deleted = static_cast<std::int64_t>(changes_.size() - first);
+  for (bool has_more = true; std::exchange(has_more, false);) {
+    std::vector<Bytes> keys;
+    std::size_t bytes = 0;
+    visit(erase.keys, [&](const KvItem& item) {
+      has_more = bytes >= erased_bytes_at_once;
+      if (has_more) return false;
+      bytes += sizeof(Bytes) + keys.emplace_back(item.key).size();
+      if (erase.wants_previous) result.previous.push_back(stored_of(item, values_));
+      return true;
+    });
+    for (Bytes& key : keys) erase_key(std::move(key));
+    result.deleted += std::ssize(keys);
+  }
   result.revision = store_.revision();
   return result;
 }
@@ -271,21 +280,27 @@ KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvIte
 
 // The event is encoded before the put, because `item.value` may point into the item that the put replaces.
 void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
-  const Piece value = values_.read(item);
-  item.value = value.bytes;
-  item.large = nullptr;
   item.revision = revision_;
-  changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(revision_, item.owner, item.value)});
+  if (count_change(item.key.size() + item.value_size())) {
+    const Piece value = values_.read(item);
+    changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(revision_, item.owner, value.bytes)});
+  }
   has_replaced_ |= take(writable_->put(item, std::move(buffer)));
 }
 
-// Deletes the keys of the changes from `first` on, and gives these changes their event.
-void Evaluator::erase_changed_from(std::size_t first, bool has_expired) {
-  const Bytes event = encode(kv::Event(kv::DeletedEvent{.version = revision_, .expired = has_expired}));
-  for (node::Change& change : std::span(changes_).subspan(first)) {
-    has_replaced_ |= take(writable_->erase(change.key));
-    change.event = event;
-  }
+void Evaluator::erase_key(Bytes key) {
+  has_replaced_ |= take(writable_->erase(key));
+  if (!count_change(key.size())) return;
+  changes_.push_back({.key = std::move(key),
+                      .event = encode(kv::Event(kv::DeletedEvent{.version = revision_, .expired = have_expired_}))});
+}
+
+bool Evaluator::count_change(std::size_t bytes) {
+  if (changes_bytes_ == 0) first_revision_ = revision_;
+  changes_bytes_ += sizeof(node::Change) + bytes;
+  are_changes_long_ = changes_bytes_ > copied_changes_bytes_max && store_.can_list_changes();
+  if (are_changes_long_) changes_ = std::vector<node::Change>();
+  return !are_changes_long_;
 }
 
 }  // namespace zraft::machines

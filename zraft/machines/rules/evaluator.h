@@ -24,6 +24,8 @@
 namespace zraft::machines {
 
 constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // size limit of a result; equal at all members
+// An entry copies about so many bytes for its changes. Beyond that, a store with a history lists them when needed.
+constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
 // An Evaluator runs one log entry or one query.
 class Evaluator {
@@ -83,7 +85,9 @@ class Evaluator {
   kv::DeleteResult carry_out(const kv::DeleteOperation& erase);
   [[nodiscard]] KvItem item_of(const kv::PutOperation& put, const std::optional<KvItem>& before) const;
   void write(KvItem item, std::shared_ptr<const void> buffer = {});
-  void erase_changed_from(std::size_t first, bool has_expired);
+  void erase_key(Bytes key);
+  // Returns false if the change needs no copy, because the store will list all of them.
+  [[nodiscard]] bool count_change(std::size_t bytes);
 
   template <class Visit>
   void visit(Keys keys, Visit visit);
@@ -103,6 +107,10 @@ class Evaluator {
   std::vector<KvItem> puts_;  // the puts that the plan will make
   std::vector<Keys> erased_;
   std::vector<node::Change> changes_;
+  std::size_t changes_bytes_ = 0;
+  std::uint64_t first_revision_ = 0;  // of the first change
+  bool are_changes_long_ = false;
+  bool have_expired_ = false;  // the deletions are those of an owner that has ended
   std::size_t failed_comparison_ = 0;
   bool has_replaced_ = false;
   Result<> state_;

@@ -29,6 +29,8 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] bool is_long_expiry(node::SessionId session) const override;
   [[nodiscard]] bool is_long_query(BytesView query) const override;
   [[nodiscard]] node::FrozenQuery freeze(BytesView query) override;
+  void begin_changes() override { store_.begin_changes(); }
+  [[nodiscard]] node::LongChanges end_changes() override { return store_.end_changes(); }
   [[nodiscard]] node::StateUsage usage() const override { return store_.usage(); }
   void on_answered(raft::Index first, ClusterTime now) override {
     store_.leases().count_from(static_cast<kv::Renewal>(first.value), now);

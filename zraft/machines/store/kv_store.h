@@ -86,12 +86,19 @@ class KvStore {
   [[nodiscard]] virtual Result<std::int64_t> count(Keys keys, kv::Revision revision) const = 0;
   // Returns the keys of a session or lease, in byte order. The cost depends only on the number of these keys.
   [[nodiscard]] virtual Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const = 0;
+  // The first of these keys. Empty: there is none, or the store cannot tell quickly.
+  [[nodiscard]] virtual std::optional<BytesView> first_owned(std::uint64_t /*owner*/) const { return std::nullopt; }
 
   // put() and erase() return whether the key existed. Only commands of kv/revisions.h read their own writes, so other
   // stores may delay the change until the end of the entry. `buffer` keeps the value valid, holds little else, and may
-  // be null. The store sets `create_revision` and `writes`.
+  // be null. An item with `large` keeps the value of its key. The store sets `create_revision` and `writes`.
   virtual Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) = 0;
   virtual Result<bool> erase(BytesView key) = 0;
+
+  // True if the store can list the changes of this entry itself (node::LongChanges).
+  [[nodiscard]] virtual bool can_list_changes() const { return false; }
+  // Makes it do that, when the entry is complete. `first`: the first revision of the entry.
+  virtual void list_changes(std::uint64_t /*first*/, bool /*have_expired*/) {}
 
   // Starts a revision. Returns the revision that the following changes get.
   virtual std::uint64_t begin_change(raft::Index entry) { return entry.value; }

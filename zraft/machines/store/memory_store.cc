@@ -6,8 +6,12 @@
 #include <algorithm>
 #include <bit>
 #include <utility>
+#include <variant>
 
 #include "zraft/base/versions.h"
+#include "zraft/kv/messages.h"
+#include "zraft/kv/put_view.h"
+#include "zraft/machines/store/value_reader.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines {
@@ -128,9 +132,10 @@ void MemoryStore::tidy() {
 }
 
 bool MemoryStore::begin_snapshot() {
-  unsaved_bytes_ = 0;
+  unsaved_bytes_ = unlogged_bytes_ = 0;
+  was_tidied_ = std::exchange(is_tidied_, false) || (was_tidied_ && disk_->has_waste());
   disk_->set_waste(false);
-  return std::exchange(is_tidied_, false);
+  return was_tidied_;
 }
 
 std::optional<ClusterTime> MemoryStore::next_freeing() const {
@@ -173,6 +178,7 @@ node::StateUsage MemoryStore::usage() const {
     usage.snapshot_after = snapshot_after(usage.memory_bytes);
     usage.has_much_unsaved =
         usage.snapshot_after && unsaved_bytes_ >= std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
+    usage.unlogged_bytes = unlogged_bytes_;
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
   }
@@ -204,7 +210,19 @@ Result<std::int64_t> MemoryStore::count(Keys keys, kv::Revision revision) const 
 }
 
 Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> buffer) {
-  return put({.key = item.key, .value = item.value, .owner = item.owner, .buffer = std::move(buffer)});
+  CowMap::NewItem fresh{.key = item.key, .value = item.value, .owner = item.owner, .buffer = std::move(buffer)};
+  if (item.large == nullptr) return put(std::move(fresh));
+  unlogged_bytes_ += item.large->size();
+  const std::variant<Piece, ValuePlace> kept = item.large->find();
+  fresh.place = std::get_if<ValuePlace>(&kept);
+  fresh.head = item.large->head();
+  if (const auto* piece = std::get_if<Piece>(&kept)) {
+    fresh.value = piece->bytes;
+    fresh.buffer = piece->owner;
+  } else {
+    unsaved_bytes_ += item.large->size();
+  }
+  return put(std::move(fresh));
 }
 
 bool MemoryStore::put(CowMap::NewItem item) {
@@ -225,6 +243,30 @@ Result<bool> MemoryStore::erase(BytesView key) {
   if (owner_before) ++deletions_;
   lose(owner_before.value_or(0), key);
   return owner_before.has_value();
+}
+
+// The copy keeps the items, whatever later entries compact.
+void MemoryStore::list_changes(std::uint64_t first, bool have_expired) {
+  long_changes_ = [then = std::make_shared<const VersionedMap>(values().copy()), first,
+                   have_expired](const node::ShowChange& show) {
+    const CowMap::Item* item = nullptr;
+    const std::function<Bytes()> event = [&] {
+      if (item->is_deletion()) {
+        return encode(kv::Event(kv::DeletedEvent{.version = item->revision(), .expired = have_expired}));
+      }
+      return kv::encode_put_event(item->revision(), item->owner(), ValueReader().read(item->view()).bytes);
+    };
+    then->visit_changes(kv::revision_of_number(first), [&](const ChangeLog::Change& change) {
+      item = change.now;
+      show(item->key(), event);
+      return true;
+    });
+  };
+}
+
+node::LongChanges MemoryStore::end_changes() {
+  may_list_changes_ = false;
+  return std::exchange(long_changes_, nullptr);
 }
 
 // --- owners ---

@@ -33,9 +33,14 @@ class MemoryStore final : public KvStore {
   Result<> visit(Keys keys, kv::Revision revision, const Visit& visit) const override;
   [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision revision) const override;
   [[nodiscard]] Result<std::vector<Bytes>> owned_by(std::uint64_t owner) const override;
+  [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner) const override {
+    return first_owned(owner, {});
+  }
   Result<bool> put(const KvItem& item, std::shared_ptr<const void> buffer) override;
   bool put(CowMap::NewItem item);  // the same, also for a value that is on the disk
   Result<bool> erase(BytesView key) override;
+  [[nodiscard]] bool can_list_changes() const override { return may_list_changes_ && values().has_history(); }
+  void list_changes(std::uint64_t first, bool have_expired) override;
   std::uint64_t begin_change(raft::Index entry) override;
   [[nodiscard]] std::uint64_t revision_after(raft::Index entry) const override;
   [[nodiscard]] kv::Revision revision() const override { return values().revision(); }
@@ -48,12 +53,15 @@ class MemoryStore final : public KvStore {
 
   // See node::StateMachine::begin_entry().
   void begin_entry(const node::LogEntry& entry);
+  // See node::LargeState.
+  void begin_changes() { may_list_changes_ = true; }
+  [[nodiscard]] node::LongChanges end_changes();
   // Ends old tokens, compacts the history as the retention says, and frees at most so many old items.
   void forget(ClusterTime time, std::size_t changes_max);
   void free_compacted(std::size_t changes_max);
   // See node::LargeState::tidy().
   void tidy();
-  // Call for each snapshot. Returns true if it is the first after tidy().
+  // Call for each snapshot. Returns true if it is the first after tidy(), or goes on with the work of that one.
   [[nodiscard]] bool begin_snapshot();
   [[nodiscard]] const std::shared_ptr<ValueDisk>& disk() const { return disk_; }
   // Until the next call, no change from this revision on is freed.
@@ -122,9 +130,13 @@ class MemoryStore final : public KvStore {
   ClusterTime last_freed_;    // the last command that has freed many changes
   kv::Revision spared_ = -1;  // a compaction whose changes are still spared
   ClusterTime spared_since_;
-  kv::Revision unspared_ = -1;       // and the newest one whose changes are not
-  std::uint64_t unsaved_bytes_ = 0;  // of the large values that were put since the last snapshot began
+  kv::Revision unspared_ = -1;        // and the newest one whose changes are not
+  std::uint64_t unsaved_bytes_ = 0;   // of the large values that were put since the last snapshot began
+  std::uint64_t unlogged_bytes_ = 0;  // of those, the values that a put has kept
   bool is_tidied_ = false;
+  bool was_tidied_ = false;  // for the last snapshot
+  bool may_list_changes_ = false;
+  node::LongChanges long_changes_;
   std::uint64_t puts_ = 0;  // for metrics; not part of the state
   std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
