@@ -54,6 +54,27 @@ class SharedParts : public testing::Test {
                   {"zraft.part-b", some_bytes(100, 2)}};
 };
 
+// Renames an open file instead of removing it, as NFS does.
+class FilesWithOpenPart final : public MemoryFiles {
+ public:
+  using MemoryFiles::MemoryFiles;
+  Result<> remove(const std::string& path) override {
+    if (path.ends_with(".nfs1")) return fail(Code::io, "the file is busy");
+    if (!path.ends_with("zraft.part-a")) return MemoryFiles::remove(path);
+    return rename(path, path.substr(0, path.rfind('/')) + "/.nfs1");
+  }
+};
+
+TEST_F(SharedParts, ThatAreOpenKeepNoFolderOnNfs) {
+  ASSERT_TRUE(save(files_, "peer", meta_at(3, 7), parts_));
+  FilesWithOpenPart remote(disk_, loop_);
+  EXPECT_TRUE(storage::remove_snapshot(remote, "peer", {{3}, {7}}));
+  EXPECT_TRUE(storage::find_snapshots(remote, "peer"));
+  EXPECT_EQ(files_.list("peer").value(), std::vector<std::string>{".nfs1"});
+  EXPECT_TRUE(storage::find_snapshots(files_, "peer"));
+  EXPECT_TRUE(files_.list("peer").value().empty()) << "the next process removes what a crash has left";
+}
+
 TEST_F(SharedParts, OutliveTheSnapshotThatWroteThem) {
   const auto first = save(files_, "peer", meta_at(3, 7), parts_);
   EXPECT_EQ(save_again(files_, first.value()).value(), manifest_of(meta_at(3, 9), parts_));

@@ -66,6 +66,27 @@ Result<> take_name(Files& files, const std::string& directory, raft::Position po
   return files.rename(from, to);
 }
 
+// NFS and FUSE only rename a removed file while it is open, and its folder then cannot be removed. A part may stay open
+// for ever, so it leaves its folder first.
+Result<> remove_parts(Files& files, const std::string& directory, const std::string& folder) {
+  const auto names = files.list(join(directory, folder));
+  if (!names) return fail(names);
+  for (const std::string& name : *names) {
+    if (!name.starts_with(node::snapshot_part_prefix)) continue;
+    const std::string outside = join(directory, folder + "-" + name);
+    if (auto moved = files.rename(join(join(directory, folder), name), outside); !moved) return moved;
+    if (auto removed = files.remove(outside); !removed) return removed;
+  }
+  return {};
+}
+
+// After a crash, such a renamed file stays. While it is open, its removal fails.
+void remove_hidden(Files& files, const std::string& directory) {
+  for (const std::string& name : files.list(directory).value_or(std::vector<std::string>())) {
+    if (name.starts_with(".nfs") || name.starts_with(".fuse_hidden")) (void)files.remove(join(directory, name));
+  }
+}
+
 }  // namespace
 
 Result<FoundSnapshots> look_for_snapshots(Files& files, const std::string& directory) {
@@ -100,6 +121,7 @@ Result<FoundSnapshots> find_snapshots(Files& files, const std::string& directory
   for (const std::string& name : found->worthless) {
     if (auto removed = remove_tree(files, join(directory, name)); !removed) return fail(removed);
   }
+  remove_hidden(files, directory);
   return found;
 }
 
@@ -144,7 +166,9 @@ Result<> remove_snapshot(Files& files, const std::string& directory, raft::Posit
   if (!*present) return {};
   if (auto taken = take_name(files, directory, position); !taken) return taken;
   if (auto synced = files.sync_directory(directory); !synced) return synced;
-  return remove_tree(files, join(directory, snapshot_name(temporary_prefix, position)));
+  const std::string folder = snapshot_name(temporary_prefix, position);
+  if (auto removed = remove_parts(files, directory, folder); !removed) return removed;
+  return remove_tree(files, join(directory, folder));
 }
 
 Result<> remove_all_snapshots(Files& files, const std::string& directory) {
