@@ -265,10 +265,12 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
   return true;
 }
 
-// The next snapshot of a store writes the values of the log once more, so they need room twice.
+// The next snapshot of a store writes the values of the log once more, so they need room twice, maybe on two disks.
 bool Node::may_grow(std::size_t bytes) const {
   if (stopped_ || !core_.is_leader() || !runner_.usage().has_revisions) return true;
-  return seams_.log.has_room_to_grow(2 * bytes + core_.log().bytes_after(core_.snapshot().last.index));
+  const std::size_t unsaved =
+      bytes + core_.log().bytes_after(core_.snapshot().last.index) + runner_.usage().unlogged_bytes;
+  return seams_.log.has_room_to_grow(bytes + unsaved) && seams_.snapshots.has_room(unsaved);
 }
 
 // The client tries again as long as something may help: first a new measurement and a snapshot, then another leader.
@@ -277,9 +279,12 @@ std::unexpected<Error> Node::refuse_growth() {
   const raft::Index snapshot = core_.snapshot().last.index;
   const bool has_grown = snapshot != full_.snapshot && core_.log().bytes_after(snapshot) >= small_log;
   const Duration timeout = core_.config().election_timeout;
-  if (has_grown || full_.last + timeout * yield_pause_min < now) {
+  const std::uint64_t stored_bytes = runner_.usage().stored_bytes.value_or(0);
+  const bool has_shrunk = stored_bytes + small_log <= full_.stored_bytes;
+  if (has_grown || has_shrunk || full_.last + timeout * yield_pause_min < now) {
     full_.since = now;
     full_.snapshot = snapshot;
+    full_.stored_bytes = stored_bytes;
     runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
   }
   full_.last = now;

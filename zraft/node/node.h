@@ -282,6 +282,7 @@ class Node final : private MachineRunner::Owner {
     Instant since;         // when the present series of refusals began
     Instant last;          // the last refusal because the disk is nearly full
     raft::Index snapshot;  // the newest one at `since`
+    std::uint64_t stored_bytes = 0;  // of the state at `since`
   } full_;
   struct {
     Instant since;

@@ -40,6 +40,9 @@ class Snapshots {
   // The state machine has corrected data of this part. If the newest snapshot has the damage, another one replaces it.
   virtual void doubt_part(const std::string& /*name*/) {}
 
+  // False if their disk is not that of the log, and a snapshot with so many new bytes would leave too little of it.
+  [[nodiscard]] virtual bool has_room(std::uint64_t /*bytes*/) { return true; }
+
   // The size of the newest complete snapshot; 0: there is none.
   [[nodiscard]] virtual std::uint64_t newest_bytes() const = 0;
 

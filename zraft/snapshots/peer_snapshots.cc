@@ -10,6 +10,21 @@
 #include "zraft/storage/snapshot_files.h"
 
 namespace zraft::snapshots {
+namespace {
+
+// Space returns only when a sparse part is written again, so one must always fit.
+constexpr std::uint64_t reserved_bytes_max = std::uint64_t{96} << 20;
+constexpr std::uint64_t reserved_share = 6;  // of a small disk
+constexpr Duration measuring_pause = Duration::seconds(10);
+constexpr Duration measuring_pause_near_the_end = Duration::milliseconds(100);
+
+std::uint64_t room_in(storage::Files& files) {
+  const auto space = files.space();
+  if (!space) return UINT64_MAX;
+  return space->free - std::min({space->free, space->total / reserved_share, reserved_bytes_max});
+}
+
+}  // namespace
 
 std::string snapshot_directory_of(raft::GroupId log) {
   return storage::join(snapshots_directory, storage::hex(log.value));
@@ -70,9 +85,13 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
   }
   on_disk<Written>(
       [&files = seams_.files, peer = peer_, meta, task = std::move(task), is_over = is_over_,
-       earlier = std::move(earlier), checks = std::move(checks)]() mutable -> Written {
-        return storage::write_snapshot(files, peer.directory, peer.group, peer.backend, meta, std::move(task),
-                                       [&is_over] { return is_over->load(); }, earlier, checks);
+       earlier = std::move(earlier), checks = std::move(checks),
+       room = settings_.may_have_own_disk ? room_ : nullptr]() mutable {
+        Written written = storage::write_snapshot(files, peer.directory, peer.group, peer.backend, meta,
+                                                  std::move(task), [&is_over] { return is_over->load(); }, earlier,
+                                                  checks);
+        if (room != nullptr) *room = room_in(files);  // before its values stop counting as part of the log
+        return written;
       },
       [this, done = std::move(done), may_share, damage, damages = damages_](Written written) mutable {
         if (*damage) {
@@ -90,6 +109,17 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
         done({});
         if (!life.is_over() && damages_healed_ != damages_) want_one();  // it may share a part that proved damaged
       });
+}
+
+bool PeerSnapshots::has_room(std::uint64_t bytes) {
+  if (!settings_.may_have_own_disk) return true;
+  const std::uint64_t room = *room_;
+  const Duration pause = room / 4 < bytes + reserved_bytes_max ? measuring_pause_near_the_end : measuring_pause;
+  if (const Instant now = seams_.loop.now(); !measured_ || *measured_ + pause <= now) {
+    measured_ = now;
+    seams_.worker.run([&files = seams_.files, to = room_] { *to = room_in(files); }, [] {});
+  }
+  return bytes <= room;
 }
 
 void PeerSnapshots::doubt_part(const std::string& name) {

@@ -56,6 +56,7 @@ class PeerSnapshots final : public node::Snapshots {
     // How long a snapshot is kept after the connection of its receiver has closed, so that the transfer can resume.
     // For a state machine that syncs, also how long a new snapshot waits for the member that has asked for it.
     Duration keep_sent = Duration::seconds(10);
+    bool may_have_own_disk = false;  // the log is in another directory
   };
   struct Peer {
     raft::GroupId group;
@@ -83,6 +84,7 @@ class PeerSnapshots final : public node::Snapshots {
   void fetch(const raft::Fetch& wanted, Fetched done) override;
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
+  [[nodiscard]] bool has_room(std::uint64_t bytes) override;
   void read(raft::Position position, Use use, Done done) override;
   void supersede(raft::Index index) override;
 
@@ -151,6 +153,9 @@ class PeerSnapshots final : public node::Snapshots {
   // A store with large values may save several snapshots a second, and would then read more than it writes.
   static constexpr Duration check_interval = Duration::seconds(10);
   Instant next_check_;  // of some shared parts
+  // What snapshots may take of the disk, as last measured on a worker.
+  const std::shared_ptr<std::atomic<std::uint64_t>> room_ = std::make_shared<std::atomic<std::uint64_t>>(UINT64_MAX);
+  std::optional<Instant> measured_;  // when the last measurement began
   std::function<void()> lost_;
   bool is_wanted_ = false;                      // lost_ was called, and there is no new snapshot yet
   std::unique_ptr<SnapshotScrubber> scrubber_;  // null: no scrubbing, see Seams
