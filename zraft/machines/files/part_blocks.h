@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -83,11 +84,14 @@ class BlockReader {
     if (decoder.raw(part_file_magic.size()) != part_file_magic) return corrupt("its magic number is wrong");
     version_ = decoder.u16();
     if (version_ == part_file_version || version_ == part_file_version_with_values) return {};
+    if (has_damage()) return corrupt("its version is wrong");
     return fail(Code::unsupported, "the file " + file_ + " of the snapshot has version " + std::to_string(version_) +
                                        ": run a newer build");
   }
 
   [[nodiscard]] std::uint16_t version() const { return version_; }
+  // The reader of the snapshot has found damage near the blocks. If their own checksums are right, it is in the values.
+  [[nodiscard]] bool has_damage() const { return unverified_ != nullptr; }
 
   // The blocks end so many bytes before the file does. Returns that offset.
   std::uint64_t end_before(std::uint64_t bytes) {
@@ -148,9 +152,16 @@ class BlockReader {
   static constexpr std::size_t part_header_size = 8 + 2;
   static constexpr std::size_t block_head_size = 4 + 4;
 
+  // A bad sector cannot be read at all.
+  static bool is_damage(Code code) { return code == Code::corrupt || code == Code::io; }
+
   Result<Bytes> take(std::size_t length) {
     if (length > size_ - offset_) return corrupt("it ends too early");
-    Result<Bytes> bytes = reader_.read(file_, offset_, length);
+    Result<Bytes> bytes = has_damage() ? unverified_->read(offset_, length) : reader_.read(file_, offset_, length);
+    if (!bytes && !has_damage() && is_damage(bytes.error().code) && file_.starts_with(node::snapshot_part_prefix)) {
+      unverified_ = reader_.open_part(file_).value_or(nullptr);
+      if (has_damage()) bytes = unverified_->read(offset_, length);
+    }
     if (bytes && bytes->size() != length) return corrupt("it is shorter than expected");
     offset_ += length;
     return bytes;
@@ -158,6 +169,7 @@ class BlockReader {
 
   node::SnapshotReader& reader_;
   const std::string file_;
+  std::shared_ptr<const node::OpenPart> unverified_;
   std::uint16_t version_ = 0;
   std::uint64_t size_ = 0;
   std::uint64_t offset_ = 0;

@@ -19,6 +19,7 @@ constexpr std::uint64_t listing_overhead = 2;  // the usual size of a record's n
 constexpr std::uint64_t small_parts_in_one = 4;
 constexpr std::uint64_t waste_divisor = 2;
 constexpr std::uint64_t tidy_waste_divisor = 20;
+constexpr std::uint64_t wasted_share_of_free_disk = 8;
 
 struct Run {
   PartRecords records;
@@ -106,16 +107,17 @@ bool limit_waste(std::vector<Run>& runs, const PartRules& rules, std::uint64_t f
   std::ranges::sort(wasteful, {}, [](const Run* run) {
     return std::pair(run->bytes * 1024 / (run->bytes + run->waste), run->records.front().revision);
   });
+  const std::uint64_t allowed = std::clamp(rules.is_tidy ? 0 : room / wasted_share_of_free_disk,
+                                           bytes / tidy_waste_divisor, bytes / waste_divisor);
   std::uint64_t rewritten = 0;
   for (Run* run : wasteful) {
-    if (waste <= bytes / (rules.is_tidy ? tidy_waste_divisor : waste_divisor)) return false;
-    const bool fits = rewritten + run->bytes <= (rewritten == 0 ? room / 8 * 7 : room / 2);
-    if (rewritten >= enough || !fits) return rewritten != 0;
+    if (waste <= allowed || rewritten >= enough) break;
+    if (rewritten + run->bytes > (rewritten == 0 ? room / 8 * 7 : room / 2)) continue;
     rewritten += run->bytes;
     waste -= run->waste;
     run->shared.reset();
   }
-  return false;
+  return waste > allowed && rewritten != 0;
 }
 
 // Joins neighbours that are both written, and those of rule 3. Rule 3 applies only if the earlier run is at most twice

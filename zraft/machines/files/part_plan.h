@@ -3,7 +3,8 @@
 // Divides the records of a store into the parts of a snapshot (part_files.h). A part of the earlier snapshot is shared,
 // unless one of these rules applies. Then the part's remaining records are written again:
 //   1. The list of these records in the table would be more than half as large as the records.
-//   2. The snapshot would be more than 1.5 times as large as its records. The emptiest parts go first.
+//   2. The snapshot would be more than 1.5 times as large as its records; on a disk with little room, down to 1.05
+//      times. The emptiest parts go first.
 //   3. The part and its neighbour are both small. This rule limits the number of files.
 //   4. The writer cannot share the part.
 //   5. The part has many large values that the store does not read from it: it has format 1, or could not be opened.
@@ -34,7 +35,7 @@ namespace zraft::machines {
 struct PartRules {
   std::size_t part_bytes = 0;
   std::shared_ptr<ValueDisk> disk = {};  // null: the group is before version 11, and all values stay in memory
-  bool is_tidy = false;                  // rule 2 allows only 1.05 times, and leaves nothing to the next snapshot
+  bool is_tidy = false;                  // rule 2 allows only 1.05 times, and rewrites all that the disk allows
 
   // Fewer bytes of large values are not worth an open file, of which a host with many small groups would need too many.
   [[nodiscard]] std::uint64_t values_worth_a_file() const { return part_bytes / 1024 + 1; }

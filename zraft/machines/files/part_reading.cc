@@ -180,7 +180,10 @@ Result<> read_part(node::SnapshotReader& reader, ListedPart part, const Restorin
     if (!take(item)) return in.invalid_record();
   }
   if (std::ranges::count(is_found, false) != 0) return in.corrupt("it lacks a record that the table lists");
-  return values.is_at_end() ? in.end() : in.corrupt("it has more values than records");
+  if (!values.is_at_end()) return in.corrupt("it has more values than records");
+  Result<> ended = in.end();
+  if (ended && in.has_damage()) restoring.disk->note_corrected(name);
+  return ended;
 }
 
 struct SortedItem {

@@ -19,6 +19,7 @@ namespace {
 constexpr std::uint16_t settings_file_version = 1;
 constexpr std::uint16_t settings_file_version_of_etcd = 2;
 constexpr std::size_t settings_file_bytes_max = 1024;
+constexpr std::uint64_t small_waste_bytes = std::uint64_t{64} << 10;
 constexpr std::uint16_t accounts_file_version = 1;
 constexpr std::size_t accounts_file_bytes_max = std::size_t{256} << 20;  // above the limits of accounts and tokens
 
@@ -74,6 +75,16 @@ Result<> read_accounts_file(MemoryStore& store, node::SnapshotReader& reader) {
   store.accounts() = std::move(*table);
   for (TokenTable::Token& token : tokens) store.tokens().add(std::move(token));
   return {};
+}
+
+// The process may have ended between two of the snapshots that free the disk (part_plan.h). If it has not, the next
+// snapshot finds that out.
+bool may_have_waste(const MemoryStore& store, node::SnapshotReader& reader) {
+  std::uint64_t bytes = 0;
+  for (const std::string& file : reader.files()) {
+    if (file.starts_with(node::snapshot_part_prefix)) bytes += reader.size(file).value_or(0);
+  }
+  return store.quota().has_values_on_disk() && bytes > store.contents().database_bytes() / 2 * 3 + small_waste_bytes;
 }
 
 }  // namespace
@@ -143,6 +154,7 @@ Result<MemoryStore> restore_store(node::SnapshotReader& reader, std::shared_ptr<
   if (!contents) return fail(contents);
   store.set_origin(is_counted, last, has_parts);
   store.set_contents(std::move(*contents));
+  store.disk()->set_waste(may_have_waste(store, reader));
   return store;
 }
 
