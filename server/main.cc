@@ -142,7 +142,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
 
 host::Backends built_in_backends(const machines::KvLimits& limits, const server::MemoryBudget& budget) {
   using Machine = Result<std::unique_ptr<node::StateMachine>>;
-  const auto in_memory = [limits, cache = machines::make_value_cache(budget.value_cache_bytes)](auto revisions) {
+  const auto cache = machines::make_value_cache(budget.value_cache_bytes, budget.memory / 2);
+  const auto in_memory = [limits, cache](auto revisions) {
     return [limits, cache, revisions] { return std::make_unique<machines::MemoryKv>(limits, revisions, cache); };
   };
   return {{"memory", in_memory(machines::Revisions::index)},

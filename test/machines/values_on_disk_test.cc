@@ -377,6 +377,91 @@ TEST_F(SparseParts, AreAllRewrittenAfterTidyingAsFarAsTheDiskAllows) {
   EXPECT_LT(member_.size(), 110'000U);
 }
 
+TEST_F(SparseParts, AreStillRewrittenAfterARestart) {
+  member_.save();
+  DiskMember restarted;
+  MemorySnapshotReader reader(member_.files, &restarted.disk);
+  ASSERT_TRUE(restarted.machine.restore(reader).has_value());
+  EXPECT_TRUE(restarted.state().usage().has_waste);
+}
+
+TEST_F(SparseParts, AreTidiedInSeveralSnapshotsIfTheFirstHasLittleRoom) {
+  member_.state().tidy();
+  member_.save(20'000);
+  member_.wait(Duration::seconds(1));
+  member_.save();
+  EXPECT_LT(member_.size(), 110'000U);
+}
+
+TEST(ValuesOnDisk, LeaveLittleWasteOnADiskWithLittleRoom) {
+  DiskMember member;
+  member.put_keys(300);
+  const std::size_t full = member.save();
+  for (int key = 0; key < 300; key += 4) member.run(erase({.key = std::to_string(key)}));
+  member.apply(RevisionCommand(Compact{member.status().revision}));
+  member.save();
+  EXPECT_GT(member.size(), full / 100 * 95) << "with room, a quarter is not worth the work";
+  for (int snapshots = 0; snapshots < 100; ++snapshots) {
+    member.wait(Duration::seconds(1));
+    member.save(50'000);
+  }
+  EXPECT_LT(member.size(), full / 100 * 82);
+}
+
+TEST(ValuesOnDisk, ThatAPutKeepsAreNotCopiedButCountForTheNextSnapshot) {
+  DiskMember member;
+  member.run(put("a", value_of(1, 5'000)));
+  member.save();
+  member.run({.then = {{PutOperation{.key = "a", .keeps_value = true}}}});
+  EXPECT_EQ(member.state().usage().unlogged_bytes, 5'000U);
+  member.disk.reads = 0;
+  EXPECT_EQ(member.read({.keys = {.key = "a"}}).items.at(0).value, value_of(1, 5'000));
+  EXPECT_EQ(member.disk.reads, 1) << "the value has stayed on the disk";
+  member.restart();
+  EXPECT_EQ(member.state().usage().unlogged_bytes, 0U);
+  EXPECT_EQ(member.read({.keys = {.key = "a"}}).items.at(0).value, value_of(1, 5'000));
+}
+
+// Like the reader of real snapshots, which verifies more than it is asked for.
+class ReaderOfDamage final : public node::SnapshotReader {
+ public:
+  ReaderOfDamage(const SnapshotFiles& files, PartReads& reads, std::string damaged)
+      : inner_(files, &reads), damaged_(std::move(damaged)) {}
+
+  [[nodiscard]] std::vector<std::string> files() const override { return inner_.files(); }
+  Result<std::uint64_t> size(const std::string& file) override { return inner_.size(file); }
+  Result<Bytes> read(const std::string& file, std::uint64_t offset, std::size_t length) override {
+    return file == damaged_ ? fail(Code::corrupt, "wrong checksum") : inner_.read(file, offset, length);
+  }
+  Result<std::string> directory() override { return inner_.directory(); }
+  Result<std::shared_ptr<const node::OpenPart>> open_part(const std::string& part) override {
+    return inner_.open_part(part);
+  }
+
+ private:
+  MemorySnapshotReader inner_;
+  const std::string damaged_;
+};
+
+TEST(ValuesOnDisk, AFlippedBitInThemDoesNotStopARestoreAndOneInTheKeysIsNeverAResult) {
+  DiskMember member;
+  member.put_keys(3);
+  member.save();
+  const std::string name = member.files.rbegin()->first;
+  const std::size_t values_begin = member.files[name].size() - parity_bytes - 3'000;
+  for (std::size_t at = 0; at < member.files[name].size(); ++at) {
+    SnapshotFiles files = member.files;
+    files[name][at] = static_cast<char>(files[name][at] ^ (1 << at % 8));
+    DiskMember restarted;
+    ReaderOfDamage reader(files, restarted.disk, name);
+    const Result<> restored = restarted.machine.restore(reader);
+    ASSERT_EQ(restored ? Code::ok : restored.error().code, at < values_begin ? Code::corrupt : Code::ok) << at;
+    if (!restored) continue;
+    ASSERT_EQ(restarted.state().take_corrected_parts(), std::vector{name}) << at;
+    ASSERT_EQ(restarted.machine.digest(), member.machine.digest()) << at;
+  }
+}
+
 // Meant for ThreadSanitizer: snapshots move the values while the store changes, and while copies of it are read.
 TEST(ValuesOnDisk, MoveWhileOtherThreadsReadThem) {
   DiskMember member;

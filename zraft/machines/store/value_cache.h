@@ -8,6 +8,7 @@
 // was not used since it was last passed over (the clock algorithm).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -26,7 +27,12 @@ class ValueCache {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  explicit ValueCache(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit ValueCache(std::size_t bytes_max, std::uint64_t page_cache_bytes = 0)
+      : bytes_max_(bytes_max), page_cache_bytes_(page_cache_bytes) {}
+
+  void add_file(std::uint64_t bytes) { file_bytes_ += bytes; }
+  void remove_file(std::uint64_t bytes) { file_bytes_ -= bytes; }
+  [[nodiscard]] bool do_files_fit_page_cache() const { return file_bytes_ <= page_cache_bytes_; }
 
   [[nodiscard]] std::uint64_t new_number();  // for files and stores; never the same twice
   // `slot`: see ValueDisk::slot_of(). Keys may share one.
@@ -43,6 +49,8 @@ class ValueCache {
   void make_room();
 
   const std::size_t bytes_max_;
+  const std::uint64_t page_cache_bytes_;
+  std::atomic<std::uint64_t> file_bytes_ = 0;
   std::mutex mutex_;
   std::map<std::uint64_t, Entry> entries_;  // by slot
   std::deque<std::uint64_t> order_;

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::uint64_t read_gap_max = 8 << 10;  // reading this much in vain is faster than a second read
 constexpr std::uint64_t joined_read_max = 256 << 10;
+constexpr std::uint64_t loaded_at_once = 1 << 20;
 
 // The first places of a list, as far as one read covers them.
 struct Stretch {
@@ -97,7 +98,25 @@ ValueFile::ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::sha
       name_(std::move(name)),
       part_(std::move(part)),
       number_(disk_->cache().new_number()),
-      covered_(covered) {}
+      covered_(covered),
+      needs_(covered.end / loaded_at_once + 1) {
+  disk_->cache().add_file(covered_.end - covered_.begin);
+}
+
+ValueFile::~ValueFile() {
+  disk_->cache().remove_file(covered_.end - covered_.begin);
+  disk_->retire(std::move(part_));
+}
+
+// Waits for the disk, because the log's next write would wait behind many such reads.
+void ValueFile::load_around(std::uint64_t offset) const {
+  if (offset >= covered_.end || !disk_->cache().do_files_fit_page_cache()) return;
+  if (needs_[offset / loaded_at_once].fetch_add(1, std::memory_order_relaxed) != 1) return;
+  const std::uint64_t begin = offset / loaded_at_once * loaded_at_once;
+  const std::uint64_t end = std::min(begin + loaded_at_once, covered_.end);
+  part_->announce(begin, end - begin);
+  static_cast<void>(part_->read(end - 1, 1));
+}
 
 std::optional<Bytes> ValueFile::corrected(const ValuePlace& place) const {
   if (covered_.begin == covered_.end) return std::nullopt;

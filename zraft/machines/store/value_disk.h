@@ -63,7 +63,7 @@ class ValueFile {
  public:
   ValueFile(std::shared_ptr<ValueDisk> disk, std::string name, std::shared_ptr<const node::OpenPart> part,
             Covered covered = {});
-  ~ValueFile() { disk_->retire(std::move(part_)); }
+  ~ValueFile();
   ValueFile(const ValueFile&) = delete;
   ValueFile& operator=(const ValueFile&) = delete;
 
@@ -73,6 +73,9 @@ class ValueFile {
   [[nodiscard]] std::uint64_t number() const { return number_; }
   // For a value that could not be read as it was written. Blocks; the first call reads the whole file.
   [[nodiscard]] std::optional<Bytes> corrected(const ValuePlace& place) const;
+  // Call for each value that a list needs. From the second one in a MiB of the file, the list will probably need the
+  // others too, so this loads that MiB into the system's cache. Blocks.
+  void load_around(std::uint64_t offset) const;
 
  private:
   const std::shared_ptr<ValueDisk> disk_;
@@ -82,6 +85,8 @@ class ValueFile {
   const Covered covered_;
   mutable std::once_flag summed_;
   mutable std::optional<Parity> parity_;
+  // The calls of load_around() for each MiB. They overflow, so that what the system has dropped is loaded again.
+  mutable std::vector<std::atomic<std::uint8_t>> needs_;
 };
 
 [[nodiscard]] inline ValueCache::Key key_of(const ValuePlace& place) { return {place.file->number(), place.offset}; }

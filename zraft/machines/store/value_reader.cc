@@ -11,6 +11,7 @@ namespace zraft::machines {
 namespace {
 
 constexpr std::uint64_t missed_bytes_max = std::uint64_t{32} << 20;  // a trial notes no more
+constexpr std::size_t values_of_list_min = 16;
 
 }  // namespace
 
@@ -29,7 +30,12 @@ class ValueReader::Fetch final : public node::Fetch {
 
   [[nodiscard]] std::uint64_t bytes() const override { return bytes_; }
   [[nodiscard]] std::size_t values() const override { return places_.size(); }
-  void announce() const override { announce_values(places_); }
+  void announce() const override {
+    if (places_.size() >= values_of_list_min) {
+      for (const ValuePlace& place : places_) place.file->load_around(place.offset);
+    }
+    announce_values(places_);
+  }
 
   void run() override {
     values_ = read_values(places_).value_or(Pieces());
