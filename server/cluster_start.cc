@@ -13,6 +13,7 @@
 
 #include "server/forced_start.h"
 #include "server/memory_limit.h"
+#include "server/memory_settings.h"
 #include "server/rehearsal.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/etcd/cluster/initial_cluster.h"

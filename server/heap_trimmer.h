@@ -7,7 +7,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 
 namespace zraft::server {
 
@@ -30,17 +29,10 @@ class IdleHeap {
   int samples_ = 0;
 };
 
-class HeapTrimmer {
- public:
-  // Starts a thread that trims the heap, and limits what other threads keep for themselves. `memory`: of the node.
-  explicit HeapTrimmer(std::uint64_t memory);
-  ~HeapTrimmer();
-  HeapTrimmer(const HeapTrimmer&) = delete;
-  HeapTrimmer& operator=(const HeapTrimmer&) = delete;
-
- private:
-  struct Running;
-  std::unique_ptr<Running> running_;
-};
+// What the allocator keeps of the system's memory without using it. 1 if it cannot tell.
+[[nodiscard]] std::size_t free_heap_bytes();
+void return_free_memory(std::size_t bytes);
+// Limits what each thread keeps for itself, which trimming does not return.
+void limit_thread_caches();
 
 }  // namespace zraft::server

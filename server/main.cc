@@ -24,7 +24,9 @@
 #include "server/command_line.h"
 #include "server/heap_trimmer.h"
 #include "server/log_lines.h"
+#include "server/memory_keeper.h"
 #include "server/memory_limit.h"
+#include "server/memory_settings.h"
 #include "server/port_keeper.h"
 #include "server/rehearsal.h"
 #include "server/reload.h"
@@ -35,9 +37,11 @@
 #include "zraft/etcd/version.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/host.h"
+#include "zraft/host/host_memory.h"
 #include "zraft/http/admin_server.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/machines/rocksdb_kv.h"
+#include "zraft/machines/store/value_cache.h"
 #include "zraft/net/standard_descriptors.h"
 #include "zraft/net/tls.h"
 
@@ -82,12 +86,13 @@ struct FrontEnds {
 };
 
 // `given`: the settings before they got their defaults. Fails only with the setting ports_required.
-Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const server::MemoryBudget& budget,
+Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const server::Settings& fitted,
                           host::EmbeddedHost& host, const http::RecentLog& recent_log, const LogSink& log) {
   server::Settings settings = server::in_force(given);
-  server::fit_into_budget(settings.etcd, budget);
+  settings.etcd = fitted.etcd;
+  const std::shared_ptr<node::MemoryAccount> account = fitted.host.host.memory->account;
   const std::string scheme = host.tls() != nullptr ? "https://" : "http://";
-  const auto open_admin = [&, settings, scheme, limits = server::admin_limits_of(budget)]() -> Result<> {
+  const auto open_admin = [&, settings, scheme, limits = server::admin_limits_of(account)]() -> Result<> {
     auto admin = http::AdminServer::start(
         {.listen = settings.admin_listen,
          .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
@@ -99,7 +104,7 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
     log(LogLevel::info, "dashboard and metrics: " + scheme + ends.admin->address());
     return {};
   };
-  const auto open_etcd = [&, settings]() -> Result<> {
+  const auto open_etcd = [&, settings, account]() -> Result<> {
     const LogSink header_log = settings.logs_etcd_headers ? server::log_to_stderr(server::LogFormat::text) : nullptr;
     auto front_end = etcd::FrontEnd::start({.listen = settings.etcd_listen,
                                             .directory = settings.host.data_dir,
@@ -110,7 +115,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
                                             .cluster = settings.cluster,
                                             .tls = ends.etcd_tls,
                                             .auth = settings.auth,
-                                            .header_log = header_log},
+                                            .header_log = header_log,
+                                            .memory = account},
                                            host);
     if (!front_end) return fail(front_end);
     const std::lock_guard lock(ends.opening);
@@ -140,11 +146,19 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
   return {};
 }
 
-host::Backends built_in_backends(const machines::KvLimits& limits, const server::MemoryBudget& budget) {
+std::shared_ptr<machines::ValueCache> value_cache_of(const std::shared_ptr<node::MemoryAccount>& account) {
+  const auto limit = static_cast<std::size_t>(account->limit());
+  const std::size_t most = std::min(limit / 32, machines::value_cache_bytes_default);
+  const node::Allowance bytes(account, {.kind = node::MemoryKind::caches, .eighths = 1, .most = most});
+  return std::make_shared<machines::ValueCache>(bytes, limit / 2);
+}
+
+host::Backends built_in_backends(const server::Settings& settings, const std::shared_ptr<machines::ValueCache>& cache) {
   using Machine = Result<std::unique_ptr<node::StateMachine>>;
-  const auto cache = machines::make_value_cache(budget.value_cache_bytes, budget.memory / 2);
-  const auto in_memory = [limits, cache](auto revisions) {
-    return [limits, cache, revisions] { return std::make_unique<machines::MemoryKv>(limits, revisions, cache); };
+  const machines::KvLimits& limits = settings.kv;
+  const node::Allowance long_reads(settings.host.host.memory->account, {.kind = node::MemoryKind::answers});
+  const auto in_memory = [&](auto revisions) {
+    return [=] { return std::make_unique<machines::MemoryKv>(limits, revisions, cache, long_reads); };
   };
   return {{"memory", in_memory(machines::Revisions::index)},
           {"memory-counted", in_memory(machines::Revisions::counted)},
@@ -171,8 +185,12 @@ void stop_gently(FrontEnds& ends, host::EmbeddedHost& host, const LogSink& log) 
   log(LogLevel::info, "zraftd stops");
 }
 
-int serve(server::Settings& settings, const server::Settings& given, const server::MemoryBudget& budget,
-          const http::RecentLog& recent_log, const LogSink& log) {
+int serve(server::Settings& settings, const server::Settings& given, const http::RecentLog& recent_log,
+          const LogSink& log) {
+  const std::shared_ptr<node::MemoryAccount> account = settings.host.host.memory->account;
+  const auto cache = value_cache_of(account);
+  const server::MemoryKeeper memory(
+      account, {.follows_limit = settings.memory_bytes_max == 0, .give_way = [cache] { cache->shrink(); }, .log = log});
   const bool has_cluster = !settings.cluster.initial_cluster.empty();
   const auto cannot_start = [&](const Error& why) {
     log(LogLevel::error, "zraftd cannot start: " + server::with_advice(why, settings));
@@ -184,14 +202,14 @@ int serve(server::Settings& settings, const server::Settings& given, const serve
   if (!etcd_tls) return cannot_start(etcd_tls.error());
   // A member that fails is in the log and the status. The node must keep running, so that it can be repaired.
   settings.host.host.on_member = [](const host::MemberEvent&) {};
-  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings.kv, budget), log);
+  auto started = host::EmbeddedHost::start(settings.host, built_in_backends(settings, cache), log);
   if (!started) return cannot_start(started.error());
   host::EmbeddedHost& host = **started;
   if (has_cluster) server::announce_candidacy(*candidacy, host);
   std::atomic<bool> is_ready = !has_cluster;
   FrontEnds ends;
   ends.etcd_tls = std::move(*etcd_tls);
-  if (const auto opened = start_front_ends(ends, given, budget, host, recent_log, log); !opened) {
+  if (const auto opened = start_front_ends(ends, given, settings, host, recent_log, log); !opened) {
     return cannot_start(opened.error());
   }
   const auto on_ready = [&](const net::PeerStatus& member) {
@@ -206,7 +224,6 @@ int serve(server::Settings& settings, const server::Settings& given, const serve
   auto cluster = has_cluster ? server::ClusterThread::start(settings, std::move(*candidacy), host, {on_ready, log})
                              : std::unique_ptr<server::ClusterThread>();
   if (!cluster) return cannot_start(cluster.error());
-  const server::HeapTrimmer trimmer(budget.memory);
   const std::jthread systemd = server::notify_systemd(host, is_ready);
   const Result<> ended = host.wait();
   const Result<> kept = has_cluster ? (*cluster)->stop() : Result<>();
@@ -246,9 +263,13 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   });
   log(LogLevel::info, "zraftd " ZRAFT_VERSION " starts as " + settings.host.host.name);
   for (const std::string& note : asked.notes) log(LogLevel::warning, note);
-  settings = server::with_room_for_etcd(std::move(settings));
-  const server::MemoryBudget budget = server::budget_of(server::usable_memory());
-  server::fit_into_budget(settings.host, budget);
+  const std::uint64_t memory = given.memory_bytes_max != 0 ? given.memory_bytes_max : server::usable_memory();
+  std::vector<std::string> notes;
+  auto fitted = server::fit_into_memory(std::move(settings), memory, notes);
+  if (!fitted) return refuse({fitted.error().text});
+  for (const std::string& note : notes) log(LogLevel::warning, note);
+  settings = std::move(*fitted);
+  settings.host.host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory));
   fit_into_limit_of_files(settings.host.host, log);
   if (settings.host.host.sync_mode != node::SyncMode::durable) {
     log(LogLevel::warning, "log_sync_mode is not durable: a power failure can lose acknowledged writes");
@@ -256,20 +277,22 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   settings.host.host.check_laws = ZRAFT_CHECK_LAWS;
   settings.host.catch_signals = true;
   settings.host.host.etcd_address.clear();  // until the port is open
-  return serve(settings, given, budget, recent_log, log);
+  return serve(settings, given, recent_log, log);
 }
 
 int rehearse(const CommandLine& asked, std::uint64_t memory) {
   std::signal(SIGPIPE, SIG_IGN);
-  server::Settings settings = server::with_room_for_etcd(server::in_force(asked.settings));
-  server::fit_into_budget(settings.host, server::budget_of(memory));
+  std::vector<std::string> notes = asked.notes;
+  if (asked.settings.memory_bytes_max != 0) memory = asked.settings.memory_bytes_max;
+  const auto settings = server::fit_into_memory(server::in_force(asked.settings), memory, notes);
+  if (!settings) return refuse({settings.error().text});
   const auto tell = [](const server::Finding& finding) {
     constexpr std::array<const char*, 3> labels{"ok       ", "warning  ", "PROBLEM  "};
     print(labels.at(static_cast<std::size_t>(finding.kind)) + finding.text + "\n");
     std::fflush(stdout);
   };
-  for (const std::string& note : asked.notes) tell({server::Finding::Kind::warning, note});
-  return server::rehearse(settings, tell) ? 0 : exit_failed;
+  for (const std::string& note : notes) tell({server::Finding::Kind::warning, note});
+  return server::rehearse(*settings, tell) ? 0 : exit_failed;
 }
 
 }  // namespace

@@ -7,21 +7,15 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <fstream>
-#include <memory>
 #include <sstream>
 #include <string_view>
 
 namespace zraft::server {
 namespace {
 
-constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
-constexpr std::uint64_t quota_share = 3;
-constexpr std::uint64_t value_cache_bytes_max = 64 * mebibyte;
-// The other shares are given in parts: the MiB that they have of 256. A smaller node keeps the shares of the ports.
-constexpr std::uint64_t parts = 256;
-constexpr std::uint64_t plenty_of_memory = 4'096 * mebibyte;  // from here on, native requests are not counted
 // The address space for the code and the thread stacks, which use hardly any physical memory.
 constexpr std::uint64_t mapped_bytes = std::uint64_t{256} << 20;
 constexpr const char* own_cgroups = "/proc/self/cgroup";
@@ -53,26 +47,6 @@ std::optional<std::uint64_t> bytes_in_meminfo(const ReadFile& read, std::string_
   });
 }
 
-// Lowers a setting that has its default value.
-template <class Number>
-void lower(Number& setting, Number by_default, std::uint64_t to) {
-  if (setting == by_default) setting = std::min<std::uint64_t>(by_default, to);
-}
-
-// Half of the log may pass between two snapshots. The rest is for what arrives while one is written.
-void fit_log(host::Options& options, std::uint64_t log_bytes) {
-  const host::Options usual;
-  const std::uint64_t command = options.command_bytes_max;
-  lower(options.uncommitted_bytes_max, usual.uncommitted_bytes_max, std::max(command / 2 * 3, log_bytes / 8));
-  lower(options.log_bytes_retained, usual.log_bytes_retained, log_bytes / 16);
-  lower(options.snapshots.bytes, usual.snapshots.bytes, std::max(4 * command, log_bytes / 2));
-  // If the log's size triggers no snapshots, only the operator knows how long the log gets, so its limit stays.
-  if (options.snapshots.bytes == 0) return;
-  const std::uint64_t needed =
-      options.snapshots.bytes / 2 * 3 + options.uncommitted_bytes_max + options.log_bytes_retained;
-  lower(options.log_bytes_max, usual.log_bytes_max, std::max(needed, log_bytes));
-}
-
 }  // namespace
 
 // A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parent cgroups are
@@ -101,10 +75,9 @@ std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
   return least;
 }
 
-std::uint64_t usable_memory(int pid) {
-  const auto of_process = [pid](const std::string& path) {
-    return contents_of_file(pid != 0 && path == own_cgroups ? "/proc/" + std::to_string(pid) + "/cgroup" : path);
-  };
+namespace {
+
+std::uint64_t usable_memory(int pid, const ReadFile& of_process) {
   auto memory = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES) * ::sysconf(_SC_PAGESIZE));
   memory = std::min(memory, limit_of_cgroups(of_process).value_or(memory));
   for (const auto kind : {RLIMIT_AS, RLIMIT_DATA}) {
@@ -116,62 +89,30 @@ std::uint64_t usable_memory(int pid) {
   return memory;
 }
 
+}  // namespace
+
+std::uint64_t usable_memory(int pid) {
+  return usable_memory(pid, [pid](const std::string& path) {
+    return contents_of_file(pid != 0 && path == own_cgroups ? "/proc/" + std::to_string(pid) + "/cgroup" : path);
+  });
+}
+
+std::optional<std::uint64_t> usable_memory_if_readable() {
+  bool has_missed = false;
+  const std::uint64_t memory = usable_memory(0, [&has_missed](const std::string& path) {
+    errno = 0;
+    std::string text = contents_of_file(path);
+    has_missed |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
+    return text;
+  });
+  return has_missed ? std::nullopt : std::optional(memory);
+}
+
 std::uint64_t available_memory() {
   const std::optional<std::uint64_t> bytes = bytes_in_meminfo(contents_of_file, "MemAvailable:");
   return bytes ? *bytes : usable_memory();
 }
 
 std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (1U << 20) - 1) >> 20) + " MiB"; }
-
-std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
-
-MemoryBudget budget_of(std::uint64_t memory) {
-  const std::size_t part = std::max(memory / parts, mebibyte);
-  const etcd::PortMemory usual;
-  return {.memory = memory,
-          .quota_bytes = memory / quota_share,
-          .value_cache_bytes = std::min(memory / 32, value_cache_bytes_max),
-          .log_bytes = memory / 8,
-          .connections = part / (mebibyte / parts),
-          .etcd = {.call_bytes = std::min(3 * part, usual.call_bytes),
-                   .stream_bytes = std::min(6 * part, usual.stream_bytes),
-                   .incoming_bytes = std::min(6 * part, usual.incoming_bytes),
-                   .request_bytes = std::min(4 * part, usual.request_bytes),
-                   .unread_bytes = std::min(3 * part, usual.unread_bytes),
-                   .event_bytes = std::min(4 * part, usual.event_bytes),
-                   .revision_bytes = 32 * part,
-                   .sorted_bytes = std::min(3 * part, usual.sorted_bytes)},
-          .admin_bytes = std::min(4 * part, http::AdminLimits().memory_bytes),
-          .inbound_bytes = 6 * part,
-          .request_bytes = 2 * part,
-          .query_queue_bytes = 2 * part};
-}
-
-void fit_into_budget(host::EmbedOptions& options, const MemoryBudget& budget) {
-  const host::EmbedOptions usual;
-  host::Options& host = options.host;
-  host.quota_bytes = budget.quota_bytes;
-  fit_log(host, budget.log_bytes);
-  lower(host.client_links_max, usual.host.client_links_max, budget.connections);
-  lower(host.greeting_links_max, usual.host.greeting_links_max, budget.connections / 2);
-  // The links of other nodes count too: they need room for a command, and for the chunks of two snapshots.
-  const std::uint64_t least = host.command_bytes_max + 4 * mebibyte;
-  const std::uint64_t inbound = std::max(least, budget.inbound_bytes / std::max<std::size_t>(options.shards, 1));
-  lower(options.inbound_bytes_max, usual.inbound_bytes_max, inbound);
-  lower(host.watch_queue_bytes_max, usual.host.watch_queue_bytes_max, options.inbound_bytes_max / 2);
-  if (budget.memory >= plenty_of_memory) return;
-  host.query_queue_bytes_max = budget.query_queue_bytes;
-  host.request_memory = std::make_shared<host::Options::RequestMemory>(budget.request_bytes);
-}
-
-void fit_into_budget(etcd::PortLimits& limits, const MemoryBudget& budget) {
-  limits.memory = budget.etcd;
-  lower(limits.connections, etcd::PortLimits().connections, budget.connections);
-}
-
-http::AdminLimits admin_limits_of(const MemoryBudget& budget) {
-  return {.connections = std::min(budget.connections, http::AdminLimits().connections),
-          .memory_bytes = budget.admin_bytes};
-}
 
 }  // namespace zraft::server

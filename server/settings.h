@@ -26,6 +26,7 @@ struct Settings {
   etcd::ClusterSettings cluster;
   etcd::AuthSettings auth;
   etcd::PortLimits etcd;
+  std::uint64_t memory_bytes_max = 0;  // 0: what the system allows
   // Together the address for snapshots. in_force() copies it to EmbedOptions::host.snapshot_listen.
   std::string snapshot_listener_addr;        // without a port; empty: the host of `listen`
   std::uint16_t snapshot_listener_port = 0;  // 0 without an address: snapshots use `listen`

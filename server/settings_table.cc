@@ -193,7 +193,7 @@ std::vector<Setting> limits() {
              "It applies to the comparisons and to each branch. 1 to 100000."},
             100'000, [](Settings& s) -> auto& { return s.etcd.operations; }),
       count({"etcd_connections_max", "N", "Maximum number of connections to the etcd port.",
-             "Further connections get answers only to health checks."},
+             "Further ones, and those without memory, get answers only to health checks and /metrics."},
             1'000'000, [](Settings& s) -> auto& { return s.etcd.connections; }),
       count({"etcd_calls_max", "N", "Maximum number of in-flight calls per connection to the etcd port.",
              "Further calls are refused (too many requests). All watches of one stream are one call."},
@@ -209,6 +209,10 @@ std::vector<Setting> limits() {
       milliseconds({"hello_timeout", "MS", "Timeout for the first message on a new connection, in milliseconds.",
                     "After it, the connection is closed. 10 to 3600000."},
                    10, [](Settings& s) -> auto& { return s.host.host.hello_timeout; }),
+      bytes({"memory_bytes_max", "BYTES", "Memory that the node may use.",
+             "0: the limit of its cgroup or its process, or the memory of the machine. With the flags of etcd,\n"
+             "set the variable ZRAFT_MEMORY_BYTES_MAX."},
+            [](Settings& s) -> auto& { return s.memory_bytes_max; }),
       bytes({"inbound_bytes_max", "BYTES", "Maximum memory for all incoming connections of a shard.",
              "It contains incomplete requests, and responses that the other side has not read yet. Above the\n"
              "limit, the connection that uses the most memory is closed."},

@@ -310,6 +310,10 @@ void draw_values(Dice dice, Scenario& s) {
   if (s.client.value_bytes_max > 100 && dice.one_in(3)) s.faults.failed_value_read_every = dice.ms(300, 4'000);
 }
 
+void draw_log_memory(Dice dice, Scenario& s) {
+  if (dice.one_in(5)) s.host.log_memory = (std::size_t{8} << 10) << dice.up_to(5);
+}
+
 // The other clients have no users, so the store would deny all their requests.
 void draw_users(Dice dice, Scenario& s) {
   s.has_users = dice.one_in(8) && s.version >= versions::v10 && s.sessions.clients == 0;
@@ -471,6 +475,7 @@ Scenario with_uneven_hosts(Scenario s) {
   draw_handovers(Dice(random.fork()), s);
   draw_lagging_machines(Dice(random.fork()), s);
   draw_deaths(Dice(random.fork()), s);
+  draw_log_memory(Dice(random.fork()), s);
   return s;
 }
 
@@ -491,6 +496,7 @@ std::string describe(const Scenario& s) {
   }
   if (s.host.election_timeout_max > Duration{}) text += ", timeouts up to " + shown(s.host.election_timeout_max);
   if (s.faults.deaths > 0) text += ", " + std::to_string(s.faults.deaths) + " hosts that stay dead";
+  if (s.host.log_memory > 0) text += ", " + std::to_string(s.host.log_memory) + " bytes for all logs";
   if (s.has_users) text += ", users";
   if (s.version != versions::newest) {
     text += ", version " + std::to_string(s.version) + (s.host.host.version == 0 ? " with an upgrade" : "");

@@ -9,6 +9,7 @@
 #include "sim/damage.h"
 #include "sim/distributions.h"
 #include "zraft/base/check.h"
+#include "zraft/host/host_memory.h"
 #include "zraft/raft/describe.h"
 
 namespace zraft::sim {
@@ -47,6 +48,10 @@ Result<> SimHost::start(Disk& data) {
   const std::int64_t drift = random_.between(-options_.drift_ppm_max, options_.drift_ppm_max);
   process_ = world_.start(id_, drift);
   options_.host.seed = random_.next();
+  if (options_.log_memory != 0) {
+    options_.host.memory = std::make_shared<host::HostMemory>();
+    options_.host.memory->logs = options_.log_memory;
+  }
   running_ = std::unique_ptr<Running>(new Running{SimLoop(world_, process_),
                                                   SimNetwork(fabric_, process_, options_.host.name),
                                                   SimWorker(world_, process_, options_.worker_delay),

@@ -48,6 +48,7 @@ class SimHost : private host::Watcher {
  public:
   struct Options {
     host::Options host;
+    std::size_t log_memory = 0;  // for the logs of all members together; 0: no limit
     DiskSettings disk;
     Duration worker_delay = Duration::milliseconds(1);
     std::int64_t drift_ppm_max = 0;

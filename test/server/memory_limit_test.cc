@@ -8,6 +8,7 @@
 #include <map>
 
 #include "server/heap_trimmer.h"
+#include "server/memory_settings.h"
 #include "server/settings.h"
 
 namespace zraft::server {
@@ -53,48 +54,49 @@ TEST(MemoryLimit, IsWhereTheKernelBeginsToStall) {
             400U);
 }
 
-TEST(MemoryLimit, LowersOnlyTheDefaultsThatDoNotFit) {
-  const host::EmbedOptions usual{.host = {.name = "n1", .listen = "127.0.0.1:7101"}};
-  host::EmbedOptions large = usual;
-  fit_into_budget(large, budget_of(std::uint64_t{48} << 30));
-  EXPECT_EQ(large.host.quota_bytes, std::uint64_t{16} << 30);
-  EXPECT_EQ(large.host.log_bytes_max, usual.host.log_bytes_max);
-  EXPECT_EQ(large.host.snapshots.bytes, usual.host.snapshots.bytes);
-  EXPECT_EQ(large.host.client_links_max, usual.host.client_links_max);
-  EXPECT_EQ(large.inbound_bytes_max, usual.inbound_bytes_max);
-  EXPECT_EQ(large.host.request_memory, nullptr);
-
-  for (const std::uint64_t mebibytes : {32U, 512U}) {
-    host::EmbedOptions small = usual;
-    fit_into_budget(small, budget_of(mebibytes << 20));
-    EXPECT_LE(small.host.log_bytes_max, std::size_t{64} << 20);
-    EXPECT_TRUE(host::problems_of(small.host).empty());
-  }
-  host::EmbedOptions chosen = usual;
-  chosen.host.snapshots.bytes = std::uint64_t{1} << 30;
-  fit_into_budget(chosen, budget_of(std::uint64_t{512} << 20));
-  EXPECT_EQ(chosen.host.snapshots.bytes, std::uint64_t{1} << 30);
-  EXPECT_GT(chosen.host.log_bytes_max, chosen.host.snapshots.bytes);
-  etcd::PortLimits port{.connections = 5'000};
-  fit_into_budget(port, budget_of(std::uint64_t{512} << 20));
-  EXPECT_EQ(port.connections, 5'000U);
+Settings named_settings() {
+  Settings settings;
+  settings.host.host.name = "n1";
+  settings.host.host.listen = "127.0.0.1:7101";
+  return settings;
 }
 
-// The table in docs/zraftd.md.
-TEST(MemoryLimit, TheSharesLeaveRoomForTheProgram) {
-  constexpr std::uint64_t mebibyte = 1U << 20;
-  for (const std::uint64_t memory : {256 * mebibyte, 1'024 * mebibyte, 16'384 * mebibyte}) {
-    const MemoryBudget budget = budget_of(memory);
-    host::EmbedOptions options = Settings().host;
-    fit_into_budget(options, budget);
-    const etcd::PortMemory& etcd = budget.etcd;
-    const std::uint64_t data =
-        budget.quota_bytes / 4 * 5 + budget.value_cache_bytes + 2 * options.host.log_bytes_max + 8 * mebibyte;
-    const std::uint64_t of_etcd = etcd.call_bytes + etcd.stream_bytes + etcd.incoming_bytes + 2 * etcd.request_bytes +
-                                  etcd.unread_bytes / 2 * 5 + etcd.event_bytes / 2 * 3 + etcd.sorted_bytes;
-    const std::uint64_t of_others = budget.admin_bytes + options.inbound_bytes_max + budget.request_bytes;
-    EXPECT_LE(data + of_etcd + of_others + budget.connections * (32U << 10), memory - 7 * mebibyte);
+TEST(MemoryLimit, LowersOnlyTheDefaultsThatDoNotFit) {
+  const Settings usual = named_settings();
+  std::vector<std::string> notes;
+  const host::Options large = fit_into_memory(usual, std::uint64_t{48} << 30, notes).value().host.host;
+  EXPECT_EQ(large.quota_bytes, std::uint64_t{16} << 30);
+  EXPECT_EQ(large.log_bytes_max, usual.host.host.log_bytes_max);
+  EXPECT_EQ(large.snapshots.bytes, usual.host.host.snapshots.bytes);
+  EXPECT_EQ(large.link_queue_bytes_max, usual.host.host.link_queue_bytes_max);
+  for (const std::uint64_t mebibytes : {32U, 512U}) {
+    const host::Options small = fit_into_memory(usual, mebibytes << 20, notes).value().host.host;
+    EXPECT_LE(small.log_bytes_max, std::size_t{64} << 20);
+    EXPECT_EQ(small.client_links_max, usual.host.host.client_links_max);
+    EXPECT_TRUE(host::problems_of(small).empty());
   }
+  EXPECT_TRUE(notes.empty());
+}
+
+TEST(MemoryLimit, NoSettingTakesMostOfIt) {
+  constexpr std::size_t memory = std::size_t{256} << 20;
+  Settings chosen = named_settings();
+  host::Options& host = chosen.host.host;
+  host.snapshots.bytes = host.log_bytes_retained = host.uncommitted_bytes_max = host.max_segment_size =
+      host.command_bytes_max = host.watch_history_bytes = host.link_queue_bytes_max = std::size_t{1} << 30;
+  host.log_bytes_max = std::size_t{8} << 30;
+  chosen.etcd.request_bytes = std::size_t{32} << 20;
+  std::vector<std::string> notes;
+  const Settings fitted = fit_into_memory(chosen, memory, notes).value();
+  EXPECT_EQ(fitted.etcd.request_bytes, memory / 16);
+  EXPECT_LE(fitted.host.host.log_bytes_max, memory / 2);
+  EXPECT_LE(fitted.host.host.max_segment_size, memory / 8);
+  EXPECT_TRUE(host::problems_of(fitted.host.host).empty());
+  ASSERT_EQ(notes.size(), 9U);
+  EXPECT_EQ(notes.front(),
+            "etcd_request_bytes_max is reduced from 33554432 to 16777216, because this node may use 256 MiB of memory; "
+            "give it more");
+  EXPECT_TRUE(fit_into_memory(chosen, 1 << 20, notes).error().text.contains("1 MiB of memory, and needs at least 16"));
 }
 
 TEST(IdleHeap, ReturnsWhatHasStayedFreeAndWhatIsTooMuch) {

@@ -42,6 +42,7 @@ class Session {
   std::uint64_t write(Bytes command, bool is_ephemeral, Instant deadline, Done done);
   // Errors: busy, if the group is overloaded (write_limit.h).
   [[nodiscard]] Result<> admit(Instant deadline) { return limit_.admit(writes_.size(), deadline); }
+  void be_patient() { limit_.be_patient(); }  // see WriteLimit
   // Like write(), for a caller that keeps the command, and asks admit() itself. When an overload begins, the write
   // may still get `busy`, unless it `is_vital`.
   std::uint64_t write_shared(Piece command, bool is_ephemeral, Instant deadline, Done done, bool is_vital = false);

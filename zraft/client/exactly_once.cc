@@ -110,6 +110,7 @@ void ExactlyOnce::forget_session() {
 void ExactlyOnce::open() {
   forget_session();
   session_ = std::make_unique<Session>(loop_, light_, SessionOptions{.keeps_order = keeps_order_}, random_.fork());
+  if (is_patient_) session_->be_patient();
 }
 
 void ExactlyOnce::close(Instant deadline, MoveOnlyFunction<void()> done) {

@@ -29,6 +29,7 @@ class ExactlyOnce {
   // See Session for these two.
   [[nodiscard]] Result<> admit(Instant deadline) { return session_ ? session_->admit(deadline) : Result<>(); }
   std::uint64_t write_shared(Piece command, Instant deadline, Done done, bool is_vital = false);
+  void be_patient() { is_patient_ = true; }  // see WriteLimit; before the first write
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
@@ -60,6 +61,7 @@ class ExactlyOnce {
   AsyncClient& light_;
   Random random_;
   const bool keeps_order_;
+  bool is_patient_ = false;
   bool has_waiting_ = false;   // a write may be without a session
   std::uint64_t unknown_ = 0;  // the last write with an unknown outcome, until a later one has succeeded
   NumberedQueue<Write> writes_;

@@ -149,6 +149,7 @@ void Session::shed() {
     if (life.is_over() || writes_.size() <= limit_.window()) return;
     const Write* const write = writes_.find(unsent.back());
     if (write == nullptr || write->request != RequestNumber{} || !write->done || write->is_vital) continue;
+    if (writes_.size() <= limit_.kept(write->deadline)) continue;
     tell(unsent.back(), {.error = WriteLimit::refusal(), .data = {}});
   }
 }

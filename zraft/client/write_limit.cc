@@ -49,6 +49,11 @@ std::size_t WriteLimit::window() const {
   return growths_ > 0 || is_overloaded_ ? applied_in(backlog_time_max) : SIZE_MAX;
 }
 
+std::size_t WriteLimit::kept(Instant deadline) const {
+  const Duration half = (deadline - loop_->now()) / 2;
+  return applied_in(is_patient_ ? half : std::min(backlog_time_max, half));
+}
+
 Error WriteLimit::refusal() {
   return {Code::busy, "writes arrive faster than the state machine applies them: send less; nothing was changed"};
 }
@@ -57,7 +62,7 @@ Error WriteLimit::refusal() {
 Result<> WriteLimit::admit_in_overload(std::size_t backlog, Instant deadline) {
   const Instant now = loop_->now();
   is_overloaded_ = now < overloaded_until_;
-  if (!is_overloaded_ || backlog < applied_in(std::min(backlog_time_max, (deadline - now) / 2))) return {};
+  if (!is_overloaded_ || backlog < kept(deadline)) return {};
   if (is_machine_busy_) overloaded_until_ = now + backlog_time_max;
   return std::unexpected(refusal());
 }

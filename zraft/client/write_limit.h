@@ -25,16 +25,21 @@ class WriteLimit {
   // A backlog near `backlog_max` cannot grow, and counts as growing.
   WriteLimit(const node::Loop& loop, std::size_t backlog_max) : loop_(&loop), backlog_max_(backlog_max) {}
 
+  // For callers that do not repeat a refused write: in an overload, a write may wait for half of its timeout.
+  void be_patient() { is_patient_ = true; }
+
   // Asked before a new write. Errors: busy.
   [[nodiscard]] Result<> admit(std::size_t backlog, Instant deadline) {
     return is_overloaded_ ? admit_in_overload(backlog, deadline) : Result<>();
   }
   // `backlog` includes the new write.
   void on_begun(std::size_t backlog);
-  // Returns true when an overload begins. The session then refuses the writes beyond window() that it has not sent.
+  // Returns true when an overload begins. The session then refuses the writes beyond kept() that it has not sent.
   bool on_applied(std::size_t count, bool is_machine_busy);
   // How many writes to send at a time. It is small while an overload may begin, because a sent write cannot be refused.
   [[nodiscard]] std::size_t window() const;
+  // The backlog behind which a write is refused in an overload.
+  [[nodiscard]] std::size_t kept(Instant deadline) const;
   [[nodiscard]] static Error refusal();
 
  private:
@@ -54,6 +59,7 @@ class WriteLimit {
   Duration cost_;            // the length of the last period, for each applied write
   std::size_t highest_ = 0;  // backlog, since it has needed too long
   int growths_ = 0;          // in a row
+  bool is_patient_ = false;
   bool is_machine_busy_ = false;
   bool is_overloaded_ = false;
   Instant overloaded_until_;

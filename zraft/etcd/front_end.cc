@@ -26,6 +26,7 @@
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
+#include "zraft/etcd/port_memory.h"
 #include "zraft/etcd/transport/service.h"
 #include "zraft/host/embedded_access.h"
 #include "zraft/host/embedded_network.h"
@@ -38,9 +39,6 @@
 
 namespace zraft::etcd {
 namespace {
-
-constexpr std::size_t renewal_bytes = std::size_t{1} << 10;    // memory of a renewal that waits
-constexpr std::size_t snapshot_bytes = std::size_t{16} << 20;  // memory for sorting that allows one more snapshot
 
 // The file is not synced: if it is lost, the members that run tell their addresses again.
 void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
@@ -55,40 +53,6 @@ void keep_client_urls_in(const std::string& path, ServedGroupOptions& group) {
     file.close();
     return !file.fail() && std::rename(temporary.c_str(), path.c_str()) == 0;
   };
-}
-
-Limits limits_of_transport(const PortLimits& port) {
-  constexpr std::size_t message_overhead = std::size_t{512} << 10;  // as in etcd
-  Limits limits;
-  limits.connections = port.connections;
-  limits.calls_per_connection = port.calls_per_connection;
-  limits.streams = port.streams;
-  limits.request_bytes = port.request_bytes;
-  limits.message_bytes = port.request_bytes + message_overhead;
-  limits.spare_connections = std::clamp<std::size_t>(port.connections / 16, 16, limits.spare_connections);
-  limits.memory_bytes = std::max(port.memory.incoming_bytes, 3 * limits.message_bytes);
-  limits.unread_bytes = port.memory.unread_bytes;
-  limits.call_bytes = port.memory.call_bytes;
-  limits.admitted_bytes = std::max(port.memory.request_bytes, 2 * limits.message_bytes);
-  return limits;
-}
-
-// A page is a small part of the memory in which it waits, so that many clients can have one.
-std::uint32_t page_bytes_for(std::size_t memory) {
-  constexpr std::size_t pages = 32;
-  constexpr std::size_t page_bytes_min = std::size_t{64} << 10;
-  return static_cast<std::uint32_t>(std::clamp<std::size_t>(memory / pages, page_bytes_min, range_page_bytes));
-}
-
-void set_memory(ServedGroupOptions& group, const PortMemory& memory) {
-  constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // of the store
-  group.watches.kept_bytes = memory.event_bytes;
-  group.watches.revision_bytes = memory.revision_bytes;
-  group.watches.page_bytes = page_bytes_for(memory.event_bytes);
-  group.kept_bytes = Allowance(memory.unread_bytes / 2);
-  group.sorted_bytes = Allowance(memory.sorted_bytes);
-  group.page_bytes = page_bytes_for(memory.unread_bytes);
-  group.has_room_for_bulk = memory.unread_bytes >= result_bytes_max;
 }
 
 void look_at_certificates(node::Loop& loop, const std::shared_ptr<net::TlsContext>& tls) {
@@ -181,7 +145,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
                             .watches = {.log = options.log},
                             .auth = options.auth,
                             .jwt = std::move(*jwt)};
-  set_memory(wanted, options.limits.memory);
+  PortMemory(options.memory).set_in(wanted);
   if (!options.directory.empty()) keep_client_urls_in(options.directory + "/etcd_addresses", wanted);
   group = std::make_unique<ServedGroup>(*loop, *network, std::move(wanted), Random(net::seed_of_the_system()));
   network->set_own([&status = group->client.status()](const std::string& address) {
@@ -244,28 +208,24 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   Methods methods;
   add_key_value_calls(methods, group, static_cast<int>(options.limits.operations));
   add_range_stream(methods, group);
-  const PortMemory& memory = options.limits.memory;
-  const Allowance streams(memory.stream_bytes);
-  add_watch_calls(methods, group,
-                  {.watches = streams,
-                   .requests_bytes = std::min(memory.call_bytes, WatchLimits().requests_bytes),
-                   .progress_interval = options.limits.progress_interval});
-  add_lease_calls(methods, group, memory.call_bytes / renewal_bytes);
+  const PortMemory memory(options.memory);
+  add_watch_calls(methods, group, memory.limits_of_watches(options.limits));
+  add_lease_calls(methods, group, memory.renewals());
   add_lock_calls(methods, group);
   add_cluster_calls(methods, group);
   add_member_calls(methods, group, options.cluster);
-  add_snapshot_calls(methods, group, std::clamp<std::size_t>(memory.sorted_bytes / snapshot_bytes, 1, snapshots_max));
+  add_snapshot_calls(methods, group, memory.snapshots());
   add_auth_calls(methods, group, *world->hashes, options.log);
   add_gates(methods, group);
   add_health_calls(methods, group);
-  ServiceOptions service{.limits = limits_of_transport(options.limits),
+  ServiceOptions service{.limits = memory.limits_of_transport(options.limits),
                          .version = etcd_version,
                          .own_names = own_names_of(*listen),
                          .problem = [&group] { return group.client.status().leader_problem(); },
                          .health = [&group] { return group.health.now(); },
                          .has_json = options.has_json,
                          .header_log = options.header_log,
-                         .streams = streams};
+                         .streams = memory.streams()};
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {

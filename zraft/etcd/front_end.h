@@ -17,6 +17,7 @@
 #include "zraft/etcd/port_limits.h"
 #include "zraft/host/embed.h"
 #include "zraft/net/url.h"
+#include "zraft/node/memory_account.h"
 
 namespace zraft::etcd {
 
@@ -33,7 +34,8 @@ class FrontEnd {
     ClusterSettings cluster = {};
     std::shared_ptr<net::TlsContext> tls = {};  // for the clients; null: the certificates of the host
     AuthSettings auth = {};
-    LogSink header_log = {};  // gets each header field of HTTP/2; may be null
+    LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
+    std::shared_ptr<node::MemoryAccount> memory = {};  // of the node; null: it has plenty
   };
 
   // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).

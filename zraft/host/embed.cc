@@ -24,6 +24,7 @@
 
 #include "zraft/client/callback_guard.h"
 #include "zraft/host/host.h"
+#include "zraft/host/host_memory.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/local_member_hub.h"
 #include "zraft/net/system_seed.h"
@@ -42,6 +43,7 @@ constexpr std::chrono::milliseconds busy_pause{20};
 constexpr Duration certificates_pause = Duration::seconds(5);
 constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
 // Snapshots always take a while, and more of them at a time only compete for the disk.
+constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task takes a few MiB
 constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
 
 thread_local const void* world_of_thread = nullptr;  // for which this thread works, unless it is one of its loops
@@ -149,14 +151,24 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
   for (auto* one : {&log_worker, &worker, &snapshot_worker}) {
     net::WorkerPool::Growth growth{.threads_max = one == &log_worker ? 1 : pool_threads_max, .on_start = adopt_thread};
     if (one == &snapshot_worker) growth.patience = snapshot_pool_patience;
+    if (options.host.memory != nullptr) {
+      const auto of_shard = static_cast<std::size_t>(options.host.memory->account->limit()) / options.shards;
+      growth.threads_max = std::min(growth.threads_max, of_shard / memory_for_thread);
+    }
     auto pool = net::WorkerPool::start(*loop, one == &log_worker ? 1 : options.worker_threads, std::move(growth));
     if (!pool) return fail(pool);
     *one = std::move(*pool);
   }
+  // The links of other nodes count too: they need room for a command, and for the chunks of two snapshots.
+  const node::Allowance inbound(options.host.memory == nullptr ? nullptr : options.host.memory->account,
+                          {.kind = node::MemoryKind::buffers,
+                           .eighths = 2,
+                           .least = options.host.command_bytes_max + (std::size_t{4} << 20),
+                           .most = options.inbound_bytes_max});
   network = std::make_unique<net::TcpNetwork>(
       *loop, net::NetworkSettings{
                  .inbound_max = options.host.client_links_max + options.host.greeting_links_max + host_links_max,
-                 .inbound_bytes_max = options.inbound_bytes_max,
+                 .inbound_bytes_max = inbound,
                  .tls = std::move(tls),
                  .is_unix = options.uses_unix_sockets,
              });

@@ -284,7 +284,12 @@ void Group::on_members_may_differ() {
   status_changes_.on_changed();
 }
 
+void Group::on_log_resized() {
+  if (memory_ != nullptr) memory_->count();
+}
+
 void Group::on_state_changed() {
+  on_log_resized();
   store_keeper_.on_applied();
   lease_keeper_.on_applied();
   const node::StateUsage& usage = node_.runner().usage();
@@ -335,7 +340,10 @@ void Group::on_event(const raft::Event& event) {
   }
   if (!leads_ || told_term_ != node_.core().term()) end_leadership();
   if (!is_of_traces(event.kind)) on_members_may_differ();
-  if (event.kind == raft::Event::Kind::saves_snapshot) store_keeper_.on_applied();  // it may want another one
+  if (event.kind == raft::Event::Kind::saves_snapshot) {
+    on_log_resized();
+    store_keeper_.on_applied();  // it may want another one
+  }
   if (watcher_ != nullptr) watcher_->on_event(entry_, event);
   if (is_of_traces(event.kind)) return;
   const std::string peer = peer_of(event.peer);

@@ -15,6 +15,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/host_memory.h"
 #include "zraft/host/lease_keeper.h"
 #include "zraft/host/options.h"
 #include "zraft/host/status_changes.h"
@@ -69,7 +70,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::unique_ptr<node::Transport> transport;
     std::unique_ptr<node::GroupLog> log;
     KeyFinder keys = {};  // of the state machine
-    StoreRoom room = {};  // of the host
+    StoreRoom room = {};  // of the host, like the next one
+    std::shared_ptr<HostMemory> memory = {};
   };
 
   struct Callbacks {
@@ -103,6 +105,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] const node::StateMachine& machine() const { return parts_.machine->machine(); }
   [[nodiscard]] const session::SessionTable& sessions() const { return parts_.machine->table(); }
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
+  [[nodiscard]] MemberMemory* memory() { return memory_.get(); }  // null: the host has no limit
   [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
   // Returns the client to which an entry of the session layer is limited (session::Sent). It is empty before version 4
   // of the group: sessions then have no owners. Errors: loading (a new leader does not know the version yet).
@@ -142,6 +145,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void on_event(const raft::Event& event) override;
   void on_applied(const raft::Record& record, node::Outcome& effects) override;
   void on_batch_applied(Duration took) override;
+  void on_log_resized() override;
+  [[nodiscard]] bool is_short_of_memory() const override { return memory_ != nullptr && memory_->is_log_full(); }
   void on_ended(const node::RequestTimes& times) override;
   void on_installed(const raft::SnapshotMeta& snapshot) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
@@ -190,6 +195,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   std::size_t commands_ = 0;  // that the present batch has passed to the state machine
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
+  const std::unique_ptr<MemberMemory> memory_ =
+      parts_.memory == nullptr ? nullptr : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, watches_);
   StoreKeeper store_keeper_;
   LeaseKeeper lease_keeper_{loop_, node_, writes_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`

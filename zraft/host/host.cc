@@ -146,7 +146,8 @@ Result<> Host::open_shards() {
                              .watcher = watcher_,
                              .run = run_,
                              .shards = seams_.size()};
-  if (options_.quota_bytes != 0) around.room = std::make_shared<SharedRoom>(options_.quota_bytes);
+  const std::shared_ptr<node::MemoryAccount> account = options_.memory == nullptr ? nullptr : options_.memory->account;
+  if (options_.quota_bytes != 0) around.room = std::make_shared<SharedRoom>(options_.quota_bytes, account);
   for (std::size_t number = 0; number < seams_.size(); ++number) {
     const auto failed = [this, number, life = lifetime_.watch()](const Error& why) {
       at_home(number, life, [this, why] { on_failed(why); });

@@ -126,7 +126,7 @@ class Host {
   [[nodiscard]] Result<> open_shards();
   void on_shard_loaded(const Result<>& loaded);
   void on_failed(const Error& why);
-  [[nodiscard]] Result<> admit(std::uint64_t inbound, net::Hello::Role role);
+  [[nodiscard]] Result<> admit(std::uint64_t inbound, const net::Hello& theirs, bool has_tls);
   void drop(std::uint64_t inbound);
   void route(net::PeerFrame frame, std::uint64_t link, const Shard::Sender& sender);
   void open_snapshot(const net::FetchSnapshot& asked, std::shared_ptr<const node::Principal> outsider,
@@ -188,7 +188,7 @@ class Host {
   std::vector<std::map<std::uint64_t, std::unique_ptr<MovedLink>>> moved_;  // by shard; each is used on its loop only
   std::uint64_t last_inbound_ = 0;
   std::set<std::uint64_t> greeting_;      // links without a hello yet
-  std::set<std::uint64_t> client_links_;  // links of clients
+  std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
   std::optional<Ports> ports_;
   std::optional<net::PeerStatus> forming_;
   std::map<std::string, std::string> problems_;  // by group

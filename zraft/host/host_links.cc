@@ -6,6 +6,7 @@
 
 #include "zraft/host/host.h"
 #include "zraft/host/inbound.h"
+#include "zraft/net/connection_memory.h"
 #include "zraft/roles/access.h"
 
 namespace zraft::host {
@@ -19,9 +20,9 @@ void Host::accept(std::unique_ptr<node::Link> link) {
   }
 }
 
-Result<> Host::admit(std::uint64_t inbound, net::Hello::Role role) {
+Result<> Host::admit(std::uint64_t inbound, const net::Hello& theirs, bool has_tls) {
   greeting_.erase(inbound);
-  if (role == net::Hello::Role::host) {
+  if (theirs.role == net::Hello::Role::host) {
     const std::size_t host_links = inbound_.size() - client_links_.size() - greeting_.size();
     if (host_links <= host_links_max) return {};
     return fail(Code::busy,
@@ -31,7 +32,12 @@ Result<> Host::admit(std::uint64_t inbound, net::Hello::Role role) {
     return fail(Code::busy, "the limit of " + std::to_string(options_.client_links_max) +
                                 " client connections is reached (client_links_max)");
   }
-  client_links_.insert(inbound);
+  node::Allowance::Share memory;
+  if (options_.memory != nullptr && std::ranges::find(net::front_ends, theirs.name) == net::front_ends.end()) {
+    memory = options_.memory->connections.take(net::connection_bytes + (has_tls ? net::tls_connection_bytes : 0));
+    if (memory == nullptr) return fail(Code::busy, "this node has no memory for more connections");
+  }
+  client_links_.emplace(inbound, std::move(memory));
   return {};
 }
 
@@ -198,6 +204,7 @@ void Host::on_call_of_etcd(const std::string& remote) {
 monitoring::Load Host::load() const {
   monitoring::Load load;
   for (const auto& shard : shards_) load.measured += shard->measurements().read();
+  if (options_.memory != nullptr) load.memory = options_.memory->account;
   load.client_links = client_links_.size();
   load.host_links = inbound_.size() - client_links_.size() - greeting_.size();
   for (const auto& [id, link] : inbound_) {

@@ -154,7 +154,7 @@ Result<> Host::Inbound::greet(const SharedBytes& body) {
   version_ = *version;
   // With TLS, a host must have a host certificate that contains its name.
   if (Result<> proved = net::check_identity(*theirs, link_->principal()); !proved) return proved;
-  if (Result<> admitted = host_.admit(id_, theirs->role); !admitted) return admitted;
+  if (Result<> admitted = host_.admit(id_, *theirs, link_->principal() != nullptr); !admitted) return admitted;
   host_.seams_.front().loop.cancel(std::exchange(hello_timer_, {}));
   link_->set_frame_bytes_max(std::numeric_limits<std::size_t>::max());
   sender_ = {.name = theirs->name,
@@ -228,7 +228,7 @@ void Host::Inbound::serve(net::Request&& request) {
 
 // The front ends of nodes limit the requests of their clients themselves.
 bool Host::Inbound::is_in_budget() const {
-  return host_.options_.request_memory != nullptr &&
+  return (host_.options_.request_memory != nullptr || host_.options_.memory != nullptr) &&
          std::ranges::find(net::front_ends, theirs_->name) == net::front_ends.end();
 }
 

@@ -3,10 +3,12 @@
 // See link_rules.h.
 #include "zraft/host/link_rules.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <variant>
 
+#include "zraft/host/host_memory.h"
 #include "zraft/net/frame.h"
 
 namespace zraft::host {
@@ -15,6 +17,7 @@ namespace {
 constexpr std::size_t request_overhead_bytes = 600;
 constexpr std::size_t write_overhead_bytes = 200;  // of each that shares a request
 constexpr std::size_t small_message_bytes = std::size_t{2} << 10;
+constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;  // small ones are then not worth counting
 constexpr std::size_t free_requests = 4;  // small ones of a connection, so that its sessions outlast a flood of others
 
 std::size_t data_bytes_of(const net::RequestBody& request) {
@@ -29,21 +32,33 @@ std::size_t data_bytes_of(const net::RequestBody& request) {
   return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
 }
 
+std::unexpected<Error> no_memory(const Options& options) {
+  return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
+}
+
+// A request of any size may run alone. The other requests of its connection are taken to be like it.
+Result<std::shared_ptr<const void>> take_from(const Options& options, bool is_watch, std::size_t size,
+                                              std::size_t in_flight) {
+  const node::Allowance& all = is_watch ? options.memory->watches : options.memory->requests;
+  if (!is_watch && size <= small_message_bytes && all.size() > plenty_for_requests) return nullptr;
+  if (all.used() != 0 && !all.has_room(size, std::min(in_flight * size, all.used()))) return no_memory(options);
+  return std::make_shared<const node::Allowance::Charge>(all, size);
+}
+
 }  // namespace
 
 // Watches get only half of the memory, because they stay. While half is free, a request may have any size.
 Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;
-  if (memory == nullptr) return nullptr;
+  if (memory == nullptr && options.memory == nullptr) return nullptr;
   const bool is_watch = std::holds_alternative<net::Watch>(request);
   const std::size_t size = request_overhead_bytes + data_bytes_of(request);
   if (!is_watch && size <= small_message_bytes && in_flight < free_requests) return nullptr;
+  if (memory == nullptr) return take_from(options, is_watch, size, in_flight);
   const std::size_t used = memory->bytes;
   const std::size_t half = memory->bytes_max / 2;
-  if (is_watch ? used + size > half : used > half && used + size > memory->bytes_max) {
-    return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
-  }
+  if (is_watch ? used + size > half : used > half && used + size > memory->bytes_max) return no_memory(options);
   memory->bytes += size;
   return std::shared_ptr<const void>(memory.get(), [memory, size](const void*) { memory->bytes -= size; });
 }

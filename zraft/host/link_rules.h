@@ -31,8 +31,8 @@ constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_
 // True for the requests that a running member serves by itself: reads, writes and those of sessions.
 [[nodiscard]] bool is_for_member(const net::RequestBody& request);
 
-// Returns the part of Options::request_memory that the request holds until its answer, or a watch until its end. The
-// part may be null. `in_flight`: the other requests of its connection. Errors: busy.
+// Returns the memory that the request holds until its answer, or a watch until its end. It is null if the request is
+// not counted. `in_flight`: the other requests of its connection. Errors: busy.
 [[nodiscard]] Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                               std::size_t in_flight);
 

@@ -22,6 +22,8 @@
 
 namespace zraft::host {
 
+struct HostMemory;
+
 // Where a state machine with its own storage lives.
 using MachinePlace = node::MachinePlace;
 
@@ -194,6 +196,8 @@ struct Options {
     std::atomic<std::size_t> bytes = 0;  // in use
   };
   std::shared_ptr<RequestMemory> request_memory = {};  // null: no limit
+  // Internal: what the host draws from the memory of zraftd. Null: only the limits above hold.
+  std::shared_ptr<HostMemory> memory = {};
 };
 
 // Returns all problems of the options. A host with any of them does not start.

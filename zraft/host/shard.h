@@ -232,6 +232,7 @@ class Shard {
   EndedPeer end_peer(directories::PeerKey key);
   void remove_files(const directories::CatalogueEntry& entry, EndedPeer ended);
   void on_pinned(const storage::Pinned& pinned);
+  void relieve_memory();
   void free_log(directories::PeerKey key, raft::Index to);
   void start_again_later(directories::PeerKey key, const Error& why);
   void set_aside(directories::PeerKey key, const Error& why, raft::Recovered state);

@@ -15,6 +15,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration look_again = Duration::milliseconds(10);  // between checks whether a stopped member is still in use
+constexpr std::size_t relieved_at_once = 16;
 // The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
 
@@ -129,7 +130,8 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                      .transport = mesh_->transport_for(entry.group_id, entry.self, deliver),
                      .log = wal_->log_of(entry.log),
                      .keys = keys,
-                     .room = around_.room};
+                     .room = around_.room,
+                     .memory = options_.memory};
   Group::Callbacks callbacks{.log_sink = around_.log_sink,
                              .watcher = around_.watcher,
                              .removed = [this, key] { retire(key); },
@@ -206,6 +208,21 @@ void Shard::on_pinned(const storage::Pinned& pinned) {
     if (const auto peer = by_log.find(log); peer != by_log.end()) wanted.push_back({peer->second, to});
   }
   relief_.set(std::move(wanted));
+}
+
+// A busy member does this itself. A quiet one gets no turn in which it could.
+void Shard::relieve_memory() {
+  if (options_.memory == nullptr || !options_.memory->are_logs_long()) return;
+  std::vector<std::pair<std::size_t, MemberMemory*>> longest;
+  std::size_t saving = 0;
+  for (const auto& [key, peer] : by_key_) {
+    if (peer->node().runner().is_saving()) ++saving;
+    if (const std::size_t excess = peer->memory()->excess(); excess != 0) longest.emplace_back(excess, peer->memory());
+  }
+  std::ranges::stable_sort(longest, std::greater(), &decltype(longest)::value_type::first);
+  for (const auto& [excess, member] : longest) {
+    if (member->relieve(saving < relieved_at_once)) ++saving;
+  }
 }
 
 // Frees a member's old space in the log. A member that cannot write snapshots rewrites its entries instead: all of

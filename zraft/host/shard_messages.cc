@@ -36,6 +36,7 @@ void Shard::beat() {
   const auto room = around_.room == nullptr ? std::nullopt : std::optional(around_.room->now());
   for (const directories::PeerKey& key : mesh_->beat(room)) to_wake_.insert(key);
   if (wake_timer_ == node::TimerId{}) wake_some();
+  relieve_memory();
   beat_timer_ =
       seams_.loop.wake_at(seams_.loop.now() + options_.election_timeout / beats_per_timeout, [this] { beat(); });
 }

@@ -26,9 +26,21 @@ Bytes from_node(const node::Node& node, Bytes command) {
   return kv::signed_by({kv::Caller::Kind::node}, command);
 }
 
-SharedRoom::SharedRoom(std::uint64_t quota_bytes)
-    : total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)),
-      left(total) {}
+SharedRoom::SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account)
+    : account(std::move(its_account)),
+      first_limit(account == nullptr ? 0 : account->limit()),
+      first_total(static_cast<std::int64_t>(std::min<std::uint64_t>(quota_bytes, room_max)) / share * (share + 1)) {}
+
+// A store with a chosen quota takes twice the sum of its size and the room that it is told.
+node::Room SharedRoom::now() const {
+  const std::int64_t taken = used.load(std::memory_order_relaxed);
+  if (account == nullptr) return {.total = first_total, .left = first_total - taken};
+  const double growth = static_cast<double>(account->limit()) / static_cast<double>(first_limit);
+  const auto total = static_cast<std::int64_t>(static_cast<double>(first_total) * growth);
+  const std::int64_t free = account->free_for_good();
+  const std::int64_t twice = doubled.load(std::memory_order_relaxed);
+  return {.total = total, .left = std::min(total - taken, twice == 0 ? free : (free - twice) / 2)};
+}
 
 StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const node::Transport& transport, StoreRoom room, Say say)
     : loop_(loop), node_(node), transport_(transport), room_(std::move(room)), say_(std::move(say)) {
@@ -37,7 +49,7 @@ StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const node::Transpo
 
 StoreKeeper::~StoreKeeper() {
   loop_.cancel(timer_);
-  count(0);
+  count(0, false);
 }
 
 void StoreKeeper::on_applied() {
@@ -47,14 +59,18 @@ void StoreKeeper::on_applied() {
     peak_bytes_ = bytes_;
     peak_until_ = loop_.now() + time_to_hear_of_shrinking;
   }
-  count(bytes);
+  count(bytes, usage.has_chosen_quota);
   warn(usage);
   tend();
 }
 
-void StoreKeeper::count(std::uint64_t bytes) {
-  const auto freed = static_cast<std::int64_t>(std::exchange(bytes_, bytes) - bytes);
-  if (room_ != nullptr && freed != 0) room_->left.fetch_add(freed, std::memory_order_relaxed);
+void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
+  const auto set = [](std::uint64_t& own, std::uint64_t now, std::atomic<std::int64_t>* all) {
+    const auto added = static_cast<std::int64_t>(now - std::exchange(own, now));
+    if (all != nullptr && added != 0) all->fetch_add(added, std::memory_order_relaxed);
+  };
+  set(bytes_, bytes, room_ == nullptr ? nullptr : &room_->used);
+  set(doubled_, is_doubled ? bytes : 0, room_ == nullptr ? nullptr : &room_->doubled);
 }
 
 std::optional<std::uint64_t> StoreKeeper::default_quota() const {

@@ -20,17 +20,22 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/node/memory_account.h"
 #include "zraft/node/node.h"
 
 namespace zraft::host {
 
 // The memory for the stores of a host, shared by its shards. A null StoreRoom means that there is no limit.
 struct SharedRoom {
-  explicit SharedRoom(std::uint64_t quota_bytes);
-  [[nodiscard]] node::Room now() const { return {.total = total, .left = left.load(std::memory_order_relaxed)}; }
+  // With an account, the room follows its limit, and is less while clients and the reserve need the memory.
+  explicit SharedRoom(std::uint64_t quota_bytes, std::shared_ptr<const node::MemoryAccount> its_account = nullptr);
+  [[nodiscard]] node::Room now() const;
 
-  const std::int64_t total;
-  std::atomic<std::int64_t> left;
+  const std::shared_ptr<const node::MemoryAccount> account;
+  const std::int64_t first_limit;  // of the account
+  const std::int64_t first_total;
+  std::atomic<std::int64_t> used = 0;
+  std::atomic<std::int64_t> doubled = 0;  // the part of it in stores with a chosen quota
 };
 using StoreRoom = std::shared_ptr<SharedRoom>;
 
@@ -54,7 +59,7 @@ class StoreKeeper {
 
  private:
   [[nodiscard]] std::optional<std::uint64_t> default_quota() const;
-  void count(std::uint64_t bytes);
+  void count(std::uint64_t bytes, bool is_doubled);
   void warn(const node::StateUsage& usage);
   void tend();
   void propose(const kv::RevisionCommand& command);
@@ -65,6 +70,7 @@ class StoreKeeper {
   const StoreRoom room_;
   const Say say_;
   std::uint64_t bytes_ = 0;       // the bytes that this store has taken from `room_`
+  std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
   bool has_warned_ = false;

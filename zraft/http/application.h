@@ -13,7 +13,9 @@
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/time.h"
+#include "zraft/http/admission.h"
 #include "zraft/http/protocol.h"
+#include "zraft/node/allowance.h"
 #include "zraft/node/network.h"
 
 namespace zraft::http {
@@ -23,16 +25,17 @@ struct Limits {
   // At the limit, a new connection replaces the one that has been idle longest. If none is idle, the new connection is
   // a spare connection, which answers only probes.
   std::size_t connections = 10'000;
+  node::Allowance connection_bytes = {};  // of the connections themselves; without room, the same happens
   std::size_t spare_connections = 256;
   std::size_t header_bytes = std::size_t{32} << 10;  // limit for one request's line and headers
   std::size_t body_bytes = std::size_t{64} << 20;
   // Limit for the unanswered requests and unread answers of all connections together. Above the limit, the connection
   // that uses the most memory is closed.
-  std::size_t memory_bytes = std::size_t{256} << 20;
+  node::Allowance memory_bytes = std::size_t{256} << 20;
   // If set, unread answers get their own `unread_bytes`, and the application applies backpressure (Outlet::has_room).
   // While unread answers use more than half of that, a client that reads nothing for this time is disconnected.
   std::optional<Duration> stall_time = std::nullopt;
-  std::optional<std::size_t> unread_bytes = std::nullopt;  // empty: as `memory_bytes`
+  std::optional<node::Allowance> unread_bytes = std::nullopt;  // empty: as much as `memory_bytes`
   // Timeouts, accurate to about `check_interval`.
   Duration request_time = Duration::seconds(20);  // for a handshake, and for a request to arrive completely
   Duration idle_time = Duration::seconds(300);    // for HTTP/1.1 only: HTTP/2 may be idle for ever
@@ -41,7 +44,7 @@ struct Limits {
   Duration farewell_time = Duration::seconds(2);  // for the last answers, when the server stops
   bool needs_host = true;                         // refuses HTTP/1.1 without the header Host
 
-  [[nodiscard]] std::size_t unread_bytes_max() const { return unread_bytes.value_or(memory_bytes); }
+  [[nodiscard]] std::size_t unread_bytes_max() const { return (unread_bytes ? *unread_bytes : memory_bytes).size(); }
 };
 
 struct HttpRequest {
@@ -54,8 +57,9 @@ struct HttpRequest {
   std::string coding = {};    // Content-Encoding
   std::string accepted = {};  // Accept-Encoding
   Bytes body = {};
-  bool requires_leader = false;  // the header Grpc-Metadata-hasleader
-  std::string token = {};        // Grpc-Metadata-token, or else Authorization
+  bool requires_leader = false;        // the header Grpc-Metadata-hasleader
+  std::string token = {};              // Grpc-Metadata-token, or else Authorization
+  node::Allowance::Share memory = {};  // of the body, from Application::admission(); may be null
 };
 
 // The reason for refusing a request that cannot be parsed.
@@ -107,6 +111,8 @@ class Application {
   [[nodiscard]] virtual const Limits& limits() const = 0;
   // Creates the handler of one request. `answer` lives until the exchange has answered, or until Exchange::detach().
   [[nodiscard]] virtual std::shared_ptr<Exchange> begin(HttpAnswer& answer) = 0;
+  // Null: a body needs no admission, and counts for Limits::memory_bytes.
+  [[nodiscard]] virtual Admission* admission() { return nullptr; }
   [[nodiscard]] virtual HttpContent explain(const HttpProblem& problem) const = 0;
   // Creates the protocol for an HTTP/2 connection. Returns null if the application supports only HTTP/1.1.
   [[nodiscard]] virtual std::unique_ptr<Protocol> begin_http2(Outlet& /*outlet*/) { return nullptr; }

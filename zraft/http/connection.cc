@@ -10,6 +10,7 @@
 
 #include "zraft/http/connections.h"
 #include "zraft/http/http1_session.h"
+#include "zraft/net/connection_memory.h"
 
 namespace zraft::http {
 namespace {
@@ -18,6 +19,13 @@ constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // every con
 constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
 
 }  // namespace
+
+Connection::Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote, bool is_spare,
+                       std::size_t own_bytes)
+    : TcpConnection(std::move(shared), std::move(remote), true),
+      all_(all),
+      is_spare_(is_spare),
+      own_bytes_(all.application().limits().connection_bytes, own_bytes) {}
 
 Result<> Connection::take(BytesView input) {
   if (is_finished_) return {};  // the client may still be sending a request that was refused
@@ -38,6 +46,7 @@ bool Connection::choose_protocol(BytesView& input) {
   } else if (http2.starts_with(first_bytes_)) {
     return false;
   }
+  if (protocol_ != nullptr) own_bytes_.add(net::http2_connection_bytes);
   if (protocol_ == nullptr) protocol_ = std::make_unique<Http1Session>(all_.application(), *this);
   return true;
 }
@@ -48,6 +57,10 @@ void Connection::want_flush() {
   count_unread();
   count_memory();
   flush_soon();
+}
+
+void Connection::pause(bool is_paused) {
+  if (is_open()) pause_input(is_paused);
 }
 
 void Connection::count_unread() {
@@ -68,8 +81,8 @@ bool Connection::has_room() const {
 }
 
 bool Connection::can_hold(std::size_t size) const {
-  return all_.unread_bytes() < 2 * all_.application().limits().unread_bytes_max() ||
-         unread_bytes_ + size <= small_backlog_bytes;
+  return unread_bytes_ + size <= small_backlog_bytes ||
+         all_.unread_bytes() / 2 < all_.application().limits().unread_bytes_max();
 }
 
 // Returns the current date in the format of RFC 9110, 5.6.7. The names are English: the process never sets a locale.
@@ -96,6 +109,7 @@ bool Connection::fill() {
 // could drop the answer.
 void Connection::on_all_sent() {
   if (protocol_ == nullptr || !protocol_->is_over() || std::exchange(is_finished_, true)) return;
+  pause(false);
   waited_ = {};
   end_output();
 }
@@ -147,6 +161,7 @@ void Connection::stop() {
 void Connection::on_closed(const Error& why) {
   const std::unique_ptr<Protocol> destroyed = std::exchange(protocol_, nullptr);
   count_unread();
+  own_bytes_.set(0);
   if (why.code == Code::busy || why.code == Code::wrong_owner) all_.log(why.text);
   all_.remove(*this);
 }

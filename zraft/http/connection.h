@@ -18,14 +18,15 @@ class Connections;
 
 class Connection final : public net::TcpConnection, public Outlet {
  public:
-  Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote, bool is_spare)
-      : TcpConnection(std::move(shared), std::move(remote), true), all_(all), is_spare_(is_spare) {}
+  Connection(Connections& all, std::shared_ptr<net::TcpConnections> shared, std::string remote, bool is_spare,
+             std::size_t own_bytes);
 
   void check(Instant now);
   void send_away();  // see Protocol
   void stop();       // tells the client that the server stops, if that is possible without waiting
 
   void want_flush() override;
+  void pause(bool is_paused) override;
   [[nodiscard]] const node::Principal* client() const override;
   [[nodiscard]] std::string client_address() const override { return remote(); }
   [[nodiscard]] std::string date() const override;
@@ -49,6 +50,7 @@ class Connection final : public net::TcpConnection, public Outlet {
 
   Connections& all_;
   const bool is_spare_;
+  node::Allowance::Charge own_bytes_;
   Duration age_;                        // counted only for a spare connection
   std::unique_ptr<Protocol> protocol_;  // null until the first bytes have arrived
   Bytes first_bytes_;                   // buffered until they suffice to choose the protocol

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/net/connection_memory.h"
 #include "zraft/net/tcp_socket.h"
 
 namespace zraft::http {
@@ -42,16 +43,21 @@ void Connections::accept(int socket, std::string remote, Connection::Encryption 
   const std::size_t connections_max = application_->limits().connections;
   const std::size_t regular = connections_.size() - spares_.size();
   const bool lacks_descriptors = net::is_one_too_many(socket);
-  const bool is_spare = (regular >= connections_max || lacks_descriptors) && !make_room();
+  const bool has_tls = shared_->settings.tls != nullptr && encryption != Connection::Encryption::never;
+  const std::size_t own_bytes = net::connection_bytes + (has_tls ? net::tls_connection_bytes : 0);
+  const bool lacks_memory = !application_->limits().connection_bytes.has_room(own_bytes + net::http2_connection_bytes);
+  const bool is_spare = (regular >= connections_max || lacks_descriptors || lacks_memory) && !make_room();
   if (is_spare) {
     log("the " + name_ + " answers only health checks on the connection of " + remote + ": " + std::to_string(regular) +
-        " connections are open; the limit is " + std::to_string(connections_max) + ", or that of open files");
+        " connections are open" +
+        (lacks_memory ? ", and the node has no memory for more"
+                      : "; the limit is " + std::to_string(connections_max) + ", or that of open files"));
     while (spares_.size() >= (lacks_descriptors ? last_spares_max : application_->limits().spare_connections)) {
       const std::shared_ptr<Connection> oldest = connections_[spares_.front()->position];
       oldest->close({Code::timeout, "a newer spare connection needs the place"});
     }
   }
-  const auto connection = std::make_shared<Connection>(*this, shared_, std::move(remote), is_spare);
+  const auto connection = std::make_shared<Connection>(*this, shared_, std::move(remote), is_spare, own_bytes);
   if (is_spare) spares_.push_back(connection.get());
   connection->position = connections_.size();
   connections_.push_back(connection);
@@ -79,7 +85,7 @@ void Connections::remove(const Connection& connection) {
 
 // Bytes that a full socket refuses stay queued. Writes shrink when memory is short, so that all queues fit the limit.
 std::size_t Connections::write_size() const {
-  return shared_->inbound_bytes < application_->limits().memory_bytes / 4 ? large_write_bytes : small_write_bytes;
+  return shared_->inbound_bytes < shared_->bytes_max / 4 ? large_write_bytes : small_write_bytes;
 }
 
 void Connections::send_away(MoveOnlyFunction<void()> done) {

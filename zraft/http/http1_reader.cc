@@ -71,6 +71,11 @@ void Http1Reader::next() {
   keeps_alive_ = true;
 }
 
+std::size_t Http1Reader::body_bytes(std::size_t small_bytes) const {
+  const std::size_t known = request_.body.size() + missing_;
+  return is_chunked_ && state_ != State::complete && known > small_bytes ? body_bytes_max_ : known;
+}
+
 bool Http1Reader::take_expectation() { return std::exchange(has_expectation_, false) && state_ != State::complete; }
 
 std::expected<bool, HttpProblem> Http1Reader::take(BytesView& input) {

@@ -52,15 +52,16 @@ Http1Session::~Http1Session() {
 }
 
 bool Http1Session::receive(BytesView input) {
+  silent_ = {};
   if (waiting_.empty()) take(input);
   if (is_last_ || input.empty()) return true;
   waiting_ += input;
-  return waiting_.size() - taken_ <= application_.limits().memory_bytes / waiting_share;
+  return waiting_.size() - taken_ <= application_.limits().memory_bytes.size() / waiting_share;
 }
 
 // Starts the requests in `input` in order, and stops at the first one that is not answered at once.
 void Http1Session::take(BytesView& input) {
-  while (!input.empty() && exchange_ == nullptr && !is_last_ && output_.size() < output_max) {
+  while (!input.empty() && exchange_ == nullptr && !is_last_ && !is_paused_ && output_.size() < output_max) {
     if (reader_.is_between_requests()) waited_ = {};  // not reset for each byte: the timeout is per request
     const auto taken = reader_.take(input);
     is_head_ = reader_.request().method == "HEAD";
@@ -68,23 +69,54 @@ void Http1Session::take(BytesView& input) {
       is_last_ = true;
       return respond(taken.error().status, application_.explain(taken.error()));
     }
-    if (reader_.take_expectation()) {
-      output_.tail() += "HTTP/1.1 100 Continue\r\n\r\n";
-      outlet_.want_flush();
-    }
-    if (!*taken) return;
-    is_last_ = is_leaving_ || !reader_.keeps_alive() || outlet_.is_spare();
-    if (outlet_.is_spare() && !is_probe(reader_.request().path)) {
-      return respond(503, application_.explain({.status = 503, .text = too_many_connections}));
-    }
-    is_answered_ = false;
-    HttpRequest request = reader_.take_request();
-    body_size_ = request.body.size();
-    exchange_ = application_.begin(*this);
-    const auto exchange = exchange_;
-    exchange->start(std::move(request));
-    if (is_answered_) end_request();
+    is_complete_ = *taken;
+    if (!admit()) return await_admission();
+    start_request();
   }
+}
+
+// A small body is admitted when it is complete, because a chunked one may still grow.
+bool Http1Session::admit() {
+  const Admission* const admission = application_.admission();
+  const std::size_t size = reader_.body_bytes(Admission::small_bytes);
+  if (admission == nullptr || body_share_ != nullptr || outlet_.is_spare()) return true;
+  return (size <= Admission::small_bytes && !is_complete_) || admission->admit(size, body_share_);
+}
+
+void Http1Session::await_admission() {
+  is_paused_ = true;
+  outlet_.pause(true);
+  application_.admission()->await(last_turn_, [this, life = lifetime_.watch()] {
+    if (life.is_over() || is_last_) return true;
+    if (!admit()) return false;
+    is_paused_ = false;
+    waited_ = silent_ = {};
+    outlet_.pause(false);
+    start_request();
+    outlet_.want_flush();  // also takes the input that waits
+    return true;
+  });
+}
+
+// Lets the client send the rest, if the request is not complete yet.
+void Http1Session::start_request() {
+  if (reader_.take_expectation()) {
+    output_.tail() += "HTTP/1.1 100 Continue\r\n\r\n";
+    outlet_.want_flush();
+  }
+  if (!is_complete_) return;
+  is_last_ = is_leaving_ || !reader_.keeps_alive() || outlet_.is_spare();
+  if (outlet_.is_spare() && !is_for_spares(reader_.request().path)) {
+    return respond(503, application_.explain({.status = 503, .text = too_many_connections}));
+  }
+  is_answered_ = false;
+  HttpRequest request = reader_.take_request();
+  request.memory = std::move(body_share_);
+  body_size_ = request.memory == nullptr ? request.body.size() : 0;
+  exchange_ = application_.begin(*this);
+  const auto exchange = exchange_;
+  exchange->start(std::move(request));
+  if (is_answered_) end_request();
 }
 
 // Compacts `waiting_` only when most of it is consumed, so many small requests need little copying.
@@ -115,19 +147,19 @@ bool Http1Session::end_input() {
 }
 
 std::optional<Duration> Http1Session::silence() const {
-  return exchange_ == nullptr ? std::optional(waited_) : std::nullopt;
+  return exchange_ == nullptr && !is_paused_ ? std::optional(waited_) : std::nullopt;
 }
 
 // produce() runs in its own task, so no function of the exchange is on the stack and the exchange may be destroyed.
 void Http1Session::produce(Bytes& out, std::size_t size_max) {
   if (exchange_ != nullptr && is_answered_) end_request();
-  if (exchange_ == nullptr && !waiting_.empty()) take_waiting();
+  if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) take_waiting();
   if (output_.is_empty()) return;
   output_.move_to(out, std::min(output_.size(), size_max));
   if (reader_.is_between_requests()) waited_ = {};  // a client that reads is not idle
   if (!output_.is_empty()) return;
   if (exchange_ != nullptr && !is_answered_) exchange_->on_sent();
-  if (exchange_ == nullptr && !waiting_.empty()) outlet_.want_flush();
+  if (exchange_ == nullptr && !waiting_.empty() && !is_paused_) outlet_.want_flush();
 }
 
 bool Http1Session::check(Instant now) {
@@ -137,6 +169,13 @@ bool Http1Session::check(Instant now) {
   }
   const Limits& limits = application_.limits();
   waited_ = waited_ + limits.check_interval;
+  silent_ = silent_ + limits.check_interval;
+  if (is_paused_ && !is_last_ && waited_ > limits.request_time) {
+    is_last_ = true;
+    waited_ = {};
+    respond(503, application_.explain({.status = 503, .text = waited_for_memory}));
+  }
+  if (body_share_ != nullptr && silent_ > Admission::patience && application_.admission()->has_waiting()) return false;
   return waited_ <= (reader_.is_between_requests() ? limits.idle_time : limits.request_time);
 }
 

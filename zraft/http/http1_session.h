@@ -30,10 +30,10 @@ class Http1Session final : public Protocol, public HttpAnswer {
   void produce(Bytes& out, std::size_t size_max) override;
   [[nodiscard]] bool end_input() override;
   [[nodiscard]] bool is_over() const override {
-    return exchange_ == nullptr && (is_last_ || (is_input_over_ && waiting_.empty()));
+    return exchange_ == nullptr && (is_last_ || (is_input_over_ && waiting_.empty() && !is_paused_));
   }
   [[nodiscard]] std::size_t memory() const override {
-    return output_.size() + waiting_.size() + reader_.memory() + body_size_;
+    return output_.size() + waiting_.size() + (body_share_ == nullptr ? reader_.memory() : 0) + body_size_;
   }
   [[nodiscard]] std::size_t unread_bytes() const override { return output_.size(); }
   [[nodiscard]] std::optional<Duration> silence() const override;
@@ -52,6 +52,9 @@ class Http1Session final : public Protocol, public HttpAnswer {
   [[nodiscard]] std::string client_address() const override { return outlet_.client_address(); }
 
   void take(BytesView& input);
+  [[nodiscard]] bool admit();
+  void await_admission();
+  void start_request();
   void take_waiting();
   void begin_answer(int status, const std::string& type);
   void begin_parts();
@@ -63,7 +66,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   std::shared_ptr<Exchange> exchange_;  // null: no request is being answered
   bool is_answered_ = false;            // the answer is complete, but the exchange still exists
   bool is_head_ = false;                // the request is HEAD, so the answer has no body
-  std::size_t body_size_ = 0;           // body size of the request that is being answered
+  std::size_t body_size_ = 0;           // of the request that is being answered, if it has no admission
   bool has_parts_ = false;
   bool is_last_ = false;     // the connection ends after this answer
   bool is_leaving_ = false;  // the next answer is the last one
@@ -72,6 +75,12 @@ class Http1Session final : public Protocol, public HttpAnswer {
   Bytes waiting_;          // input that arrived while a request was being answered
   std::size_t taken_ = 0;  // bytes consumed from the front of `waiting_`
   Duration waited_;
+  node::Allowance::Share body_share_;  // of the request that is arriving
+  bool is_complete_ = false;           // that request has arrived
+  bool is_paused_ = false;             // it waits for its admission
+  std::uint64_t last_turn_ = 0;
+  Duration silent_;  // since the last input
+  node::Lifetime lifetime_;
 };
 
 }  // namespace zraft::http

@@ -15,13 +15,22 @@
 namespace zraft::http {
 namespace {
 
+constexpr node::Allowance::Terms terms_of_connections{.kind = node::MemoryKind::connections, .eighths = 6};
+
+// A body or an answer is copied several times, so the port takes a small part of what is free.
+node::Allowance allowance_of(const AdminLimits& admin, node::MemoryKind kind) {
+  const std::size_t most = admin.account == nullptr ? admin.memory_bytes : AdminLimits().memory_bytes;
+  return {admin.account, {.kind = kind, .eighths = 1, .least = admin.memory_bytes, .most = most}};
+}
+
 // An address can have two keys, with three characters for each byte.
 Limits limits_of_pages(const AdminLimits& admin) {
   return {.connections = admin.connections,
+          .connection_bytes = {admin.account, terms_of_connections},
           .spare_connections = std::min(Limits().spare_connections, admin.connections / 3 + 1),
           .header_bytes = (std::size_t{1} << 20) + (std::size_t{64} << 10),
           .body_bytes = admin.memory_bytes / 2,
-          .memory_bytes = admin.memory_bytes,
+          .memory_bytes = allowance_of(admin, node::MemoryKind::buffers),
           .idle_time = Duration::seconds(10),
           .farewell_time = Duration::milliseconds(500),
           .needs_host = false};
@@ -101,8 +110,15 @@ Result<std::unique_ptr<HttpServer>> HttpServer::open(AdminLimits limits) {
   if (!loop) return fail(loop);
   auto workers = net::WorkerPool::start(**loop, threads);
   if (!workers) return fail(workers);
-  return std::unique_ptr<HttpServer>(new HttpServer(std::move(*loop), std::move(*workers), limits_of_pages(limits)));
+  return std::unique_ptr<HttpServer>(new HttpServer(std::move(*loop), std::move(*workers), limits));
 }
+
+HttpServer::HttpServer(std::unique_ptr<net::EventLoop> loop, std::unique_ptr<net::WorkerPool> workers,
+                       const AdminLimits& limits)
+    : limits_(limits_of_pages(limits)),
+      body_bytes_(allowance_of(limits, node::MemoryKind::requests)),
+      loop_(std::move(loop)),
+      workers_(std::move(workers)) {}
 
 Result<> HttpServer::start(const PortOptions& options) {
   auto port = Port::open(options, *loop_, std::make_unique<Pages>(*this));
@@ -164,9 +180,8 @@ void HttpServer::serve(const CallPtr& call) {
   const auto route = router_.find(call->request());
   if (!route) return call->refuse(route.error());
   if (const std::size_t size = call->request().body.size(); size > small_body_bytes) {
-    const auto held = std::make_shared<Held>(body_bytes_, limits_.memory_bytes);
-    if (!held->add(size)) return call->refuse(lack_of_memory());
-    call->keep(held);
+    call->request().memory = body_bytes_.take(size);
+    if (call->request().memory == nullptr) return call->refuse(lack_of_memory());
   }
   const std::string coding = (*route)->method == "GET" ? "" : coding_of(call->request());
   if (coding.empty()) return run(**route, call);

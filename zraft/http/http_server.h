@@ -46,10 +46,10 @@ class HttpServer {
   // An exception only ends `work`.
   void work(std::size_t size, node::Task work, node::Task then);
   // False while the work that waits holds much memory. A request that can be repeated should then be refused.
-  [[nodiscard]] bool has_room_for_work() const { return work_bytes_ < limits_.memory_bytes / 2; }
+  [[nodiscard]] bool has_room_for_work() const { return work_bytes_ < limits_.memory_bytes.size() / 2; }
   [[nodiscard]] static Error lack_of_memory();
   // The limit for the values in a JSON body, each of which takes up to 100 bytes of memory.
-  [[nodiscard]] std::size_t json_values_max() const { return limits_.memory_bytes / 64; }
+  [[nodiscard]] std::size_t json_values_max() const { return limits_.body_bytes / 32; }
 
   // --- for Call ---
 
@@ -60,8 +60,7 @@ class HttpServer {
  private:
   class Pages;
 
-  HttpServer(std::unique_ptr<net::EventLoop> loop, std::unique_ptr<net::WorkerPool> workers, const Limits& limits)
-      : limits_(limits), loop_(std::move(loop)), workers_(std::move(workers)) {}
+  HttpServer(std::unique_ptr<net::EventLoop> loop, std::unique_ptr<net::WorkerPool> workers, const AdminLimits& limits);
   void unpack(const CallPtr& call, const std::string& coding, const Route& route);
   static void run(const Route& route, const CallPtr& call);
 
@@ -70,7 +69,7 @@ class HttpServer {
   Guard guard_;
   const std::shared_ptr<char> waiting_ = std::make_shared<char>();  // shared by all requests that wait
   std::atomic<std::size_t> unpacked_bytes_ = 0;                     // of all requests that are being answered
-  std::atomic<std::size_t> body_bytes_ = 0;                         // the same, as they have arrived
+  const node::Allowance body_bytes_;                                      // the same, as they have arrived
   std::size_t work_bytes_ = 0;                                      // of the work for other threads
   const std::unique_ptr<net::EventLoop> loop_;
   std::unique_ptr<net::WorkerPool> workers_;

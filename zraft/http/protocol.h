@@ -21,6 +21,9 @@ namespace zraft::http {
          path.starts_with("/grpc.health.v1.Health/");
 }
 
+// True if a spare connection answers the request.
+[[nodiscard]] inline bool is_for_spares(std::string_view path) { return is_probe(path) || path == "/metrics"; }
+
 // Why a spare connection refuses a request.
 constexpr const char* too_many_connections = "this node has too many connections: ask another node, or try again later";
 
@@ -30,11 +33,12 @@ class Outlet {
   virtual ~Outlet() = default;
   // Schedules Protocol::produce() in a task of its own. Several calls in one turn of the loop cause only one flush.
   virtual void want_flush() = 0;
+  virtual void pause(bool /*is_paused*/) {}                         // while paused, little more input arrives
   [[nodiscard]] virtual const node::Principal* client() const = 0;  // null: unknown
   [[nodiscard]] virtual std::string client_address() const = 0;
   // The value of the header Date. Empty: there is no clock.
   [[nodiscard]] virtual std::string date() const { return {}; }
-  // True if the connection is above the port's connection limit, so it answers only probes.
+  // True if the connection is above the port's connection limit, so it answers only probes and metrics.
   [[nodiscard]] virtual bool is_spare() const { return false; }
   // Backpressure: false while the port's clients have too much unread data. Answers that can wait should then wait.
   [[nodiscard]] virtual bool has_room() const { return true; }
@@ -53,7 +57,7 @@ class Protocol {
   [[nodiscard]] virtual bool end_input() { return false; }
   // True if the connection must end once the remaining output is sent.
   [[nodiscard]] virtual bool is_over() const = 0;
-  // Returns the bytes of incomplete requests, plus unread_bytes().
+  // Returns the bytes of incomplete requests without an admission, plus unread_bytes().
   [[nodiscard]] virtual std::size_t memory() const = 0;
   // Returns the bytes of answers that produce() has not output yet, not counting shared pieces.
   [[nodiscard]] virtual std::size_t unread_bytes() const = 0;

@@ -31,10 +31,14 @@ std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes, std::uint64_t pa
 }
 
 MemoryKv::MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCache> cache)
+    : MemoryKv(limits, revisions, std::move(cache), node::Allowance()) {}
+
+MemoryKv::MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCache> cache,
+                   const node::Allowance& for_long_reads)
     : limits_(limits),
       store_(std::make_unique<MemoryStore>(revisions == Revisions::counted,
                                            std::make_shared<ValueDisk>(std::move(cache)))),
-      holds_(std::make_unique<HeldStates>(*store_)),
+      holds_(std::make_unique<HeldStates>(*store_, for_long_reads)),
       values_(std::make_unique<ValueReader>()),
       work_(std::make_unique<LongWork>(*store_, *holds_, *values_, limits.steps_on_loop_max)) {}
 

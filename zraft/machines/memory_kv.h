@@ -16,6 +16,10 @@
 #include "zraft/machines/kv_limits.h"
 #include "zraft/node/state_machine.h"
 
+namespace zraft::node {
+class Allowance;
+}
+
 namespace zraft::machines {
 
 class HeldStates;
@@ -41,6 +45,9 @@ class MemoryKv : public node::StateMachine {
   // Creates an empty store. Requires: `cache` is not null.
   explicit MemoryKv(KvLimits limits = {}, Revisions revisions = Revisions::index,
                     std::shared_ptr<ValueCache> cache = make_value_cache());
+  // For zraftd. `for_long_reads`: the memory of earlier states that are still read.
+  MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCache> cache,
+           const node::Allowance& for_long_reads);
   ~MemoryKv() override;
 
   [[nodiscard]] Result<> admit(BytesView command) const override;

@@ -130,6 +130,17 @@ void add_load(Metrics& metrics, const Load& load) {
   metrics.sample({}, std::uint64_t{load.requests});
   metrics.begin("zraft_send_queue_bytes", "gauge", "Answers and events that the other side has not read yet.");
   metrics.sample({}, std::uint64_t{load.queued_bytes});
+  if (load.memory != nullptr) add_memory(metrics, *load.memory);
+}
+
+void add_memory(Metrics& metrics, const node::MemoryAccount& account) {
+  metrics.begin("zraft_memory_limit_bytes", "gauge", "Memory that the node may use.");
+  metrics.sample({}, static_cast<std::uint64_t>(account.limit()));
+  metrics.begin("zraft_memory_bytes", "gauge", "Memory that the node holds, by kind.");
+  for (std::size_t at = 0; at < node::memory_kind_names.size(); ++at) {
+    const std::int64_t held = account.held(static_cast<node::MemoryKind>(at));
+    metrics.sample({{"kind", std::string(node::memory_kind_names.at(at))}}, static_cast<std::uint64_t>(held));
+  }
 }
 
 }  // namespace zraft::monitoring

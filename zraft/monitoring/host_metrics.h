@@ -18,5 +18,6 @@ namespace zraft::monitoring {
 // Adds the samples of the best member of each group.
 void add_members(Metrics& metrics, const std::vector<net::PeerStatus>& members);
 void add_load(Metrics& metrics, const Load& load);
+void add_memory(Metrics& metrics, const node::MemoryAccount& account);
 
 }  // namespace zraft::monitoring

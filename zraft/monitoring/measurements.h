@@ -7,8 +7,10 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 
 #include "zraft/node/histogram.h"
+#include "zraft/node/memory_account.h"
 
 namespace zraft::monitoring {
 
@@ -67,6 +69,7 @@ struct Load {
   std::size_t host_links = 0;
   std::size_t requests = 0;      // without an answer yet
   std::size_t queued_bytes = 0;  // answers and events that the other side has not read yet
+  std::shared_ptr<const node::MemoryAccount> memory;  // may be null
 };
 
 }  // namespace zraft::monitoring

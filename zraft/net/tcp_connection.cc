@@ -25,6 +25,7 @@ constexpr std::size_t small_max = std::size_t{64} << 10;
 constexpr std::size_t small_share = 4'096;  // with a low limit, a connection is small up to this part of it
 // The buffers of sockets count towards the limit of a cgroup. With a low limit, the kernel takes few unsent bytes.
 constexpr std::size_t low_limit_bytes = std::size_t{64} << 20;
+constexpr std::int64_t little_memory = std::int64_t{5} << 29;  // of a node
 constexpr int few_unsent_bytes = 32 << 10;
 // Limits for one turn of a connection, so that other connections are served too.
 constexpr std::size_t write_turn_max = std::size_t{4} << 20;
@@ -64,7 +65,8 @@ void TcpConnection::open(int socket, Encryption encryption) {
   state_ = State::open;
   set_options(socket_);
   if (!is_inbound_) use_short_timeout();
-  if (is_inbound_ && shared_->settings.inbound_bytes_max < low_limit_bytes) {
+  const node::MemoryAccount* const account = shared_->settings.inbound_bytes_max.account();
+  if (is_inbound_ && (account == nullptr ? shared_->bytes_max < low_limit_bytes : account->limit() < little_memory)) {
     ::setsockopt(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &few_unsent_bytes, sizeof few_unsent_bytes);
   }
   may_begin_tls_ = has_tls() && encryption == Encryption::by_client;
@@ -102,7 +104,7 @@ void TcpConnection::on_ready() {
     shared_->loop.report_ready(socket_, wants_input(), false);
     flush();  // also detects an error of the socket
   }
-  if (is_open() && !(can_write && is_input_over_)) read_soon();
+  if (is_open() && !(can_write && (is_input_over_ || is_paused_))) read_soon();
 }
 
 // --- a change of the loop ---
@@ -131,6 +133,8 @@ void TcpConnection::attach(Detached& from) {
 
 // --- many connections in one turn ---
 
+// A connection is in the list at most once, also if flush() runs meanwhile. Twice in one batch, it would send the same
+// bytes twice.
 void TcpConnection::flush_soon() {
   if (!is_open() || is_waiting_to_write_ || std::exchange(is_flush_wanted_, true)) return;
   shared_->to_flush.push_back(weak_from_this());
@@ -169,7 +173,10 @@ void TcpConnection::flush_together(TcpConnections& shared) {
     for (std::size_t at = 0; at < senders.size(); ++at) {
       if (sizes[at] > 0) senders[at]->on_sent(static_cast<std::size_t>(sizes[at]));
     }
-    for (const auto& one : connections) one->flush();  // sends the rest, and handles errors
+    for (const auto& one : connections) {
+      one->is_flush_wanted_ = false;
+      one->flush();  // sends the rest, and handles errors
+    }
   }
 }
 
@@ -221,7 +228,6 @@ void TcpConnection::on_sent(std::size_t size) {
 Result<bool> TcpConnection::write() { return write_queue(socket_, queue_, write_turn_max, tls_.get()); }
 
 void TcpConnection::flush() {
-  is_flush_wanted_ = false;
   if (!is_open() || is_waiting_to_write_) return;
   Result<bool> written = write();
   for (int turn = 0; written && *written && queue_.is_empty() && fill() && turn < fill_turn_max; ++turn) {
@@ -259,9 +265,18 @@ void TcpConnection::watch_delivery() {
 
 // --- input ---
 
-// Reads the available data, up to the limit for one turn. Returns false if the connection is closed.
+void TcpConnection::pause_input(bool is_paused) {
+  if (std::exchange(is_paused_, is_paused) == is_paused) return;
+  shared_->loop.report_ready(socket_, wants_input(), is_waiting_to_write_);
+}
+
+// Reads the available data, up to the limit for one turn. Returns false if the connection is closed. A request that
+// must wait keeps what was read with its head, so the reads shrink while many do.
 bool TcpConnection::read() {
-  std::vector<char>& buffer = shared_->read_buffer;
+  std::span<char> buffer = shared_->read_buffer;
+  if (shared_->settings.is_http && shared_->inbound_bytes > shared_->bytes_max / 4) {
+    buffer = buffer.first(TcpConnections::part_size);
+  }
   for (int turn = 0; turn < read_turn_max; ++turn) {
     const ssize_t size = ::recv(socket_, buffer.data(), buffer.size(), 0);
     const Next next = on_received(size < 0 ? -errno : size, buffer);
@@ -292,7 +307,7 @@ TcpConnection::Next TcpConnection::on_received(std::ptrdiff_t size, std::span<ch
     close(Error(*evicted_));
     return Next::nothing;
   }
-  return input.size() < buffer.size() ? Next::wait : Next::read_more;
+  return input.size() < buffer.size() || is_paused_ ? Next::wait : Next::read_more;
 }
 
 std::string TcpConnection::end_text() const {
@@ -353,9 +368,7 @@ bool TcpConnection::give(BytesView input) {
 
 // --- memory ---
 
-std::size_t TcpConnection::small_bytes() const {
-  return std::min(small_max, shared_->settings.inbound_bytes_max / small_share);
-}
+std::size_t TcpConnection::small_bytes() const { return std::min(small_max, shared_->bytes_max / small_share); }
 
 // Above the total limit, closes the largest inbound connection. Small connections are no candidates.
 void TcpConnection::count_memory() {
@@ -365,18 +378,17 @@ void TcpConnection::count_memory() {
   forget_memory();
   (evicted_ ? shared_->evicted_bytes : shared_->inbound_bytes) += bytes;
   counted_bytes_ = bytes;
+  charge_memory();
   if (evicted_ || bytes <= small_bytes()) return;
   shared_->large.insert(this);
-  const std::size_t bytes_max = shared_->settings.inbound_bytes_max;
-  if (shared_->inbound_bytes <= bytes_max) return;
+  if (shared_->inbound_bytes <= shared_->bytes_max) return;
   (*std::ranges::max_element(shared_->large, {}, &TcpConnection::counted_bytes_))->evict();
 }
 
 // Evicted connections keep their memory until a later task. In one turn of the loop, each further connection could
 // evict another and take its place. So above 3/2 of the limit, a connection that grows is evicted itself.
 bool TcpConnection::may_grow(std::size_t size) {
-  const bool is_overdrawn =
-      (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->settings.inbound_bytes_max / 2;
+  const bool is_overdrawn = (shared_->evicted_bytes + shared_->inbound_bytes) / 3 > shared_->bytes_max / 2;
   if (is_overdrawn && is_inbound_ && !evicted_ && counted_bytes_ + size > small_max) evict();
   return !evicted_;
 }
@@ -386,8 +398,8 @@ void TcpConnection::evict() {
   forget_memory();  // so that no second connection is closed for the same bytes
   evicted_ = std::make_unique<Error>(
       Error{Code::busy, "closed the connection to " + remote_ + ": it used " + std::to_string(bytes) +
-                            " bytes, and all connections together may use " +
-                            std::to_string(shared_->settings.inbound_bytes_max) + shared_->settings.advice});
+                            " bytes, and all connections together may use " + std::to_string(shared_->bytes_max) +
+                            shared_->settings.advice});
   shared_->evicted_bytes += counted_bytes_ = bytes;
   close_soon(*evicted_);
 }
@@ -395,6 +407,11 @@ void TcpConnection::evict() {
 void TcpConnection::forget_memory() {
   (evicted_ ? shared_->evicted_bytes : shared_->inbound_bytes) -= std::exchange(counted_bytes_, 0);
   shared_->large.erase(this);
+}
+
+void TcpConnection::charge_memory() {
+  if (!shared_->charge.set_roughly(shared_->inbound_bytes + shared_->evicted_bytes)) return;
+  shared_->bytes_max = shared_->settings.inbound_bytes_max.size();
 }
 
 // --- the end ---
@@ -422,6 +439,7 @@ void TcpConnection::shut() {
   state_ = State::closed;
   if (is_inbound_) --shared_->inbound;
   forget_memory();
+  charge_memory();
   dialer_.reset();
   queue_ = {};
   shared_->loop.cancel(delivery_timer_);

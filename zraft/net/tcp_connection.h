@@ -23,6 +23,7 @@
 #include "zraft/net/tcp_calls.h"
 #include "zraft/net/tcp_dialer.h"
 #include "zraft/net/tls.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::net {
 
@@ -31,9 +32,9 @@ class TcpConnection;
 // The state that the connections of one network, or of one server, share. The loop must outlive this object.
 struct TcpConnections {
   struct Settings {
-    Duration dead_after = {};           // see NetworkSettings
-    std::size_t inbound_bytes_max = 0;  // see NetworkSettings
-    std::string advice = {};            // tells the user what to do when `inbound_bytes_max` is reached
+    Duration dead_after = {};               // see NetworkSettings
+    node::Allowance inbound_bytes_max = 0;  // see NetworkSettings
+    std::string advice = {};                // tells the user what to do when `inbound_bytes_max` is reached
     std::shared_ptr<TlsContext> tls = {};
     bool is_http = false;  // see TlsContext::begin()
     bool is_unix = false;  // see NetworkSettings
@@ -55,6 +56,8 @@ struct TcpConnections {
   std::size_t inbound_bytes = 0;
   std::size_t evicted_bytes = 0;   // of connections that will be closed for their memory; not in `inbound_bytes`
   std::set<TcpConnection*> large;  // inbound connections that use much memory
+  node::Allowance::Charge charge{settings.inbound_bytes_max};
+  std::size_t bytes_max = settings.inbound_bytes_max.size();  // when `charge` last changed
 };
 
 class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
@@ -123,6 +126,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   // Applies `dead_after` to an inbound connection, which otherwise survives minutes without a network. Requires:
   // is_open().
   void use_short_timeout();
+  // While paused, little more is read, so the other side must wait. Requires: is_open().
+  void pause_input(bool is_paused);
   // Closes the sending side; the peer may still send. Requires: is_open().
   void end_output() const;
   // Sends what the kernel accepts at once, and closes without a callback.
@@ -150,10 +155,11 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] bool decrypt(BytesView input);
   void check_address();
   void on_address_checked(bool is_good);
-  [[nodiscard]] bool wants_input() const { return !is_input_over_ && !held_; }
+  [[nodiscard]] bool wants_input() const { return !is_input_over_ && !held_ && !is_paused_; }
   [[nodiscard]] bool give(BytesView input);
   void shut();
   void forget_memory();
+  void charge_memory();
   void evict();
   [[nodiscard]] std::size_t small_bytes() const;
 
@@ -173,6 +179,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   bool is_read_wanted_ = false;
   bool is_waiting_to_write_ = false;  // the kernel's buffer is full
   bool is_input_over_ = false;
+  bool is_paused_ = false;
   bool has_short_timeout_ = false;
   node::TimerId delivery_timer_;
 };

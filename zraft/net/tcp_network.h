@@ -15,6 +15,7 @@
 #include "zraft/net/event_loop.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/tls.h"
+#include "zraft/node/allowance.h"
 #include "zraft/node/network.h"
 
 namespace zraft::net {
@@ -30,7 +31,7 @@ struct NetworkSettings {
   std::size_t inbound_max = 10'000;  // further connections are closed at once
   // Maximum memory of all inbound links together: frames that the other side has not read yet, and incomplete
   // incoming frames. Above it, the link that uses the most memory is closed.
-  std::size_t inbound_bytes_max = std::size_t{256} << 20;
+  node::Allowance inbound_bytes_max = std::size_t{256} << 20;
   std::shared_ptr<TlsContext> tls;                      // null: no TLS
   Duration accept_pause = Duration::milliseconds(100);  // before accepting again without free descriptors
   bool is_unix = false;  // each address is the name of a Unix socket in the working directory

@@ -24,6 +24,9 @@ struct StateUsage {
   std::uint64_t data_bytes = 0;
   std::uint64_t history_bytes = 0;
   std::uint64_t memory_bytes = 0;               // the part of both that is always in memory
+  std::uint64_t held_bytes = 0;                 // what that takes at this member, with what it has not freed yet
+  std::uint64_t deletion_bytes = 0;             // what a deletion of all keys would add to that
+  bool has_chosen_quota = false;                // its data may take twice the memory of the default quota
   std::uint64_t counted_bytes = 0;              // the bytes that the quota limits
   std::uint64_t quota_bytes = 0;                // 0: none
   std::optional<std::uint64_t> default_quota;   // empty: the group has no settings yet
@@ -37,6 +40,7 @@ struct StateUsage {
   bool has_waste = false;                       // the last snapshot has left some of that work to the next one
   bool has_much_unsaved = false;                // values for two snapshots have arrived since the last one began
   std::uint64_t unlogged_bytes = 0;             // of those values, the ones that are not in the log
+  std::uint64_t copied_bytes = 0;               // and the ones that have memory of their own
   std::uint64_t keys = 0;
   std::uint64_t puts = 0;  // keys put since this process started or restored the state
   std::uint64_t deletions = 0;

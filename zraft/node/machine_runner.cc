@@ -615,6 +615,7 @@ void MachineRunner::take() {
   usage_.has_much_unsaved = false;
   usage_.unlogged_bytes = 0;
   saved_usage_ = usage_;
+  usage_.copied_bytes = 0;
   served_ = std::move(waiting);
   on_machine<Result<SnapshotTask>>(
       "snapshot()", usage_.is_slow_to_copy || tidies,

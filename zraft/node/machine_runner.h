@@ -138,6 +138,12 @@ class MachineRunner {
   [[nodiscard]] const std::optional<Error>& unreplaced() const { return unreplaced_; }
   [[nodiscard]] bool is_installing() const { return to_install_.has_value(); }
   [[nodiscard]] bool is_saving() const { return is_saving_; }
+  // False while the next snapshot waits after an error, or if the machine has none.
+  [[nodiscard]] bool may_save() const { return !no_snapshots_ && retry_timer_ == TimerId{}; }
+  // The memory besides the log that the state frees when all entries are in a snapshot.
+  [[nodiscard]] std::uint64_t copied_bytes() const {
+    return usage_.copied_bytes + (is_saving_ ? saved_usage_.copied_bytes : 0);
+  }
   // Writes arrive faster than snapshots take them. Snapshots on request or for a repair take long, and do not count.
   [[nodiscard]] bool is_outrun() const { return is_saving_ && usage_.has_much_unsaved && served_.empty() && !is_lost_; }
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }

@@ -21,6 +21,7 @@ constexpr Duration reads_in_turn = Duration::milliseconds(2);
 constexpr std::int64_t yield_pause_min = 10;
 constexpr std::int64_t yield_pause_max = 10'000;
 constexpr std::size_t small_log = std::size_t{1} << 20;  // is not worth a second snapshot on a full disk
+constexpr std::size_t small_entry = 256;                 // as those that keep sessions alive
 // Under load, the next entries tell a follower sooner which ones are committed.
 constexpr Duration pause_before_asking = Duration::milliseconds(1);
 constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a follower; see may_apply_later()
@@ -112,7 +113,11 @@ std::size_t Node::unapplied() const {
 Result<> Node::check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   const bool has_room = may_grow(bytes);
   const bool is_outrun = runner_.is_outrun() && core_.is_leader();
-  if ((has_room && !is_outrun) || !runner_.adds_data(type, data, command)) return {};
+  const bool is_short = core_.is_leader() && seams_.observer.is_short_of_memory();
+  if (has_room && !is_outrun && !is_short) return {};
+  // Only a store tells which commands add data.
+  const bool is_store = runner_.usage().has_revisions;
+  if (is_store ? !runner_.adds_data(type, data, command) : bytes <= small_entry) return {};
   if (!has_room) return refuse_growth();
   // Otherwise the log would fill the memory, and the next start would have to apply all of it.
   return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
@@ -247,6 +252,7 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
       return record.type() == raft::EntryType::command || record.type() == raft::EntryType::session;
     };
     if (std::ranges::none_of(append->entries, has_command)) return false;
+    if (!core_.is_leader() && seams_.observer.is_short_of_memory()) return true;
     for (const raft::Record& record : append->entries) size += record.size();
   }
   if (size == 0) return false;
@@ -335,6 +341,7 @@ void Node::turn() {
   if (has_accepted()) commits_.note(core_.commit(), now);
   perform(core_.take_output());
   if (stopped_) return;
+  if (std::exchange(log_bytes_, core_.log().bytes()) != core_.log().bytes()) seams_.observer.on_log_resized();
   answer_reads();
   watch_leadership();
   if (early_due_ <= now) tell_early();

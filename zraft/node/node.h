@@ -60,6 +60,9 @@ class Observer {
   virtual void on_applied(const raft::Record& record, Outcome& effects) { (void)record, (void)effects; }
   // The state machine has applied a batch of entries.
   virtual void on_batch_applied(Duration took) { (void)took; }
+  virtual void on_log_resized() {}
+  // True if the log must take no new commands now, because the host needs the memory.
+  [[nodiscard]] virtual bool is_short_of_memory() const { return false; }
   // A proposal or a query has ended. Refused ones are not reported.
   virtual void on_ended(const RequestTimes& times) { (void)times; }
   // The state machine was restored from this snapshot of another member.
@@ -143,6 +146,8 @@ class Node final : private MachineRunner::Owner {
 
   // Drops the log up to `index` as soon as a snapshot or a sync covers it (raft::FreeLog), and asks for one.
   void free_log(raft::Index index);
+  // Asks for a snapshot or a sync, after which the log keeps only its usual tail.
+  void shorten_log() { runner_.shorten_log(); }
 
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
   // this member does not lead, or stops.
@@ -263,6 +268,7 @@ class Node final : private MachineRunner::Owner {
   MachineRunner runner_;
   std::vector<raft::Input> inputs_;
   std::size_t proposed_ = 0;  // entries in `inputs_`
+  std::size_t log_bytes_ = 0;  // as the observer knows it
   bool turn_is_wanted_ = false;
   Instant turn_began_;
   bool is_performing_ = false;  // the current turn continues anyway

@@ -33,6 +33,7 @@ class ChangeHistory {
   ChangeHistory(std::size_t bytes_max, raft::Index applied) : bytes_max_(bytes_max), known_from_(applied) {}
 
   [[nodiscard]] std::size_t bytes_max() const { return bytes_max_; }
+  [[nodiscard]] std::size_t bytes() const { return counted_; }
   // All changes after this index are stored.
   [[nodiscard]] raft::Index known_from() const { return known_from_; }
 

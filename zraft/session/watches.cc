@@ -214,6 +214,11 @@ void Watches::on_session_ended(SessionId session) {
 }
 
 // A member may become leader and accept watches while it still restores a snapshot that it fetched before.
+void Watches::forget_history() {
+  history_.begin_after(applied_);
+  tell_progress();
+}
+
 void Watches::on_installed(raft::Index index) {
   history_.begin_after(index);
   told_bytes_ = 0;

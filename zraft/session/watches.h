@@ -78,6 +78,10 @@ class Watches {
   void on_installed(raft::Index index);
   void end_all(const Error& why);
 
+  [[nodiscard]] std::size_t history_bytes() const { return history_.bytes(); }
+  // Frees the stored changes. The watches go on, and can resume from here.
+  void forget_history();
+
  private:
   // Finds the watches of a key in logarithmic time.
   struct Listeners {

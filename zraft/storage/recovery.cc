@@ -170,6 +170,7 @@ Result<> Recovery::open(std::size_t which) {
   }
   Segment& segment = segments_[which];
   if (segment.size > segment_size_max) return fail(Code::corrupt, path(which) + " is larger than the maximum size");
+  Bytes().swap(loaded_.bytes);  // so that the memory need not hold two segments
   auto bytes = segment.file->read(0, static_cast<std::size_t>(segment.size));
   if (!bytes) return fail(bytes);
   if (bytes->size() != segment.size) return fail(Code::io, path(which) + " was truncated while it was read");

@@ -48,7 +48,7 @@ class LargeAnswerTest : public test::OneNode {
 };
 
 TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
-  fill_store(30, 100'000, {.kept_bytes = Allowance(2 * mebibyte)});
+  fill_store(30, 100'000, {.kept_bytes = node::Allowance(2 * mebibyte)});
   const Running list = begin_call("/etcdserverpb.KV/Range", list_);
   list.heard->unread = 100 * mebibyte;
   settle(*list.heard);
@@ -65,7 +65,7 @@ TEST_F(LargeAnswerTest, AListIsOfOneRevisionAndWaitsForItsClient) {
 TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
   version_ = versions::newest;
   apply(kv::Configure{.retention = kv::Retention{.by = kv::Retention::By::size, .amount = 0}});  // spares nothing
-  fill_store(33, mebibyte, {.kept_bytes = Allowance(0)});
+  fill_store(33, mebibyte, {.kept_bytes = node::Allowance(0)});
   before_each_read_ = [this] {
     for (const char* key : {"a", "b"}) apply(etcd::only(kv::PutOperation{.key = key}));
     apply(kv::Compact{kv::revision_of_number(index_)});
@@ -81,7 +81,7 @@ TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
 }
 
 TEST_F(LargeAnswerTest, AClientThatStallsHoldsItsStateForTwoMinutes) {
-  fill_store(30, 100'000, {.kept_bytes = Allowance(0)});
+  fill_store(30, 100'000, {.kept_bytes = node::Allowance(0)});
   for (const std::int64_t seconds : {110, 130}) {
     const Running list = begin_call("/etcdserverpb.KV/Range", list_);
     list.heard->unread = 100 * mebibyte;
@@ -124,7 +124,7 @@ TEST_F(LargeAnswerTest, OnlySmallAnswersAreSentWhileThePortHasNoRoom) {
 }
 
 TEST_F(LargeAnswerTest, NoPageIsReadForAClientThatHasLeft) {
-  fill_store(30, 100'000, {.kept_bytes = Allowance(0)});
+  fill_store(30, 100'000, {.kept_bytes = node::Allowance(0)});
   Running list = begin_call("/etcdserverpb.KV/Range", list_);
   list.heard->unread = 100 * mebibyte;
   settle(*list.heard);
@@ -162,7 +162,7 @@ TEST_F(LargeAnswerTest, RequestsAboveTheLimitOfTheStoreRunWithoutTheirBulk) {
 }
 
 TEST_F(LargeAnswerTest, WithLittleMemoryTheStoreBuildsNoLargeResult) {
-  fill_store(30, 10'000, {.sorted_bytes = Allowance(200'000), .page_bytes = 25'000, .has_room_for_bulk = false});
+  fill_store(30, 10'000, {.sorted_bytes = node::Allowance(200'000), .page_bytes = 25'000, .has_room_for_bulk = false});
   std::size_t largest = 0;
   before_each_read_ = [&] { largest = std::max(largest, std::exchange(bytes_read_, 0)); };
   list_.set_sort_order(pb::RangeRequest::DESCEND);
@@ -196,7 +196,7 @@ TEST_F(LargeAnswerTest, AClientLearnsThatItsWriteWasAppliedIfTheHistoryIsGone) {
   const auto result = std::get<kv::TxnResult>(apply(without_bulk(request)));
   apply(kv::Compact{result.revision});
   const auto told = std::make_shared<test::Told>(nullptr);
-  LargeAnswers{group_->client, group_->pages, Allowance(0), Allowance(0)}.send(
+  LargeAnswers{group_->client, group_->pages, node::Allowance(0), node::Allowance(0)}.send(
       told, std::make_shared<HeldState>(group_->client), request, result, LargeAnswers::Shape::only_operation);
   settle(*told);
   EXPECT_TRUE(told->end.value_or(Status{}).text.starts_with("the request was applied at revision"));
@@ -256,7 +256,7 @@ TEST_F(LargeAnswerTest, RebuiltAnswersAreThoseOfTheStore) {
     const auto trimmed = std::get<kv::TxnResult>(apply(without_bulk(request)));
     const Bytes whole = model.apply({.index = {index_}, .data = encode(kv::RevisionCommand(request))}).result;
     const auto told = std::make_shared<test::Told>(nullptr);
-    LargeAnswers{group_->client, group_->pages, Allowance(round % 2 * mebibyte), Allowance(mebibyte)}.send(
+    LargeAnswers{group_->client, group_->pages, node::Allowance(round % 2 * mebibyte), node::Allowance(mebibyte)}.send(
         told, std::make_shared<HeldState>(group_->client), request, trimmed, LargeAnswers::Shape::transaction);
     const auto rebuilt = answer_of<pb::TxnResponse>(*told);
     pb::TxnResponse expected;

@@ -16,7 +16,7 @@ class LeaseCalls : public test::OneNode {
 
   void SetUp() override {
     serve_group();
-    add_lease_calls(methods_, *group_, renewals_max);
+    add_lease_calls(methods_, *group_, renewals_max * renewal_bytes);
     apply(kv::KeepHistory{});
     grant(busy_lease, 100);
   }

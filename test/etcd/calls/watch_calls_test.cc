@@ -20,7 +20,7 @@ class WatchCalls : public test::OneNode {
   void SetUp() override {
     const auto log = [this](LogLevel, std::string_view text) { logged_.emplace_back(text); };
     serve_group({.watches = {.kept_bytes = 40'000, .page_bytes = 4'000, .log = log, .revision_bytes = 3'000'000}});
-    add_watch_calls(methods_, *group_, {.watches = Allowance(100'000), .requests_bytes = 100'000});
+    add_watch_calls(methods_, *group_, {.watches = node::Allowance(100'000), .requests_bytes = 100'000});
     apply(kv::KeepHistory{});
   }
   static WatchRequest creation(const kv::KeyRange& keys, kv::Revision first = 0) {

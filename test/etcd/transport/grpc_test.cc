@@ -209,6 +209,8 @@ TEST_F(GrpcTest, SendsTheNextAnswerWhenTheOneBeforeHasLeft) {
 TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
   ServiceOptions options;
   options.limits.admitted_bytes = 400'000;
+  options.limits.waiting_bytes = 400'000;
+  options.limits.first_window = 65'535;
   open(options);
   run();
   const Bytes large = range_of("wait", std::string(300'000, 'x'));
@@ -233,7 +235,7 @@ TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
 }
 
 TEST_F(GrpcTest, CallsAndStreamsAreRefusedWhenTheirMemoryIsUsed) {
-  ServiceOptions options{.streams = Allowance(10'000)};
+  ServiceOptions options{.streams = node::Allowance(10'000)};
   options.limits.call_bytes = 4'000;
   open(options);
   const std::int32_t stream = client_->call(watch, watch_of("a"), false);

@@ -44,6 +44,45 @@ TEST(Http1, AnswersACall) {
   EXPECT_EQ(body_of(answer_to(post("/v3/kv/put?x=y", R"({"unknown":{"field":1}})"))), "{}");
 }
 
+TEST(Http1, ALargeRequestWaitsForMemory) {
+  ServiceOptions options;
+  options.limits.admitted_bytes = 100'000;
+  World world(options);
+  const Bytes large = post("/v3/kv/put", "{}" + std::string(60'000, ' '), "Expect: 100-continue\r\n");
+  const std::size_t head = large.find("{}");
+  node::Allowance::Share of_others = options.limits.admitted_bytes.take(50'000);
+  EXPECT_TRUE(world.receive(large.substr(0, head)));
+  world.loop.advance(Duration::milliseconds(5));
+  EXPECT_EQ(world.take_output(), "");
+  EXPECT_TRUE(world.is_paused);
+  of_others = nullptr;
+  world.loop.advance(Duration::milliseconds(5));
+  EXPECT_EQ(world.take_output(), "HTTP/1.1 100 Continue\r\n\r\n");
+  EXPECT_FALSE(world.is_paused);
+  EXPECT_TRUE(world.receive(large.substr(head)));
+  EXPECT_EQ(body_of(world.take_output()), "{}");
+
+  of_others = options.limits.admitted_bytes.take(50'000);
+  EXPECT_TRUE(world.receive(large + post("/v3/kv/range", R"({"key":"a2V5"})")));
+  EXPECT_EQ(world.take_output(), "");
+  of_others = nullptr;
+  world.loop.advance(Duration::milliseconds(5));
+  const Bytes answers = world.take_output();
+  EXPECT_TRUE(answers.contains("{}HTTP/1.1 200") && answers.contains("a2V5")) << answers;
+  EXPECT_EQ(options.limits.admitted_bytes.used(), 0U);
+}
+
+TEST(Http1, ARequestThatWaitsInVainLearnsWhy) {
+  ServiceOptions options;
+  options.limits.admitted_bytes = 10'000;
+  World world(options);
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", std::string(60'000, ' '))));
+  for (int second = 0; second <= 20; ++second) EXPECT_TRUE(world.session->check(world.loop.now()));
+  const Bytes answer = world.take_output();
+  EXPECT_TRUE(answer.starts_with("HTTP/1.1 503") && answer.contains("had no memory for the request")) << answer;
+  EXPECT_TRUE(world.session->is_over());
+}
+
 TEST(Http1, ReadsChunks) {
   const Bytes head = "POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n";
   const Bytes answer = answer_to(head + "8;name=value\r\n{\"key\":\"\r\n6\r\na2V5\"}\r\n0\r\nTrailer: x\r\n\r\n");

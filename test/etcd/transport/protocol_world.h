@@ -31,6 +31,7 @@ class ProtocolWorld final : public http::Outlet {
       }
     });
   }
+  void pause(bool pauses) override { is_paused = pauses; }
   [[nodiscard]] const node::Principal* client() const override { return nullptr; }
   [[nodiscard]] std::string client_address() const override { return "192.0.2.1:5000"; }
 
@@ -50,6 +51,7 @@ class ProtocolWorld final : public http::Outlet {
   Fake fake;
   zraft::test::ManualLoop loop;
   Bytes output;
+  bool is_paused = false;
 
  private:
   Service service_;

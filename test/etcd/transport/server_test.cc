@@ -312,6 +312,35 @@ TEST_F(ServerTest, AnswersOnlyProbesIfAllConnectionsAreInUse) {
   log_.wait([](const std::string& text) { return text.contains("the limit is 1"); });
 }
 
+TEST_F(ServerTest, TakesConnectionsWhileItHasMemoryForThem) {
+  Limits limits;
+  limits.connection_bytes = 40'000;
+  start(limits);
+  test::Http2Client client;
+  auto first = std::make_unique<RawSocket>(address_);
+  finish(client, *first, client.call("/etcdserverpb.Watch/Watch", watch_of("a"), false), 1);
+  const std::string put = "curl -sS -X POST http://" + address_ + "/v3/kv/put";
+  EXPECT_TRUE(run(put).contains("too many connections"));
+  EXPECT_TRUE(run("curl -sS http://" + address_ + "/metrics").contains("Not Found")) << "this port has none";
+  log_.wait([](const std::string& text) { return text.contains("no memory for more"); });
+  first.reset();
+  while (limits.connection_bytes.used() > 0) std::this_thread::yield();
+  EXPECT_EQ(run(put), "{}");
+}
+
+// Together they are ten times as large as all memory for requests.
+TEST_F(ServerTest, LetsLargeRequestsInJsonWait) {
+  Limits limits;
+  limits.memory_bytes = std::size_t{2} << 20;
+  limits.admitted_bytes = std::size_t{3} << 20;
+  limits.first_window = 65'535;
+  start(limits);
+  for (const std::string how : {"--http1.1", "--http1.1 -H 'Transfer-Encoding: chunked'", "--http2-prior-knowledge"}) {
+    const std::string put = "printf '{}%2500000s' | curl -sS " + how + " --data-binary @- http://" + address_;
+    EXPECT_EQ(run("{ for i in $(seq 20); do " + put + "/v3/kv/put & done; wait; } | wc -c"), "40\n") << how;
+  }
+}
+
 TEST_F(ServerTest, ClosesAConnectionAboveTheLimitAfterAWhile) {
   Limits limits;
   limits.connections = 0;

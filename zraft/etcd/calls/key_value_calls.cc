@@ -81,7 +81,7 @@ std::size_t memory_of(const kv::RangeResult& page) {
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
-  Allowance::Share share = page.is_cut ? large.kept_bytes.take(memory_of(page)) : nullptr;
+  node::Allowance::Share share = page.is_cut ? large.kept_bytes.take(memory_of(page)) : nullptr;
   if (share == nullptr) {
     page.items = std::vector<kv::MvccKeyValue>();  // the items are read again when there is room
     page.is_cut = false;

@@ -69,7 +69,7 @@ std::int64_t rank_of(const kv::MvccKeyValue& item, SortedBy order) {
 
 struct KeptPage {
   Bytes encoded;
-  Allowance::Share share;
+  node::Allowance::Share share;
 };
 
 // The bulk of one result.
@@ -91,7 +91,7 @@ struct List {
   std::deque<KeptPage> pages = {};
   std::deque<SortedKey> keys = {};
   std::size_t bytes_of_keys = 0;
-  Allowance::Share share_of_keys = {};
+  node::Allowance::Share share_of_keys = {};
 };
 
 std::size_t memory_of(const SortedKey& key) { return sizeof key + key.key.size() + key.value.size(); }
@@ -212,7 +212,7 @@ void LargeAnswer::measure(kv::RangeResult page) {
   append_items(std::move(page.items), list.field(), encoded);
   encoded.shrink_to_fit();
   list.size += encoded.size();
-  Allowance::Share share = shared_.kept_bytes.take(encoded.size());
+  node::Allowance::Share share = shared_.kept_bytes.take(encoded.size());
   list.is_kept = share != nullptr;
   if (!list.is_kept) return list.pages.clear();
   list.pages.push_back({.encoded = std::move(encoded), .share = std::move(share)});

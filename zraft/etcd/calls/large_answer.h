@@ -13,7 +13,7 @@
 #include <memory>
 
 #include "zraft/etcd/calls/paged_reads.h"
-#include "zraft/etcd/group/allowance.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 
@@ -28,8 +28,8 @@ struct LargeAnswers {
 
   GroupClient& group;
   PagedReads& reads;
-  Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
-  Allowance sorted_bytes;  // memory for keys to sort; beyond this limit, the request is refused
+  node::Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
+  node::Allowance sorted_bytes;  // memory for keys to sort; beyond this limit, the request is refused
   // False if the node has no memory for the largest result of the store. Requests with much bulk then never try.
   bool has_room_for_bulk = true;
 };

@@ -13,11 +13,11 @@
 
 #include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
-#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 #include "zraft/kv/needs.h"
 #include "zraft/net/wire.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 namespace {
@@ -133,12 +133,12 @@ void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
 
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(GroupClient& group, LeaseRenewals& leases, Allowance renewals, std::shared_ptr<Answers> answers)
+  KeepAliveCall(GroupClient& group, LeaseRenewals& leases, node::Allowance renewals, std::shared_ptr<Answers> answers)
       : group_(group), leases_(leases), renewals_(std::move(renewals)), answers_(std::move(answers)) {}
 
   void on_message(const google::protobuf::Message& request) override {
     const std::int64_t id = static_cast<const pb::LeaseKeepAliveRequest&>(request).id();
-    const Allowance::Share share = renewals_.take(1);
+    const node::Allowance::Share share = renewals_.take(renewal_bytes);
     if (share == nullptr) {
       return answers_->finish(status_of(Error{Code::busy, "too many renewals wait at this node; try again later"}));
     }
@@ -155,7 +155,7 @@ class KeepAliveCall final : public Call {
  private:
   struct Renewal {
     std::int64_t lease = 0;
-    Allowance::Share share;
+    node::Allowance::Share share;
   };
   using Renewals = std::vector<Renewal>;
 
@@ -185,7 +185,7 @@ class KeepAliveCall final : public Call {
                              if (!unchecked_.empty()) check_waiting();
                            });
   }
-  void renew(std::int64_t id, const Allowance::Share& share) {
+  void renew(std::int64_t id, const node::Allowance::Share& share) {
     leases_.renew(id, [this, life = lifetime_.watch(), id, share](auto seconds) {
       if (life.is_over()) return;
       --under_way_;
@@ -202,7 +202,7 @@ class KeepAliveCall final : public Call {
 
   GroupClient& group_;
   LeaseRenewals& leases_;
-  const Allowance renewals_;
+  const node::Allowance renewals_;
   const std::shared_ptr<Answers> answers_;
   std::size_t under_way_ = 0;
   std::deque<Renewal> unchecked_;  // the renewals at the front are being checked
@@ -213,7 +213,7 @@ class KeepAliveCall final : public Call {
 
 }  // namespace
 
-void add_lease_calls(Methods& methods, ServedGroups groups, std::size_t renewals_max) {
+void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(methods, "/etcdserverpb.Lease/LeaseGrant",
                                                      groups.with_client(grant));
   add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke",
@@ -228,7 +228,7 @@ void add_lease_calls(Methods& methods, ServedGroups groups, std::size_t renewals
         list(groups.of(*reply.caller()).client, std::make_shared<LeaseList>(), -1, reply);
       });
   add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
-      methods, "/etcdserverpb.Lease/LeaseKeepAlive", [groups, renewals = Allowance(renewals_max)](auto answers) {
+      methods, "/etcdserverpb.Lease/LeaseKeepAlive", [groups, renewals](auto answers) {
         ServedGroup& group = groups.of(*answers);
         return std::make_unique<KeepAliveCall>(group.client, group.leases, renewals, std::move(answers));
       });

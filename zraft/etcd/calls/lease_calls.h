@@ -7,11 +7,13 @@
 
 #include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 
-// `renewals_max` limits the unanswered renewals
-// of all clients together.
-void add_lease_calls(Methods& methods, ServedGroups groups, std::size_t renewals_max = 1'000'000);
+constexpr std::size_t renewal_bytes = std::size_t{1} << 10;  // of one that waits
+
+// `renewals`: the memory for the unanswered renewals of all clients together.
+void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals = std::size_t{1} << 30);
 
 }  // namespace zraft::etcd

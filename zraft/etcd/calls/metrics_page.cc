@@ -10,6 +10,7 @@
 
 #include "zraft/etcd/cluster/member.h"
 #include "zraft/http/metrics_text.h"
+#include "zraft/monitoring/host_metrics.h"
 
 namespace zraft::etcd {
 namespace {
@@ -152,6 +153,7 @@ std::string metrics_page(const MetricValues& values) {
   metrics.begin("etcd_network_peer_round_trip_time_seconds", "histogram", "Empty requests to the node of a member.");
   for (const auto& [id, reading] : values.round_trips) metrics.sample({{"To", label_of(id)}}, reading);
   add_call_metrics(metrics, values.methods);
+  if (values.memory != nullptr) monitoring::add_memory(metrics, *values.memory);
   http::add_process(metrics, values.process);
   return metrics.take();
 }

@@ -14,6 +14,7 @@
 #include "zraft/http/process_usage.h"
 #include "zraft/monitoring/member_load.h"
 #include "zraft/net/status.h"
+#include "zraft/node/memory_account.h"
 
 namespace zraft::etcd {
 
@@ -35,6 +36,7 @@ struct MetricValues {
   std::map<raft::NodeId, node::Histogram::Reading> round_trips = {};
   std::vector<CountedMethod> methods = {};
   http::ProcessUsage process = {};
+  const node::MemoryAccount* memory = nullptr;  // null: the node has no account
 };
 
 [[nodiscard]] std::string metrics_page(const MetricValues& values);

@@ -19,6 +19,7 @@ constexpr Duration round_trip_max = Duration::seconds(5);
 }  // namespace
 
 void NodeMetrics::serve_in(ServiceOptions& service) {
+  memory_ = service.limits.memory_bytes.account();
   service.metrics = [this](Then then) { collect(std::move(then)); };
   service.refresh_health = [this](auto then) { health_.refresh(std::move(then)); };
   service.confirm_health = [this](auto then) { health_.confirm(std::move(then)); };
@@ -48,7 +49,8 @@ void NodeMetrics::finish(const monitoring::MemberLoad* load) {
                       .failed_writes = group_.failed_writes(),
                       .health = *health_counts_,
                       .methods = methods_,
-                      .process = http::process_usage()};
+                      .process = http::process_usage(),
+                      .memory = memory_};
   for (const auto& [id, times] : round_trips_) values.round_trips.emplace(id, times.read());
   const std::string page = metrics_page(values);
   for (Then& then : std::exchange(waiting_, {})) then(page);

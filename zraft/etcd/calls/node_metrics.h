@@ -41,7 +41,8 @@ class NodeMetrics {
   NodeHealth& health_;
   const std::vector<CountedMethod> methods_;
   const std::shared_ptr<HealthCounts> health_counts_ = std::make_shared<HealthCounts>();
-  std::vector<Then> waiting_;  // the requests that share the collection in progress
+  std::vector<Then> waiting_;                    // the requests that share the collection in progress
+  const node::MemoryAccount* memory_ = nullptr;  // of the port
   std::uint64_t round_ = 0;
   std::map<raft::NodeId, node::Histogram> round_trips_;
   Instant next_measurement_;

@@ -25,8 +25,8 @@ struct ServedGroupOptions {
   std::optional<Jwt> jwt = {};
   std::string saved_urls = {};  // see ClientUrls
   ClientUrls::Save save_urls = [](const std::string& /*text*/) { return true; };
-  Allowance kept_bytes = Allowance(std::size_t{128} << 20);  // see LargeAnswers
-  Allowance sorted_bytes = Allowance(std::size_t{256} << 20);
+  node::Allowance kept_bytes = node::Allowance(std::size_t{128} << 20);  // see LargeAnswers
+  node::Allowance sorted_bytes = node::Allowance(std::size_t{256} << 20);
   std::uint32_t page_bytes = range_page_bytes;
   bool has_room_for_bulk = true;
 };

@@ -19,12 +19,12 @@
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/files/bolt_file.h"
 #include "zraft/etcd/files/sha256.h"
-#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/held_state.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
 #include "zraft/etcd/messages/rpc.pb.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 namespace {
@@ -53,7 +53,7 @@ Bytes key_of_change(kv::Revision revision, std::uint32_t number) {
 
 class SnapshotCall final : public Call {
  public:
-  SnapshotCall(GroupClient& group, std::shared_ptr<Answers> answers, Allowance snapshots)
+  SnapshotCall(GroupClient& group, std::shared_ptr<Answers> answers, node::Allowance snapshots)
       : group_(group), answers_(std::move(answers)), snapshots_(std::move(snapshots)) {}
 
   void on_message(const google::protobuf::Message& request) override;
@@ -94,8 +94,8 @@ class SnapshotCall final : public Call {
 
   GroupClient& group_;
   const std::shared_ptr<Answers> answers_;
-  const Allowance snapshots_;
-  Allowance::Share share_;
+  const node::Allowance snapshots_;
+  node::Allowance::Share share_;
   const std::shared_ptr<HeldState> held_ = std::make_shared<HeldState>(group_);
   kv::Revision revision_ = 0;  // the revision that the snapshot shows
   kv::Accounts accounts_;
@@ -349,7 +349,7 @@ void SnapshotCall::send_end() {
 
 void add_snapshot_calls(Methods& methods, ServedGroups groups, std::size_t snapshots) {
   add_answer_stream<pb::SnapshotRequest, pb::SnapshotResponse>(
-      methods, "/etcdserverpb.Maintenance/Snapshot", [groups, places = Allowance(snapshots)](auto answers) {
+      methods, "/etcdserverpb.Maintenance/Snapshot", [groups, places = node::Allowance(snapshots)](auto answers) {
         GroupClient& group = groups.of(*answers).client;
         return std::make_unique<SnapshotCall>(group, std::move(answers), places);
       });

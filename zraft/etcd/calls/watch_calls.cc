@@ -15,10 +15,10 @@
 #include "zraft/etcd/calls/event_order.h"
 #include "zraft/etcd/calls/outbox.h"
 #include "zraft/etcd/calls/unary_call.h"
-#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
 #include "zraft/net/wire.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 namespace {
@@ -36,8 +36,8 @@ constexpr std::size_t request_overhead = 200;
 constexpr std::size_t events_overhead = 250;  // bytes of an EventOrder::Events
 
 struct Allowances {
-  Allowance watches;
-  Allowance requests;
+  node::Allowance watches;
+  node::Allowance requests;
   Duration progress_interval;
 };
 
@@ -82,7 +82,7 @@ class OneWatch final : public WatchHub::Watcher {
   kv::Revision first = 0;               // the first revision to report
   kv::Revision told = 0;                // the revision of the last event or progress notification
   kv::Revision compacted_at_start = 0;  // as in etcd, events of this revision have no previous values
-  Allowance::Share share;
+  node::Allowance::Share share;
   bool wants_progress = false;
   bool was_told = false;  // the watch has sent something since the last progress notification
 
@@ -120,7 +120,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
   }
 
   void on_message(const google::protobuf::Message& request) override {
-    Allowance::Share share = allowances_.requests.take(request_overhead + request.SpaceUsedLong());
+    node::Allowance::Share share = allowances_.requests.take(request_overhead + request.SpaceUsedLong());
     if (share == nullptr) {
       return answers_->finish(
           {Status::Code::unavailable, "too many requests for watches wait at this node; try again later"});
@@ -166,7 +166,7 @@ class WatchCall final : public Call, private AccountCopy::Reader {
  private:
   struct QueuedRequest {
     pb::WatchRequest request;
-    Allowance::Share share;
+    node::Allowance::Share share;
     Result<> may = {};
   };
 
@@ -359,8 +359,8 @@ void WatchCall::create(const pb::WatchCreateRequest& request, kv::Revision revis
   if (request.watch_id() != 0 && watches_.contains(request.watch_id())) {
     return refuse("mvcc: duplicate watch ID provided on the WatchStream", revision);
   }
-  Allowance::Share share =
-      allowances_.watches.take(watch_overhead + copies_of_keys * (keys.key.size() + keys.end.size()));
+  const std::size_t bytes = watch_overhead + copies_of_keys * (keys.key.size() + keys.end.size());
+  node::Allowance::Share share = allowances_.watches.take(bytes, watches_.size() * bytes);
   if (share == nullptr) return refuse("this node has too many watches; cancel some, or ask another node", revision);
   std::int64_t id = request.watch_id();
   if (id == 0) {
@@ -580,7 +580,7 @@ void OneWatch::on_failed(const Status& why) { call_.finish(why); }
 
 void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits) {
   const Allowances allowances{.watches = std::move(limits.watches),
-                              .requests = Allowance(limits.requests_bytes),
+                              .requests = std::move(limits.requests_bytes),
                               .progress_interval = limits.progress_interval};
   add_stream<pb::WatchRequest, pb::WatchResponse>(
       methods, "/etcdserverpb.Watch/Watch", [groups, allowances](auto answers) {

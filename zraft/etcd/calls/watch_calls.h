@@ -7,14 +7,15 @@
 
 #include "zraft/etcd/calls/served_group.h"
 #include "zraft/etcd/transport/call.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 
 // The memory limits apply to all clients of a node together.
 struct WatchLimits {
-  Allowance watches = Allowance(std::size_t{1} << 30);  // bytes; about a million watches
-  std::size_t requests_bytes = std::size_t{256} << 20;  // memory for unanswered requests
-  Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
+  node::Allowance watches = node::Allowance(std::size_t{1} << 30);  // bytes; about a million watches
+  node::Allowance requests_bytes = std::size_t{256} << 20;          // memory for unanswered requests
+  Duration progress_interval = Duration::seconds(600);              // between progress notifications to an idle watch
 };
 
 void add_watch_calls(Methods& methods, ServedGroups groups, WatchLimits limits = {});

@@ -54,7 +54,9 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
                      if (history_ != History::unwanted) history_ = History::replaced;
                      reads_.forget_group();
                      writes_.forget_session();
-                   }}) {}
+                   }}) {
+  writes_.be_patient();
+}
 
 // --- the start ---
 

@@ -36,6 +36,12 @@ std::size_t bytes_of(const std::vector<kv::ChangeOfKey>& changes) {
   return bytes;
 }
 
+struct PageMemory {
+  explicit PageMemory(const WatchHubOptions& options) : kept(options.kept_bytes), further(options.revision_bytes) {}
+  node::Allowance::Charge kept;
+  node::Allowance::Charge further;  // of a large revision
+};
+
 // The number of changes before this revision.
 std::size_t count_before(const std::vector<kv::ChangeOfKey>& changes, kv::Revision revision) {
   const auto is_before = [revision](const kv::ChangeOfKey& change) { return change.now.mod_revision < revision; };
@@ -226,11 +232,13 @@ std::optional<WatchHub::Page> WatchHub::page_of(std::vector<kv::ChangeOfKey> cha
     cursor.counted = cursor.bytes = 0;
   }
   cursor.bytes += bytes;
-  bytes = std::min(bytes, options_.kept_bytes / 2 - cursor.counted);
-  cursor.counted += bytes;
-  *kept_ += bytes;
-  return Page{.changes = std::move(changes),
-              .share = {kept_.get(), [kept = kept_, bytes](const void*) { *kept -= bytes; }}};
+  const std::size_t half = kept().size() / 2;
+  const std::size_t counted = std::min(bytes, half - std::min(half, cursor.counted));
+  cursor.counted += counted;
+  const auto share = std::make_shared<PageMemory>(options_);
+  share->kept.set(counted);
+  share->further.set(bytes - counted);
+  return Page{.changes = std::move(changes), .share = share};
 }
 
 // Leaves out the changes before the first revision of the watch. Returns false if the watch pauses, or has gone.
@@ -250,9 +258,10 @@ bool WatchHub::give(std::uint64_t number, const Part& part, Cursor& cursor) {
   watch.wanted.next = std::max(watch.wanted.next, part.next);
   const bool completes = !part.is_unfinished && cursor.unfinished.erase(number) != 0;
   if (own.runs.empty() && !completes) return true;
-  if (part.is_unfinished && cursor.bytes > options_.revision_bytes) {
+  const node::Allowance& further = options_.revision_bytes;
+  if (part.is_unfinished && cursor.bytes != cursor.counted && further.used() > further.size()) {
     warn("the events of revision " + std::to_string(part.next.value) + " take more than " +
-         std::to_string(options_.revision_bytes >> 20) + " MiB, so their watches end as compacted. Delete fewer keys " +
+         std::to_string(cursor.bytes >> 20) + " MiB, so their watches end as compacted. Delete fewer keys " +
          "at once, or give the node more memory");
     cursor.unfinished.erase(number);
     end_compacted({number}, part.next + 1);
@@ -443,7 +452,8 @@ void WatchHub::split_or_wait(const std::shared_ptr<Reader>& reader, const std::v
 
 void WatchHub::wait_for_memory(const std::shared_ptr<Reader>& reader) {
   if (is_short_of_memory()) {
-    warn("large events wait, because clients have not read " + std::to_string(*kept_ >> 20) + " MiB of earlier ones");
+    warn("large events wait, because clients have not read " + std::to_string(kept().used() >> 20) +
+         " MiB of earlier ones");
   }
   starved_.push_back(reader);
   if (!is_watching_memory_) watch_memory();

@@ -27,18 +27,19 @@
 #include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/account_copy.h"
 #include "zraft/etcd/group/key_cover.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::etcd {
 
 struct WatchHubOptions {
   // Memory limit for pages that watchers hold. One revision counts at most half, so one slow reader blocks nobody.
   // Small pages may take half as much again.
-  std::size_t kept_bytes = std::size_t{256} << 20;
+  node::Allowance kept_bytes = std::size_t{256} << 20;
   std::uint32_t page_bytes = 1U << 20;
   LogSink log = {};
-  // A revision is held until it is complete. Beyond this size its watches end as compacted, so their clients list
-  // again.
-  std::size_t revision_bytes = SIZE_MAX;
+  // A revision is held until it is complete. This is for what `kept_bytes` does not count of it. Beyond it, its
+  // watches end as compacted, so their clients list again.
+  node::Allowance revision_bytes = {};
 };
 
 class WatchHub {
@@ -86,21 +87,9 @@ class WatchHub {
   };
 
   // Counts memory that a watcher keeps besides pages, until this object is destroyed.
-  class Charge {
-   public:
-    explicit Charge(const WatchHub& hub) : kept_(hub.kept_) {}
-    ~Charge() { clear(); }
-    Charge(const Charge&) = delete;
-    Charge& operator=(const Charge&) = delete;
-    void add(std::size_t bytes) {
-      bytes_ += bytes;
-      *kept_ += bytes;
-    }
-    void clear() { *kept_ -= std::exchange(bytes_, 0); }
-
-   private:
-    const std::shared_ptr<std::size_t> kept_;
-    std::size_t bytes_ = 0;
+  struct Charge : node::Allowance::Charge {
+    explicit Charge(const WatchHub& hub) : node::Allowance::Charge(hub.options_.kept_bytes) {}
+    void clear() { set(0); }
   };
 
   static constexpr Duration patience = Duration::seconds(30);
@@ -115,8 +104,8 @@ class WatchHub {
   void resume(std::uint64_t watch);
   // Returns the revision up to which the watch has got all changes; 0 if the watch reads the history or has ended.
   [[nodiscard]] kv::Revision reached(std::uint64_t watch) const;
-  [[nodiscard]] bool is_short_of_memory() const { return *kept_ >= options_.kept_bytes; }
-  [[nodiscard]] bool has_much_memory() const { return *kept_ < options_.kept_bytes / 2; }
+  [[nodiscard]] bool is_short_of_memory() const { return kept().used() >= kept().size(); }
+  [[nodiscard]] bool has_much_memory() const { return kept().used() < kept().size() / 2; }
   [[nodiscard]] std::size_t page_bytes() const { return options_.page_bytes; }
   // Schedules on_farewell() for all watches on the feed.
   void say_farewell();
@@ -133,7 +122,7 @@ class WatchHub {
     kv::Revision next = 0;
     std::uint64_t passed = 0;  // how many changes of the revision `next` were read
     Numbers unfinished = {};   // the watches that have received a part of that revision
-    std::size_t counted = 0;   // the bytes of that revision that `kept_` counts
+    std::size_t counted = 0;   // the bytes of that revision that kept() counts
     std::size_t bytes = 0;     // and all its bytes
     std::optional<Instant> failing_since = {};
   };
@@ -181,7 +170,8 @@ class WatchHub {
   void warn(const std::string& text);
   void after(Duration pause, MoveOnlyFunction<void()> then);
 
-  [[nodiscard]] bool is_out_of_memory() const { return *kept_ / 3 >= options_.kept_bytes / 2; }
+  [[nodiscard]] const node::Allowance& kept() const { return options_.kept_bytes; }
+  [[nodiscard]] bool is_out_of_memory() const { return kept().used() / 3 >= kept().size() / 2; }
   [[nodiscard]] std::optional<Page> page_of(std::vector<kv::ChangeOfKey> changes, Cursor& cursor);
   [[nodiscard]] bool give(std::uint64_t number, const Part& part, Cursor& cursor);
 
@@ -214,8 +204,7 @@ class WatchHub {
   const WatchHubOptions options_;
   std::map<std::uint64_t, Watch> watches_;
   std::uint64_t last_ = 0;
-  std::uint64_t generation_ = 0;                                                // the group generation of all watches
-  const std::shared_ptr<std::size_t> kept_ = std::make_shared<std::size_t>(0);  // bytes of pages that watchers hold
+  std::uint64_t generation_ = 0;  // the group generation of all watches
   Instant next_warning_;
 
   // The readers that have not begun, so further watches can join. By the bit width of their distance from the newest

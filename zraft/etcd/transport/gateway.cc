@@ -64,10 +64,9 @@ void GatewayCall::start(http::HttpRequest raw) {
   Method* const method = service_.find(*name);
   if (method == nullptr) return finish(service_.unimplemented(*name));
   counted_call_.begin(*method->counts, service_.now());
-  call_share_ = service_.take_call(*method, request.token.size());
-  // The body is in memory already, so a request that waited would save nothing. Decoded, it has at most this size.
-  const std::size_t size = method->is_stream ? 0 : std::min(request.body.size(), service_.limits().message_bytes);
-  if (call_share_ == nullptr || !service_.admit(size, request_share_)) return finish(too_many_calls());
+  call_share_ = service_.take_call(*method, request.token.size(), 0);
+  if (call_share_ == nullptr) return finish(too_many_calls());
+  if (!method->is_stream) request_share_ = std::move(request.memory);
   if (!request.timeout.empty()) {
     const auto timeout = parse_timeout(request.timeout);
     if (!timeout) return finish({.code = Status::Code::invalid_argument, .text = "invalid grpc-timeout"});

@@ -69,8 +69,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   CountedCall counted_call_;
   Service::Presence presence_;
   Service::Presence stream_;
-  Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
-  Allowance::Share request_share_;
+  node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
+  node::Allowance::Share request_share_;
   Instant deadline_ = Instant::never();
   node::TimerId timer_;  // fires at the deadline
   bool requires_leader_ = false;

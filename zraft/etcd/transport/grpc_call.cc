@@ -16,7 +16,6 @@ constexpr HttpField status_ok{":status", "200", true};
 constexpr HttpField grpc_content_type{"content-type", "application/grpc", true};
 
 constexpr std::size_t refused_call_bytes = 512;  // memory of a refused call until its client reads the status
-constexpr std::size_t held_step_bytes = std::size_t{4} << 10;
 
 Status no_leader() { return {.code = Status::Code::unavailable, .text = "etcdserver: no leader"}; }
 
@@ -40,7 +39,7 @@ void GrpcCall::begin(const Http2Head& head) {
   method_ = service.find(head.path);
   if (method_ == nullptr) return finish(service.unimplemented(head.path));
   counted_call_.begin(*method_->counts, service.now());
-  call_share_ = service.take_call(*method_, head.size);
+  call_share_ = service.take_call(*method_, head.size, session()->streams() - 1);
   if (call_share_ == nullptr && !http::is_probe(head.path)) return finish(too_many_calls());
   if (!head.timeout.empty()) {
     const auto timeout = parse_timeout(head.timeout);
@@ -63,22 +62,19 @@ void GrpcCall::begin_call() {
 
 void GrpcCall::on_data(BytesView data) {
   if (is_finished()) return;
+  silent_ = {};
   if (method_->is_stream || admitted_ || (held_.empty() && admit(data))) return read(data);
   hold(data);
 }
 
 void GrpcCall::hold(BytesView data) {
-  Service& service = session()->service();
   const bool is_queued = announced_length(held_).has_value();
   held_ += data;
   is_paused = true;
   if (!is_queued && (!announced_length(held_) || read_held())) return;
-  while (held_shares_.size() * held_step_bytes < held_.size()) {
-    held_shares_.push_back(service.take_waiting(held_step_bytes));
-    if (held_shares_.back() == nullptr) return finish(too_many_calls());
-  }
+  if (!session()->count_waiting(*this, held_.size())) return finish(too_many_calls());
   if (is_queued) return;
-  service.await_admission([weak = weak_from_this()] {
+  session()->await_admission([weak = weak_from_this()] {
     const auto self = std::static_pointer_cast<GrpcCall>(weak.lock());
     return self == nullptr || self->is_finished() || self->read_held();
   });
@@ -86,9 +82,10 @@ void GrpcCall::hold(BytesView data) {
 
 // `start`: the first bytes of the request. A request that is too large needs no memory, because the reader refuses it.
 bool GrpcCall::admit(BytesView start) {
-  const Service& service = session()->service();
+  Service& service = session()->service();
   const std::optional<std::size_t> size = announced_length(start);
-  if (!size || (*size <= service.limits().message_bytes && !service.admit(*size, request_share_))) return false;
+  if (!size) return false;
+  if (*size <= service.limits().message_bytes && !service.admission()->admit(*size, request_share_)) return false;
   admitted_ = size;
   session()->resume(*this, *size);
   return true;
@@ -97,8 +94,8 @@ bool GrpcCall::admit(BytesView start) {
 // Returns false if the request must go on waiting.
 bool GrpcCall::read_held() {
   if (!admit(held_)) return false;
-  held_shares_.clear();
-  waited_ = {};
+  static_cast<void>(session()->count_waiting(*this, 0));
+  waited_ = silent_ = {};
   read(std::exchange(held_, {}));
   if (is_complete_) on_end();
   return true;
@@ -107,7 +104,7 @@ bool GrpcCall::read_held() {
 void GrpcCall::read(BytesView data) {
   while (!is_finished()) {
     auto message = reader_.take(data);
-    count(reader_.memory());
+    count(request_share_ == nullptr ? reader_.memory() : 0);
     if (!message) return finish(std::move(message.error()));
     if (!*message) return;
     take(**message);
@@ -126,7 +123,10 @@ void GrpcCall::take(BytesView message) {
       return finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});
     }
     // A compressed request has grown.
-    if (message.size() > admitted_ && !service.admit(message.size(), request_share_)) return finish(too_many_calls());
+    if (message.size() > admitted_) {
+      request_share_ = service.limits().admitted_bytes.take(message.size());
+      if (request_share_ == nullptr) return finish(too_many_calls());
+    }
   }
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
@@ -170,9 +170,12 @@ void GrpcCall::on_check(Instant now) {
   if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
   const bool is_waiting = reader_.memory() > 0 || !held_.empty() || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
-  if (waited_ > limits.request_time) {
-    finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
-  }
+  silent_ = silent_ + limits.check_interval;
+  const bool is_in_the_way = is_waiting && request_share_ != nullptr && silent_ > http::Admission::patience &&
+                             session()->service().admission()->has_waiting();
+  if (waited_ <= limits.request_time && !is_in_the_way) return;
+  if (announced_length(held_)) return finish({.code = Status::Code::unavailable, .text = http::waited_for_memory});
+  finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
 }
 
 void GrpcCall::stop() { finish({.code = Status::Code::unavailable, .text = "etcdserver: server stopped"}); }
@@ -230,7 +233,7 @@ void GrpcCall::finish(Status status) {
   counted_call_.end(status.code, session()->service().now());
   session()->service().destroy_later(std::exchange(call_, nullptr));
   Bytes().swap(held_);  // an assignment would keep the memory
-  held_shares_.clear();
+  static_cast<void>(session()->count_waiting(*this, 0));
   if (call_share_ == nullptr) count(refused_call_bytes);
   if (!status.text.empty()) text_ = percent_encode(status.text);
   const HttpField number{"grpc-status", number_of(status.code), true};

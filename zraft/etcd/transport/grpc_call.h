@@ -60,15 +60,15 @@ class GrpcCall final : public Http2Stream, public Answers {
   CountedCall counted_call_;
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
-  Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
-  Allowance::Share request_share_;
+  node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
+  node::Allowance::Share request_share_;
   std::optional<std::size_t> admitted_;  // the size of the unary request. Empty: it is not admitted yet
   Bytes held_;                           // the bytes that have arrived before that
-  std::vector<Allowance::Share> held_shares_;
   MessageReader reader_;
   std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
   Instant deadline_ = Instant::never();
   Duration waited_;  // time spent waiting for the request
+  Duration silent_;  // since its last bytes
   bool is_complete_ = false;
   bool requires_leader_ = false;
   std::string text_;  // the status text, percent-encoded

@@ -4,6 +4,7 @@
 #include "zraft/etcd/transport/http2_gateway_call.h"
 
 #include <array>
+#include <charconv>
 #include <utility>
 #include <vector>
 
@@ -28,6 +29,9 @@ void Http2GatewayCall::begin(const Http2Head& head) {
               .timeout = head.timeout,
               .requires_leader = head.requires_leader,
               .token = head.token};
+  std::size_t length = 0;
+  const char* const end = head.length.data() + head.length.size();
+  if (std::from_chars(head.length.data(), end, length).ec == std::errc()) length_ = length;
 }
 
 void Http2GatewayCall::refuse(Status status) {
@@ -43,13 +47,48 @@ void Http2GatewayCall::on_data(BytesView data) {
   if (request_.body.size() + data.size() > service.limits().body_bytes) {
     return respond(413, service.explain({.status = 413}));
   }
+  if (length_ && request_.body.size() + data.size() > *length_) {
+    return respond(400, service.explain({.text = "the body is longer than its Content-Length"}));
+  }
   request_.body += data;
-  session()->count_received(0, data.size());
+  go_on();
 }
 
 void Http2GatewayCall::on_end() {
-  if (is_answered()) return;
-  session()->count_received(request_.body.size(), 0);
+  is_complete_ = true;
+  if (!is_answered()) go_on();
+}
+
+// A small body is admitted when it is complete, because one without a length may still grow.
+bool Http2GatewayCall::admit() {
+  Service& service = session()->service();
+  const bool is_small = request_.body.size() <= http::Admission::small_bytes;
+  if (request_.memory != nullptr || (is_small && !is_complete_)) return true;
+  const std::size_t size =
+      is_complete_ ? request_.body.size() : std::min(length_.value_or(SIZE_MAX), service.limits().body_bytes);
+  if (!service.admission()->admit(size, request_.memory)) return false;
+  static_cast<void>(session()->count_waiting(*this, 0));
+  session()->resume(*this, size);
+  return true;
+}
+
+// Waits for the admission, and for the rest of the body.
+void Http2GatewayCall::go_on() {
+  if (!is_paused && !admit()) {
+    is_paused = true;
+    session()->await_admission([weak = weak_from_this()] {
+      const auto self = std::static_pointer_cast<Http2GatewayCall>(weak.lock());
+      if (self == nullptr || self->session() == nullptr || self->is_answered()) return true;
+      if (!self->admit()) return false;
+      self->waited_ = {};
+      self->go_on();
+      return true;
+    });
+  }
+  const std::size_t counted = is_paused || is_complete_ || request_.memory != nullptr ? 0 : request_.body.size();
+  session()->count_received(std::exchange(counted_, counted), counted);
+  if (is_paused && !session()->count_waiting(*this, request_.body.size())) return refuse(too_many_calls());
+  if (is_paused || !is_complete_) return;
   call_ = std::make_shared<GatewayCall>(session()->service(), *this);
   http::HttpRequest request = std::exchange(request_, {});
   request_.method = request.method;  // for respond()
@@ -62,7 +101,7 @@ void Http2GatewayCall::count_overhead(std::size_t bytes) {
 }
 
 void Http2GatewayCall::on_gone() {
-  session()->count_received(request_.body.size(), 0);
+  session()->count_received(std::exchange(counted_, 0), 0);
   count_overhead(0);
   detach();
   if (call_ != nullptr) call_->detach();
@@ -76,12 +115,14 @@ void Http2GatewayCall::on_check(Instant now) {
   if (call_ != nullptr) return call_->check(now);
   const Limits& limits = session()->service().limits();
   waited_ = waited_ + limits.check_interval;
-  if (waited_ > limits.request_time) {
-    refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
-  }
+  if (waited_ <= limits.request_time) return;
+  if (is_paused) return refuse({.code = Status::Code::unavailable, .text = http::waited_for_memory});
+  refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
 }
 
 void Http2GatewayCall::respond(int status, http::HttpContent content) {
+  Bytes().swap(request_.body);  // of a request that is refused; an assignment would keep the memory
+  request_.memory = nullptr;
   const std::string status_text = std::to_string(status);
   const std::string size = std::to_string(content.body.size());
   const std::string date = session()->date();

@@ -36,6 +36,8 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   [[nodiscard]] const node::Principal* principal() const override;
   [[nodiscard]] std::string client_address() const override;
 
+  [[nodiscard]] bool admit();
+  void go_on();
   void append(BytesView part);
   void count_overhead(std::size_t bytes);
 
@@ -43,6 +45,9 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   std::shared_ptr<GatewayCall> call_;  // null until the request is complete
   Duration waited_;                    // time spent waiting for the request
   std::size_t overhead_ = 0;           // the memory of this stream, while `call_` does not count it
+  std::size_t counted_ = 0;            // of the body, while it has no admission and does not wait for one
+  std::optional<std::size_t> length_;  // of the body, as announced
+  bool is_complete_ = false;
 };
 
 }  // namespace zraft::etcd

@@ -204,7 +204,7 @@ Http2Session::Http2Session(Service& service, http::Outlet& outlet) : service_(se
   const std::size_t streams = limits.streams != 0 ? limits.streams : 2 * limits.calls_per_connection;
   const std::array<nghttp2_settings_entry, 3> settings = {{
       {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<std::uint32_t>(streams)},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, service_.first_window()},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, limits.first_window},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(limits.header_bytes)},
   }};
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
@@ -304,12 +304,19 @@ void Http2Session::on_appended(Http2Stream& stream, std::size_t size) {
 }
 
 void Http2Session::resume(Http2Stream& stream, std::size_t request_bytes) {
-  const std::uint32_t window = service_.first_window();
+  const std::uint32_t window = service_.limits().first_window;
   const bool is_widened = request_bytes > window && window < stream_window;
   if (is_widened) nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, stream.id(), stream_window);
   if (!std::exchange(stream.is_paused, false)) return;
   nghttp2_session_consume_stream(session_, stream.id(), std::exchange(stream.unacknowledged, 0));
   outlet_.want_flush();
+}
+
+bool Http2Session::count_waiting(Http2Stream& stream, std::size_t bytes) {
+  const std::size_t own = waiting_bytes_.bytes();
+  if (bytes > stream.waiting && !service_.limits().waiting_bytes.has_room(bytes - stream.waiting, own)) return false;
+  waiting_bytes_.set(own + bytes - std::exchange(stream.waiting, bytes));
+  return true;
 }
 
 void Http2Session::open_stream(std::int32_t id, bool is_complete) {
@@ -326,7 +333,7 @@ void Http2Session::open_stream(std::int32_t id, bool is_complete) {
   const Limits& limits = service_.limits();
   if (head_.size > limits.header_bytes) {
     opened.refuse({.code = Status::Code::resource_exhausted, .text = "the headers of the request are too large"});
-  } else if (outlet_.is_spare() && !http::is_probe(head_.path)) {
+  } else if (outlet_.is_spare() && !http::is_for_spares(head_.path)) {
     opened.refuse({.code = Status::Code::unavailable, .text = http::too_many_connections});
   } else if (streams_.size() > limits.calls_per_connection && !http::is_probe(head_.path)) {
     opened.refuse(too_many_calls());
@@ -343,6 +350,7 @@ void Http2Session::close_stream(Http2Stream& stream) {
   const std::shared_ptr<Http2Stream> closed = std::move(streams_.back());
   streams_.pop_back();
   unsent_bytes_ -= closed->unsent().copied_bytes();
+  static_cast<void>(count_waiting(*closed, 0));
   nghttp2_session_set_stream_user_data(session_, closed->id(), nullptr);
   closed->on_gone();
 }

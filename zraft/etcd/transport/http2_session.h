@@ -45,6 +45,10 @@ class Http2Session final : public http::Protocol {
   void on_appended(Http2Stream& stream, std::size_t size);
   // Acknowledges the input of a paused stream, and lets its client send a request of this size quickly.
   void resume(Http2Stream& stream, std::size_t request_bytes);
+  [[nodiscard]] std::size_t streams() const { return streams_.size(); }
+  // Counts the bytes that a stream holds while it waits for its admission. Returns false if there is no room.
+  [[nodiscard]] bool count_waiting(Http2Stream& stream, std::size_t bytes);
+  void await_admission(MoveOnlyFunction<bool()> retry) { service_.admission()->await(last_turn_, std::move(retry)); }
   // Records that the memory of an incomplete request has changed from `before` to `now`.
   void count_received(std::size_t before, std::size_t now) { received_bytes_ += now - before; }
 
@@ -66,6 +70,8 @@ class Http2Session final : public http::Protocol {
   Bytes* output_ = nullptr;  // during produce()
   std::size_t output_max_ = 0;
   std::size_t received_bytes_ = 0;
+  node::Allowance::Charge waiting_bytes_{service_.limits().waiting_bytes};
+  std::uint64_t last_turn_ = 0;
   std::size_t unsent_bytes_ = 0;      // counts only copied bytes
   std::size_t sent_since_probe_ = 0;  // body bytes sent since the last measuring ping was acknowledged
   bool has_probe_ = false;            // a measuring ping is pending

@@ -17,7 +17,7 @@ constexpr std::size_t field_overhead = 32;  // RFC 9113, section 6.5.2
 }  // namespace
 
 void Http2Head::clear() {
-  for (std::string* text : {&method, &path, &authority, &content_type, &origin, &timeout, &encoding, &token}) {
+  for (std::string* text : {&method, &path, &authority, &content_type, &origin, &timeout, &encoding, &token, &length}) {
     text->clear();
   }
   requires_leader = false;
@@ -34,6 +34,8 @@ void Http2Head::add(std::string_view name, std::string_view value) {
     assign(authority, value);
   } else if (name == "content-type") {
     assign(content_type, value);
+  } else if (name == "content-length") {
+    assign(length, value);
   } else if (name == "origin") {
     assign(origin, value);
   } else if (name == "grpc-timeout") {

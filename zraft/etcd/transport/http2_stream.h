@@ -36,6 +36,7 @@ struct Http2Head {
   std::string timeout = {};
   std::string encoding = {};  // the header grpc-encoding
   std::string token = {};
+  std::string length = {};  // the header content-length
   bool requires_leader = false;
   std::size_t size = 0;  // total size of all headers
 
@@ -73,6 +74,7 @@ class Http2Stream : public std::enable_shared_from_this<Http2Stream> {
   bool is_deferred = false;  // nghttp2 waits for more of the body
   bool is_paused = false;    // its input is not acknowledged until Http2Session::resume()
   std::size_t unacknowledged = 0;
+  std::size_t waiting = 0;  // see Http2Session::count_waiting()
 
  protected:
   [[nodiscard]] Http2Session* session() const { return session_; }  // null after detach()

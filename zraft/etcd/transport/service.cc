@@ -17,11 +17,7 @@ namespace {
 constexpr std::size_t kept_max = std::size_t{64} << 10;
 constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;      // in all layers, with a small request
 constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;  // with what it may queue while the port has no room
-constexpr std::size_t small_request_bytes = 512;
 constexpr std::size_t usual_header_bytes = 1'024;
-constexpr std::size_t requests_that_wait = 64;  // at least so many can send their first window
-constexpr std::size_t least_window = 65'535;    // RFC 9113, 6.9.2: a client begins with this one anyway
-constexpr Duration admission_pause = Duration::milliseconds(1);  // polling interval while requests wait
 
 // JSON has bytes in base64, which needs a third more.
 ServiceOptions with_body_limit(ServiceOptions options) {
@@ -36,10 +32,7 @@ Service::Service(node::Loop& loop, ServiceOptions options, Methods methods)
   look_for_leader();
 }
 
-Service::~Service() {
-  loop_.cancel(retry_timer_);
-  on_stopped();
-}
+Service::~Service() { on_stopped(); }
 
 std::shared_ptr<http::Exchange> Service::begin(http::HttpAnswer& answer) {
   return std::make_shared<GatewayCall>(*this, answer);
@@ -97,37 +90,11 @@ void Service::release() {
   for (http::Outlet* outlet : std::exchange(held_, {})) outlet->want_flush();
 }
 
-Allowance::Share Service::take_call(const Method& method, std::size_t header_bytes) const {
+node::Allowance::Share Service::take_call(const Method& method, std::size_t header_bytes, std::size_t others) const {
+  const node::Allowance& all = method.is_stream ? options_.streams : limits().call_bytes;
+  const std::size_t usual = method.is_stream ? streaming_call_bytes : unary_call_bytes;
   const std::size_t more = header_bytes - std::min(header_bytes, usual_header_bytes);
-  return method.is_stream ? options_.streams.take(streaming_call_bytes + more)
-                          : call_bytes_.take(unary_call_bytes + more);
-}
-
-bool Service::admit(std::size_t request_bytes, Allowance::Share& share) const {
-  if (request_bytes <= small_request_bytes) return true;
-  if (!unadmitted_.empty() && !is_retrying_) return false;
-  share = admitted_bytes_.take(request_bytes);
-  return share != nullptr;
-}
-
-void Service::await_admission(MoveOnlyFunction<bool()> retry) {
-  unadmitted_.push_back(std::move(retry));
-  if (retry_timer_ == node::TimerId{}) retry_later();
-}
-
-void Service::retry_later() {
-  retry_timer_ = loop_.wake_at(now() + admission_pause, [this] {
-    is_retrying_ = true;
-    while (!unadmitted_.empty() && unadmitted_.front()()) unadmitted_.pop_front();
-    is_retrying_ = false;
-    retry_timer_ = {};
-    if (!unadmitted_.empty()) retry_later();
-  });
-}
-
-std::uint32_t Service::first_window() const {
-  const std::size_t window = waiting_bytes_.size() / requests_that_wait;
-  return static_cast<std::uint32_t>(std::clamp<std::size_t>(window, least_window, stream_window));
+  return all.take(usual + more, std::min(others * usual, all.used()));
 }
 
 void Service::destroy_later(std::unique_ptr<Call> call) {

@@ -16,10 +16,10 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/time.h"
-#include "zraft/etcd/group/allowance.h"
 #include "zraft/etcd/transport/call.h"
 #include "zraft/etcd/transport/probes.h"
 #include "zraft/http/application.h"
+#include "zraft/node/allowance.h"
 #include "zraft/node/loop.h"
 
 namespace zraft::etcd {
@@ -31,10 +31,12 @@ struct Limits : http::Limits {
   std::size_t streams = 0;                              // see PortLimits
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
-  std::size_t call_bytes = std::size_t{1} << 30;        // memory for all unary calls; beyond: refused
-  // Memory for the large requests of unary calls, until they are answered. Further ones wait, or are refused if those
-  // that wait have sent as much again. Requires: at least `message_bytes`.
-  std::size_t admitted_bytes = std::size_t{512} << 20;
+  node::Allowance call_bytes = std::size_t{1} << 30;    // memory for all unary calls; beyond: refused
+  // Memory for the requests of unary calls, until they are answered. Further ones wait. Requires: at least
+  // `message_bytes`, or such a request waits in vain.
+  node::Allowance admitted_bytes = std::size_t{512} << 20;
+  node::Allowance waiting_bytes = std::size_t{512} << 20;  // what these have sent meanwhile, in HTTP/2; beyond: refused
+  std::uint32_t first_window = 1 << 20;                    // of a new stream: what it can send before it is admitted
   // After this time without a leader, calls with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(3);
 };
@@ -52,10 +54,10 @@ struct ServiceOptions {
   std::function<void(MoveOnlyFunction<void(const Health&)>)> confirm_health = {};
   std::function<void(MoveOnlyFunction<void(std::string)>)> metrics = {};  // null: the port has no /metrics
   std::shared_ptr<HealthCounts> health_counts = std::make_shared<HealthCounts>();
-  bool has_json = true;                                 // false: the port serves gRPC and the pages, but no JSON API
-  LogSink header_log = {};                              // gets each header field of HTTP/2; may be null
-  bool is_held = false;                                 // true: HTTP/2 clients get no response until Service::release()
-  Allowance streams = Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
+  bool has_json = true;     // false: the port serves gRPC and the pages, but no JSON API
+  LogSink header_log = {};  // gets each header field of HTTP/2; may be null
+  bool is_held = false;     // true: HTTP/2 clients get no response until Service::release()
+  node::Allowance streams = node::Allowance(std::size_t{1} << 30);  // memory for all streaming calls; beyond: refused
 };
 
 class Service final : public http::Application {
@@ -68,6 +70,7 @@ class Service final : public http::Application {
   [[nodiscard]] const ServiceOptions& options() const { return options_; }
   [[nodiscard]] const Limits& limits() const override { return options_.limits; }
   [[nodiscard]] std::shared_ptr<http::Exchange> begin(http::HttpAnswer& answer) override;
+  [[nodiscard]] http::Admission* admission() override { return &admission_; }
   [[nodiscard]] http::HttpContent explain(const http::HttpProblem& problem) const override;
   [[nodiscard]] std::unique_ptr<http::Protocol> begin_http2(http::Outlet& outlet) override;
   [[nodiscard]] Instant now() const { return loop_.now(); }
@@ -100,16 +103,10 @@ class Service final : public http::Application {
     return limits().streams == 0 || running < limits().streams ? json_streams_ : nullptr;
   }
 
-  // Returns the memory that a call holds, besides a large request. Null: the call must be refused.
-  [[nodiscard]] Allowance::Share take_call(const Method& method, std::size_t header_bytes) const;
-  // Adds the memory for a unary request to `share`. Returns false if there is none, or if other requests wait for it.
-  [[nodiscard]] bool admit(std::size_t request_bytes, Allowance::Share& share) const;
-  // Calls `retry` in its turn, and again until it returns true. `retry` may call admit().
-  void await_admission(MoveOnlyFunction<bool()> retry);
-  // Returns the memory for the bytes of a request that waits, or null.
-  [[nodiscard]] Allowance::Share take_waiting(std::size_t bytes) const { return waiting_bytes_.take(bytes); }
-  // The flow-control window of a new stream: what a client can send before its request is admitted.
-  [[nodiscard]] std::uint32_t first_window() const;
+  // Returns the memory that a call holds, besides its request. Null: the call must be refused. `others`: the calls of
+  // its connection.
+  [[nodiscard]] node::Allowance::Share take_call(const Method& method, std::size_t header_bytes,
+                                                 std::size_t others) const;
 
   void destroy_later(std::unique_ptr<Call> call);
   // Destroys the ended calls now: a later task would run after the objects that they use have gone.
@@ -117,8 +114,6 @@ class Service final : public http::Application {
 
  private:
   using Calls = std::vector<std::unique_ptr<Call>>;
-
-  void retry_later();
 
   node::Loop& loop_;
   const ServiceOptions options_;
@@ -129,12 +124,7 @@ class Service final : public http::Application {
   std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const Presence json_streams_ = std::make_shared<const char>();
-  const Allowance call_bytes_{limits().call_bytes};
-  const Allowance admitted_bytes_{limits().admitted_bytes};
-  const Allowance waiting_bytes_{limits().admitted_bytes};
-  std::deque<MoveOnlyFunction<bool()>> unadmitted_;  // oldest first
-  bool is_retrying_ = false;
-  node::TimerId retry_timer_;
+  http::Admission admission_{loop_, limits().admitted_bytes};
 };
 
 // The flow-control window of a stream whose request is admitted.

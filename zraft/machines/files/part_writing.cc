@@ -138,6 +138,7 @@ Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& 
     revision = item->revision();
     write_record(*item, value_bytes == 0 ? nullptr : &checksums, out);
     out.end_record();
+    if (value_bytes == 0 && rules.disk != nullptr && item->large() != nullptr) item->large()->leave_buffer();
   }
   if (Result<> written = out.end(); !written || value_bytes == 0) return written;
 

@@ -62,6 +62,7 @@ std::shared_ptr<const MemoryStore> HeldStates::release(std::uint64_t id) {
   if (held == holds_.end()) return nullptr;
   std::shared_ptr<const MemoryStore> state = std::move(held->state);
   holds_.erase(held);
+  if (holds_.empty()) cost_.set(0);
   return state;
 }
 
@@ -89,7 +90,7 @@ std::uint64_t HeldStates::store_memory() const {
 }
 
 // An item that several states hold counts for the newest of them.
-bool HeldStates::costs_too_much() const {
+bool HeldStates::costs_too_much() {
   const std::uint64_t quota = store_.quota().memory_quota();
   std::uint64_t limit = quota == 0 ? history_bytes_max : quota;
   std::uint64_t cost = 0;
@@ -103,6 +104,8 @@ bool HeldStates::costs_too_much() const {
     cost += held->is_replaced ? held->memory : std::min(held->bytes, freed + copied);
     next = held->began;
   }
+  cost_.set(cost);
+  if (cost != 0 && memory_.used() > memory_.size()) return true;
   const std::uint64_t memory = store_.quota().has_values_on_disk() ? store_.quota().settings().default_quota : 0;
   if (memory == 0) return cost > limit;
   const std::uint64_t room = memory + memory / kv::history_share;

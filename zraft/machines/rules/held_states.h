@@ -9,6 +9,7 @@
 //   - there are `holds_max` others
 //   - it is the oldest, and all together cost more than half the default quota and what the store leaves free. Without
 //     that quota, or before version 11: more than the quota of the memory, and than the largest of them
+//   - it is the oldest, and the node has no memory for what all together cost
 #pragma once
 
 #include <cstddef>
@@ -19,6 +20,7 @@
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/store/memory_store.h"
 #include "zraft/machines/store/value_reader.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::machines {
 
@@ -29,7 +31,7 @@ class HeldStates {
   static constexpr Duration keeping_time = Duration::seconds(15);
 
   // Requires: the store outlives this object.
-  explicit HeldStates(MemoryStore& store) : store_(store) {}
+  explicit HeldStates(MemoryStore& store, const node::Allowance& memory = {}) : store_(store), memory_(memory) {}
 
   [[nodiscard]] kv::RevisionAnswer answer(const kv::Hold& query, ValueReader& values);
   // Ends the holds that are over a limit. Call on_command() before the store frees anything for a command.
@@ -66,9 +68,11 @@ class HeldStates {
   [[nodiscard]] Progress progress() const;
   [[nodiscard]] std::uint64_t store_bytes() const;
   [[nodiscard]] std::uint64_t store_memory() const;
-  [[nodiscard]] bool costs_too_much() const;
+  [[nodiscard]] bool costs_too_much();
 
   MemoryStore& store_;
+  const node::Allowance memory_;
+  node::Allowance::Charge cost_{memory_};
   std::list<Held> holds_;  // oldest first
 };
 

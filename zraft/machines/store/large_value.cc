@@ -61,4 +61,11 @@ void LargeValue::move_to(ValuePlace place) const {
   is_on_disk_ = true;
 }
 
+void LargeValue::leave_buffer() const {
+  Piece other = piece_of(Bytes(std::get<Piece>(find()).bytes));
+  const Locked locked(*this);
+  holder_.swap(other.owner);
+  data_ = other.bytes.data();
+}
+
 }  // namespace zraft::machines

@@ -46,6 +46,9 @@ class LargeValue {
   [[nodiscard]] std::variant<Piece, ValuePlace> find() const;
   // Requires: the file has the same bytes, and was verified.
   void move_to(ValuePlace place) const;
+  // For a value that stays in memory: copies it, so that it no longer keeps the entry of the log that has brought it.
+  // Requires: it is in memory, and no other thread moves it.
+  void leave_buffer() const;
 
  private:
   class Locked;

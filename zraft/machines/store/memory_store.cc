@@ -132,7 +132,7 @@ void MemoryStore::tidy() {
 }
 
 bool MemoryStore::begin_snapshot() {
-  unsaved_bytes_ = unlogged_bytes_ = 0;
+  unsaved_bytes_ = unlogged_bytes_ = copied_bytes_ = 0;
   was_tidied_ = std::exchange(is_tidied_, false) || (was_tidied_ && disk_->has_waste());
   disk_->set_waste(false);
   return was_tidied_;
@@ -171,6 +171,8 @@ node::StateUsage MemoryStore::usage() const {
   usage.counted_bytes = level.used;
   if (quota_.has_begun()) usage.default_quota = quota_.settings().default_quota;
   usage.memory_bytes = usage.data_bytes + usage.history_bytes;
+  usage.held_bytes = usage.data_bytes + std::max(usage.history_bytes, values().held_memory());
+  usage.deletion_bytes = values().deletion_memory();
   if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (quota_.has_values_on_disk()) {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
@@ -179,6 +181,9 @@ node::StateUsage MemoryStore::usage() const {
     usage.has_much_unsaved =
         usage.snapshot_after && unsaved_bytes_ >= std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
     usage.unlogged_bytes = unlogged_bytes_;
+    usage.copied_bytes = copied_bytes_;
+    usage.held_bytes = contents_.data_memory() + values().held_memory();
+    usage.has_chosen_quota = quota_.settings().chosen_quota != 0 && !quota_.etcd_rules().quota;
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
   }
@@ -227,7 +232,10 @@ Result<bool> MemoryStore::put(const KvItem& item, std::shared_ptr<const void> bu
 
 bool MemoryStore::put(CowMap::NewItem item) {
   ++puts_;
-  if (item.value.size() > small_value_bytes) unsaved_bytes_ += item.value.size();
+  if (item.value.size() > small_value_bytes) {
+    unsaved_bytes_ += item.value.size();
+    if (item.buffer == nullptr) copied_bytes_ += item.value.size();
+  }
   const BytesView key = item.key;
   const std::uint64_t owner = item.owner;
   const auto owner_before = values().put(std::move(item));

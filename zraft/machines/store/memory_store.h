@@ -133,6 +133,7 @@ class MemoryStore final : public KvStore {
   kv::Revision unspared_ = -1;        // and the newest one whose changes are not
   std::uint64_t unsaved_bytes_ = 0;   // of the large values that were put since the last snapshot began
   std::uint64_t unlogged_bytes_ = 0;  // of those, the values that a put has kept
+  std::uint64_t copied_bytes_ = 0;    // of those, the ones that share no buffer
   bool is_tidied_ = false;
   bool was_tidied_ = false;  // for the last snapshot
   bool may_list_changes_ = false;

@@ -27,7 +27,7 @@ std::optional<Piece> ValueCache::find(std::uint64_t slot, Key key) {
 }
 
 void ValueCache::add(std::uint64_t slot, Key key, BytesView value) {
-  if (value.size() + cache_entry_bytes > bytes_max_ / cached_values_min) return;
+  if (value.size() + cache_entry_bytes > bytes_max_.size() / cached_values_min) return;
   Piece copy = piece_of(Bytes(value));
   const std::scoped_lock lock(mutex_);
   const auto [entry, is_new] = entries_.try_emplace(slot);
@@ -37,8 +37,13 @@ void ValueCache::add(std::uint64_t slot, Key key, BytesView value) {
   make_room();
 }
 
+void ValueCache::shrink() {
+  const std::scoped_lock lock(mutex_);
+  make_room();
+}
+
 void ValueCache::make_room() {
-  for (; bytes_ > bytes_max_; order_.pop_front()) {
+  for (const std::size_t size = bytes_max_.size(); bytes_ > size; order_.pop_front()) {
     const auto oldest = entries_.find(order_.front());
     if (std::exchange(oldest->second.was_used, false)) {
       order_.push_back(oldest->first);
@@ -47,6 +52,7 @@ void ValueCache::make_room() {
     bytes_ -= oldest->second.value.bytes.size() + cache_entry_bytes;
     entries_.erase(oldest);
   }
+  charge_.set_roughly(bytes_);
 }
 
 }  // namespace zraft::machines

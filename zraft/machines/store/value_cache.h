@@ -16,6 +16,7 @@
 #include <optional>
 
 #include "zraft/base/piece.h"
+#include "zraft/node/allowance.h"
 
 namespace zraft::machines {
 
@@ -27,7 +28,7 @@ class ValueCache {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  explicit ValueCache(std::size_t bytes_max, std::uint64_t page_cache_bytes = 0)
+  explicit ValueCache(const node::Allowance& bytes_max, std::uint64_t page_cache_bytes = 0)
       : bytes_max_(bytes_max), page_cache_bytes_(page_cache_bytes) {}
 
   void add_file(std::uint64_t bytes) { file_bytes_ += bytes; }
@@ -38,6 +39,7 @@ class ValueCache {
   // `slot`: see ValueDisk::slot_of(). Keys may share one.
   [[nodiscard]] std::optional<Piece> find(std::uint64_t slot, Key key);
   void add(std::uint64_t slot, Key key, BytesView value);  // copies it
+  void shrink();                                           // to what its allowance has now
 
  private:
   struct Entry {
@@ -48,13 +50,14 @@ class ValueCache {
 
   void make_room();
 
-  const std::size_t bytes_max_;
+  const node::Allowance bytes_max_;
   const std::uint64_t page_cache_bytes_;
   std::atomic<std::uint64_t> file_bytes_ = 0;
   std::mutex mutex_;
   std::map<std::uint64_t, Entry> entries_;  // by slot
   std::deque<std::uint64_t> order_;
   std::size_t bytes_ = 0;
+  node::Allowance::Charge charge_{bytes_max_};
   std::uint64_t numbers_ = 0;
 };
 

@@ -19,6 +19,22 @@ std::uint64_t bytes_of(const ChangeLog::Change& change) {
   return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value_size());
 }
 
+// Items share a longer key, so it counts for their deletion.
+constexpr std::uint64_t copied_key_max = 64;
+constexpr std::uint64_t old_item_bytes = 88;
+constexpr std::uint64_t tombstone_bytes = 104;  // with its slot in the tree
+
+std::uint64_t held_by(const CowMap::Item* old) {
+  if (old == nullptr || old->is_deletion()) return 0;
+  return old_item_bytes + std::min<std::uint64_t>(old->key().size(), copied_key_max) +
+         memory_of_value(old->value_size());
+}
+
+std::uint64_t held_by(const ChangeLog::Change& change) {
+  return sizeof change + held_by(change.before) +
+         (change.now->is_deletion() ? tombstone_bytes + change.now->key().size() : 0);
+}
+
 std::uint64_t bytes_on_disk(const CowMap::Item* item) {
   const LargeValue* large = item == nullptr ? nullptr : item->large();
   return large != nullptr && std::holds_alternative<ValuePlace>(large->find()) ? large->size() : 0;
@@ -36,6 +52,7 @@ VersionedMap VersionedMap::copy() {
                                   .moments = history_->moments,
                                   .first_unfreed = history_->first_unfreed,
                                   .unfreed_bytes = history_->unfreed_bytes,
+                                  .held_memory = history_->held_memory,
                                   .sizes = history_->sizes,
                                   .bare = history_->bare,
                                   .bare_changes = history_->bare_changes});
@@ -60,6 +77,15 @@ VersionedMap VersionedMap::frozen_with_unfreed() {
 
 void VersionedMap::begin_history() {
   if (history_ == nullptr) history_ = std::make_unique<History>();
+}
+
+std::uint64_t VersionedMap::deletion_memory() const {
+  if (history_ == nullptr) return 0;
+  const std::uint64_t keys = now_.size();
+  const std::uint64_t overhead = keys * static_cast<std::uint64_t>(quota_bytes(0, 0, false));
+  const std::uint64_t texts = static_cast<std::uint64_t>(now_.quota_bytes().memory) - overhead;
+  return keys * (sizeof(ChangeLog::Change) + old_item_bytes + tombstone_bytes) - overhead +
+         std::min(texts, keys * copied_key_max);
 }
 
 // --- changes ---
@@ -104,6 +130,7 @@ void VersionedMap::add_change(const Item* now, const Item* before) {
       before != nullptr && before->is_deletion() && kv::revision_of_number(before->revision()) < compacted();
   history_->numbers.bytes += may_be_freed && !counts_unfreed_ ? change_bytes : bytes_of(change);
   history_->unfreed_bytes += bytes_of(change);
+  history_->held_memory += held_by(change);
   if (history_->numbers.revision > compacted()) history_->sizes = history_->sizes + change.sizes();
 }
 
@@ -135,6 +162,7 @@ void VersionedMap::free_compacted(std::size_t changes_max, std::uint64_t spared_
     history_->freed_bytes += bytes_of(change);
     history_->freed_on_disk += bytes_on_disk(change.before);
     history_->unfreed_bytes -= bytes_of(change);
+    history_->held_memory -= held_by(change);
     history_->first_unfreed = std::max(history_->first_unfreed, kv::revision_of_number(change.revision) + 1);
     if (change.now->is_deletion() && history_->deleted.find(change.now->key()) == change.now) {
       Item::drop(history_->deleted.take(change.now->key()));
@@ -157,6 +185,7 @@ void VersionedMap::free_replaced(std::size_t changes_max) {
         history_->freed_bytes += item.key().size() + item.value_size();
         history_->freed_on_disk += bytes_on_disk(&item);
         history_->unfreed_bytes -= item.key().size() + item.value_size();
+        history_->held_memory -= held_by(&item);
       });
 }
 

@@ -81,6 +81,10 @@ class VersionedMap {
   [[nodiscard]] std::uint64_t database_bytes() const;
   // The memory of the history since compacted(), without large values. It is equal at all members.
   [[nodiscard]] std::uint64_t history_memory() const { return history_ == nullptr ? 0 : history_->sizes.memory; }
+  // What the history really takes at this member: with the deletions, and with the changes that it has not freed yet.
+  [[nodiscard]] std::uint64_t held_memory() const { return history_ == nullptr ? 0 : history_->held_memory; }
+  // What a deletion of all keys would add to the sum of that and the memory of the keys, at most.
+  [[nodiscard]] std::uint64_t deletion_memory() const;
 
   // --- revisions; without a history, everything was written in the first one ---
 
@@ -165,6 +169,7 @@ class VersionedMap {
     std::uint64_t unfreed_bytes = 0;  // total size of the changes in `log`
     std::uint64_t freed_bytes = 0;    // and of those that have left it
     std::uint64_t freed_on_disk = 0;
+    std::uint64_t held_memory = 0;
     ChangeLog::Sizes sizes = {};                   // of the changes after the compacted revision
     kv::Revision bare = -1;                        // free_replaced() has begun with this revision
     std::optional<std::size_t> bare_changes = {};  // and has passed so many of its changes; empty: all

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See memory_keeper.h.
+#include "server/memory_keeper.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <csignal>
+#include <sstream>
+#include <utility>
+
+#include "server/heap_trimmer.h"
+#include "server/memory_limit.h"
+
+namespace zraft::server {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds usual_interval{1'000};
+constexpr std::chrono::milliseconds short_interval{100};  // with little memory, which a burst can fragment in a second
+constexpr std::int64_t busy_measurements = 10;            // in an interval, while the account changes
+constexpr std::chrono::seconds period{2};  // each snapshot frees a piece of the log, which a quiet node refills slowly
+constexpr std::chrono::seconds limit_interval{2};
+constexpr std::int64_t little_memory = std::int64_t{2} << 30;
+constexpr std::int64_t free_share = 16;  // this part of the memory may be free for a short time
+
+// The memory that the kernel cannot take back. 0: unknown.
+std::uint64_t anonymous_bytes(int sizes) {
+  std::array<char, 128> text{};
+  if (::pread(sizes, text.data(), text.size() - 1, 0) <= 0) return 0;
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t of_files = 0;
+  std::istringstream(text.data()) >> mapped >> resident >> of_files;
+  return (resident - std::min(resident, of_files)) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+}  // namespace
+
+// The thread takes no signals, because the host may begin to catch them later.
+MemoryKeeper::MemoryKeeper(std::shared_ptr<node::MemoryAccount> account, Options options)
+    : account_(std::move(account)),
+      options_(std::move(options)),
+      sizes_(::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)) {
+  limit_thread_caches();
+  sigset_t all;
+  sigset_t before;
+  ::sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  thread_ = std::thread([this] { run(); });
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+MemoryKeeper::~MemoryKeeper() {
+  {
+    const std::scoped_lock lock(mutex_);
+    is_ending_ = true;
+  }
+  ends_.notify_all();
+  thread_.join();
+  if (sizes_ >= 0) ::close(sizes_);
+}
+
+void MemoryKeeper::run() {
+  const auto interval = account_->limit() < little_memory ? short_interval : usual_interval;
+  IdleHeap idle(static_cast<std::size_t>(account_->limit() / free_share), period / interval);
+  Clock::time_point next_sample = Clock::now() + interval;
+  Clock::time_point next_limit = Clock::now() + limit_interval;
+  Clock::time_point busy_until = next_sample;
+  std::int64_t drawn = 0;
+  std::unique_lock lock(mutex_);
+  while (!is_ending_) {
+    measure();
+    const Clock::time_point now = Clock::now();
+    if (const std::int64_t before = std::exchange(drawn, account_->drawn()); before != drawn) busy_until = now + period;
+    if (next_sample <= now) {
+      next_sample = now + interval;
+      if (const std::size_t bytes = idle.take_sample(free_heap_bytes()); bytes > 0) return_free_memory(bytes);
+    }
+    if (options_.follows_limit && next_limit <= now) {
+      next_limit = now + limit_interval;
+      follow_limit();
+    }
+    ends_.wait_for(lock, now < busy_until ? interval / busy_measurements : interval, [this] { return is_ending_; });
+  }
+}
+
+// The allocator's free memory counts as free, so it must go as soon as others may need its place.
+void MemoryKeeper::measure() {
+  const std::uint64_t held = anonymous_bytes(sizes_);
+  const std::size_t unused = free_heap_bytes();
+  account_->note_measured(held - std::min<std::uint64_t>(held, unused));
+  const std::int64_t limit = account_->limit();
+  if (account_->free() < limit / 4) options_.give_way();
+  if (unused > 1 && std::cmp_greater(held, limit / 4 * 3)) return_free_memory(unused);
+}
+
+void MemoryKeeper::follow_limit() {
+  const std::optional<std::uint64_t> memory = usable_memory_if_readable();
+  if (!memory || std::cmp_equal(*memory, account_->limit())) return;
+  account_->set_limit(*memory);
+  if (options_.log) options_.log(LogLevel::info, "this node may now use " + mebibytes_of(*memory) + " of memory");
+}
+
+}  // namespace zraft::server

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One host with an account of its memory: the logs of many groups, the room of the stores, and whether the account has
+// what the allocator has.
+#include "zraft/host/host_memory.h"
+
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include "test/host/host_world.h"
+#include "zraft/base/versions.h"
+#include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/machines/memory_kv.h"
+
+// NOLINTNEXTLINE(*-reserved-identifier, cert-dcl*, *-identifier-naming): a sanitizer replaces the allocator
+extern "C" [[gnu::weak]] std::size_t __sanitizer_get_current_allocated_bytes();
+
+namespace zraft::host::test {
+namespace {
+
+class MemoryOfAHost : public ::testing::Test {
+ protected:
+  using Kind = node::MemoryKind;
+  static constexpr std::int64_t mebibyte = 1 << 20;
+
+  void start(std::uint64_t limit) {
+    account_ = std::make_shared<node::MemoryAccount>(limit);
+    world_.options.memory = host_memory_of(account_);
+    world_.options.quota_bytes = limit / 3;
+    world_.backends["counted"] = [] {
+      return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted,
+                                                  machines::make_value_cache(0));
+    };
+    world_.must_start();
+    create("kv");
+  }
+  void create(const std::string& group) {
+    net::StartPeer peer = lone_peer(group, ++groups_);
+    peer.backend = "counted";
+    peer.version = versions::newest;
+    ASSERT_EQ(world_.told(peer).error.code, Code::ok);
+  }
+  static Bytes key_of(int number, std::size_t size) {
+    Bytes key = std::to_string(number);
+    key.resize(size, 'k');
+    return key;
+  }
+  // Returns false if the store refuses them.
+  bool put(int first, int count, std::size_t key_bytes, std::size_t value_bytes, const std::string& group = "kv") {
+    kv::Txn all;
+    for (int number = first; number < first + count; ++number) {
+      all.then.push_back({kv::PutOperation{.key = key_of(number, key_bytes), .value = Bytes(value_bytes, 'v')}});
+    }
+    return run(std::move(all), group);
+  }
+  void delete_all() {
+    kv::Txn all;
+    all.then.push_back({kv::DeleteOperation{.keys = {.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)}}});
+    EXPECT_TRUE(run(std::move(all), "kv"));
+  }
+  bool run(kv::Txn all, const std::string& group) {
+    const net::Reply reply = world_.propose(group, encode(kv::RevisionCommand(std::move(all))));
+    EXPECT_EQ(reply.error.code, Code::ok) << reply.error.text;
+    const auto* data = std::get_if<net::Data>(&reply.body);
+    return data != nullptr && std::holds_alternative<kv::TxnResult>(kv::decode_revision_outcome(data->data).value());
+  }
+  // The end of the host frees all that it has held, and nothing of the world around it.
+  void expect_true_account() {
+    const auto allocated = [] {
+      const auto sanitized = &__sanitizer_get_current_allocated_bytes;
+      return static_cast<double>(sanitized != nullptr ? sanitized() : ::mallinfo2().uordblks + ::mallinfo2().hblkhd);
+    };
+    const auto drawn = static_cast<double>(account_->drawn());
+    const double before = allocated();
+    world_.end();
+    world_.run(Duration::seconds(1));
+    const double held = before - allocated();
+    EXPECT_LE(held, drawn * 1.1 + mebibyte);
+    EXPECT_GE(held, drawn * 0.65);
+    EXPECT_EQ(account_->drawn(), 0);
+  }
+
+  HostWorld world_;
+  std::shared_ptr<node::MemoryAccount> account_;
+  std::uint64_t groups_ = 0;
+};
+
+TEST_F(MemoryOfAHost, QuietGroupsGiveUpTheirLogs) {
+  start(16 * mebibyte);
+  for (int group = 0; group < 16; ++group) {
+    const std::string name = "g" + std::to_string(group);
+    create(name);
+    for (int number = 0; number < 20; ++number) {
+      ASSERT_TRUE(put(number, 1, 10, 100'000, name));
+      ASSERT_LE(account_->held(Kind::logs), 8 * mebibyte);
+    }
+  }
+  const node::Allowance::Charge answers({account_, {.kind = Kind::answers}}, 14 * mebibyte);
+  world_.run(Duration::seconds(2));
+  EXPECT_LE(account_->held(Kind::logs), mebibyte / 4) << "without a further write";
+}
+
+TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {
+  start(16 * mebibyte);
+  create("other");
+  EXPECT_TRUE(put(0, 1, 10, 1'000, "other"));
+  EXPECT_TRUE(put(0, 1, 10, 1'000));
+  world_.worker_gate().close();
+  const auto write = [this](const std::string& group, const kv::Command& command) {
+    return world_.told(net::Propose{group, kv::encode(command)}).error.code;
+  };
+  int written = 0;
+  while (written < 200 && write("kv", kv::Put{key_of(written, 10), Bytes(60'000, 'v')}) == Code::ok) ++written;
+  EXPECT_LE(account_->held(Kind::logs), 8 * mebibyte);
+  EXPECT_GE(account_->held(Kind::logs), 7 * mebibyte);
+  EXPECT_EQ(write("kv", kv::Delete{key_of(0, 10)}), Code::ok);
+  EXPECT_EQ(write("other", kv::Put{"a", Bytes(60'000, 'v')}), Code::ok);
+  world_.worker_gate().open();
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(write("kv", kv::Put{"a", Bytes(60'000, 'v')}), Code::ok);
+}
+
+TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheClientsAndForADeletion) {
+  start(16 * mebibyte);
+  const node::Allowance::Charge watches(world_.options.memory->watches, 6 * mebibyte);
+  int keys = 0;
+  for (; keys < 100'000 && put(keys, 200, 8, 0); keys += 200) world_.run(Duration::milliseconds(20));
+  EXPECT_GT(keys, 10'000);
+  EXPECT_GE(account_->free_for_good(), 0);
+  const std::int64_t reserved = account_->held(Kind::stores) + account_->held(Kind::reserve);
+  delete_all();
+  EXPECT_LE(account_->held(Kind::stores), reserved + 8'192);
+  EXPECT_EQ(account_->held(Kind::reserve), 0);
+}
+
+TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
+  start(1'536 * mebibyte);
+  const auto quota = [this] {
+    return static_cast<double>(std::get<net::Status>(world_.told(net::GetStatus{"kv"}).body).peers.at(0).quota_bytes);
+  };
+  EXPECT_TRUE(put(0, 1, 10, 10));
+  EXPECT_NEAR(quota(), 512 * mebibyte, 100);
+  account_->set_limit(3'072 * mebibyte);
+  EXPECT_NEAR(quota(), 1'024 * mebibyte, 100);
+}
+
+// Such values are too few for a file of their own.
+TEST_F(MemoryOfAHost, AValueThatStaysInMemoryKeepsNoEntryOfTheLog) {
+  world_.options.log_bytes_retained = 0;
+  start(1'024 * mebibyte);
+  for (int done = 0; done < 150; done += 10) EXPECT_TRUE(put(done, 10, 50'000, 300));
+  EXPECT_EQ(world_.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  world_.run(Duration::seconds(1));
+  expect_true_account();
+}
+
+struct Shape {
+  int puts = 0;
+  int keys = 0;  // a multiple of 100
+  std::size_t key_bytes = 0;
+  std::size_t value_bytes = 0;
+  int deletes_every = 0;  // so many puts; 0: never
+};
+class AccountOfAHost : public MemoryOfAHost, public ::testing::WithParamInterface<Shape> {};
+
+TEST_P(AccountOfAHost, HasWhatTheAllocatorHas) {
+  const Shape shape = GetParam();
+  start(1'024 * mebibyte);
+  for (int done = 0; done < shape.puts;) {
+    ASSERT_TRUE(put(done % shape.keys, 100, shape.key_bytes, shape.value_bytes));
+    done += 100;
+    if (shape.deletes_every != 0 && done % shape.deletes_every == 0) delete_all();
+  }
+  expect_true_account();
+}
+INSTANTIATE_TEST_SUITE_P(Shapes, AccountOfAHost,
+                         ::testing::Values(Shape{40'000, 40'000, 8, 0}, Shape{40'000, 40'000, 8, 0, 40'000},
+                                           Shape{20'000, 20'000, 60, 256, 20'000}, Shape{40'000, 100, 20, 10},
+                                           Shape{20'000, 100, 40, 10, 100}, Shape{2'000, 2'000, 2'000, 8, 2'000},
+                                           Shape{6'000, 6'000, 20, 600}, Shape{1'500, 1'500, 20, 4'000}));
+
+}  // namespace
+}  // namespace zraft::host::test

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See host_memory.h.
+#include "zraft/host/host_memory.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace zraft::host {
+namespace {
+
+constexpr std::size_t log_entry_overhead = sizeof(raft::Record) + 32;  // with its offset, and its buffer's head
+constexpr std::size_t logs_least_part = 32;                            // of the limit
+constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
+
+}  // namespace
+
+std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account) {
+  const auto limit = static_cast<std::size_t>(account->limit());
+  auto memory = std::make_shared<HostMemory>();
+  memory->account = account;
+  memory->stores = {account, {.kind = node::MemoryKind::stores}};
+  memory->reserve = {account, {.kind = node::MemoryKind::reserve}};
+  memory->logs = {account, {.kind = node::MemoryKind::logs, .least = limit / logs_least_part}};
+  memory->connections = {account,
+                         {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
+  memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
+  memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
+  return memory;
+}
+
+MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
+                           session::Watches& watches)
+    : all_(std::move(all)), loop_(loop), node_(node), watches_(watches) {
+  ++all_->members;
+  count();
+}
+
+// The relief is posted, because this function runs inside a callback of the node.
+void MemberMemory::count() {
+  const node::StateUsage& usage = node_.runner().usage();
+  const raft::LogWindow& log = node_.core().log();
+  store_.set_roughly(usage.held_bytes);
+  reserve_.set_roughly(usage.deletion_bytes);
+  const std::size_t entries = log.last().index - log.base().last.index;
+  log_.set_roughly(log.bytes() + entries * log_entry_overhead + node_.runner().copied_bytes() +
+                   watches_.history_bytes());
+  if (is_relief_posted_ || !all_->are_logs_long() || excess() == 0) return;
+  is_relief_posted_ = true;
+  loop_.post([this, life = lifetime_.watch()] {
+    if (life.is_over()) return;
+    relieve(/*may_save=*/true);
+    is_relief_posted_ = false;
+  });
+}
+
+// If no member has more, the logs are not long.
+std::size_t MemberMemory::fair_bytes() const { return all_->logs.size() / 2 / all_->members; }
+
+raft::Index MemberMemory::last_saved() const {
+  const raft::LogWindow& log = node_.core().log();
+  return std::clamp(node_.core().snapshot().last.index, log.base().last.index, log.last().index);
+}
+
+// Of the entries that no snapshot has, and of what the state keeps for them.
+std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
+  const raft::LogWindow& log = node_.core().log();
+  const raft::Index first = last_saved();
+  const raft::Index last = std::clamp(up_to, first, log.last().index);
+  return log.bytes_after(first) - log.bytes_after(last) + (last - first) * log_entry_overhead +
+         node_.runner().copied_bytes();
+}
+
+// Members that lag need the entries before the snapshot, and watches need the recent changes. So a small part stays.
+bool MemberMemory::relieve(bool may_save) {
+  if (node_.stopped()) return false;
+  const std::size_t quarter = log_.bytes() / 4;
+  const raft::LogWindow& log = node_.core().log();
+  const raft::Index saved = last_saved();
+  if (log.bytes() - log.bytes_after(saved) + (saved - log.base().last.index) * log_entry_overhead > quarter) {
+    node_.free_log(saved);
+  }
+  if (watches_.history_bytes() > quarter) {
+    watches_.forget_history();
+    count();
+  }
+  const node::MachineRunner& runner = node_.runner();
+  if (!may_save || runner.is_saving() || !runner.may_save() || unsaved_bytes(runner.applied()) <= quarter) return false;
+  node_.shorten_log();
+  return true;
+}
+
+// A follower can only drop all entries, also deletions, so it does that later than a leader refuses writes. It needs
+// further entries to learn that earlier ones are committed, so only committed ones count there.
+bool MemberMemory::is_log_full() const {
+  const raft::Core& core = node_.core();
+  const std::size_t used = all_->logs.used();
+  if ((core.is_leader() ? used : used / 3 * 2) <= all_->logs.size() || !node_.runner().may_save()) return false;
+  const std::size_t unsaved = unsaved_bytes(core.is_leader() ? core.log().last().index : core.commit());
+  return excess() != 0 && unsaved > log_.bytes() / 4;
+}
+
+}  // namespace zraft::host

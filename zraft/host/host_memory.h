@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a host and its members draw from the memory of the node (node/memory_account.h).
+//
+// The logs of all members share one allowance. When half of it is used, the members with the longest logs write a
+// snapshot and drop their entries. When all is used, these members take no more entries until that is done. So a group
+// that writes much delays no other, and a quiet one keeps no memory that is needed.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+
+#include "zraft/node/allowance.h"
+#include "zraft/node/node.h"
+#include "zraft/session/watches.h"
+
+namespace zraft::host {
+
+// Shared by the shards. The defaults have no limits.
+struct HostMemory {
+  std::shared_ptr<node::MemoryAccount> account = {};
+  node::Allowance stores = {};  // only counted, like the next one: see store_keeper.h
+  node::Allowance reserve = {};
+  node::Allowance logs = {};
+  node::Allowance connections = {};  // of clients, like the next two
+  node::Allowance watches = {};
+  node::Allowance requests = {};
+  std::atomic<std::size_t> members = 0;
+
+  [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
+};
+[[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
+
+// Runs on the loop of the member.
+class MemberMemory {
+ public:
+  // Requires: the loop, the node and the watches outlive this object.
+  MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node, session::Watches& watches);
+  ~MemberMemory() { --all_->members; }
+  MemberMemory(const MemberMemory&) = delete;
+  MemberMemory& operator=(const MemberMemory&) = delete;
+
+  // Call when the log or the state has changed.
+  void count();
+  // The size of the log, if that is more than this member's part. Otherwise 0.
+  [[nodiscard]] std::size_t excess() const { return log_.bytes() > fair_bytes() ? log_.bytes() : 0; }
+  // Frees most of it, or begins to. Returns true if it has asked for a snapshot.
+  bool relieve(bool may_save);
+  // True if the log must take no new commands now. That passes without them.
+  [[nodiscard]] bool is_log_full() const;
+
+ private:
+  [[nodiscard]] std::size_t fair_bytes() const;
+  [[nodiscard]] raft::Index last_saved() const;
+  [[nodiscard]] std::size_t unsaved_bytes(raft::Index up_to) const;
+
+  const std::shared_ptr<HostMemory> all_;
+  node::Loop& loop_;
+  node::Node& node_;
+  session::Watches& watches_;
+  node::Allowance::Charge store_{all_->stores};
+  node::Allowance::Charge reserve_{all_->reserve};
+  node::Allowance::Charge log_{all_->logs};
+  bool is_relief_posted_ = false;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What an idle connection takes of the memory of a node, in the process and in the kernel.
+#pragma once
+
+#include <cstddef>
+
+namespace zraft::net {
+
+constexpr std::size_t connection_bytes = std::size_t{6} << 10;
+constexpr std::size_t tls_connection_bytes = std::size_t{24} << 10;    // in addition
+constexpr std::size_t http2_connection_bytes = std::size_t{24} << 10;  // in addition
+
+}  // namespace zraft::net

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See memory_account.h.
+#include "zraft/node/memory_account.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace zraft::node {
+namespace {
+
+constexpr std::uint64_t account_limit_max = std::uint64_t{1} << 56;  // so that no product overflows
+constexpr std::int64_t program_bytes = std::int64_t{16} << 20;       // `other`, in a node at rest
+
+}  // namespace
+
+void MemoryAccount::set_limit(std::uint64_t limit) {
+  limit_.store(static_cast<std::int64_t>(std::min(limit, account_limit_max)), std::memory_order_relaxed);
+}
+
+std::int64_t MemoryAccount::held(MemoryKind kind) const {
+  return held_[std::to_underlying(kind)].load(std::memory_order_relaxed);
+}
+
+std::int64_t MemoryAccount::held_up_to(MemoryKind last) const {
+  std::int64_t sum = 0;
+  for (std::size_t at = 0; at <= std::to_underlying(last); ++at) sum += held_[at].load(std::memory_order_relaxed);
+  return sum;
+}
+
+std::int64_t MemoryAccount::drawn() const { return held_up_to(MemoryKind::events) - held(MemoryKind::reserve); }
+
+void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
+  held_[std::to_underlying(kind)].fetch_add(bytes, std::memory_order_relaxed);
+}
+
+void MemoryAccount::note_measured(std::uint64_t bytes) {
+  const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
+  held_[std::to_underlying(MemoryKind::other)].store(other, std::memory_order_relaxed);
+}
+
+std::int64_t MemoryAccount::free() const { return limit() / 16 * 15 - held_up_to(MemoryKind::other); }
+
+std::int64_t MemoryAccount::free_for_good() const {
+  return limit() / 8 * 7 - std::min(program_bytes, limit() / 4) - held_up_to(MemoryKind::watches);
+}
+
+}  // namespace zraft::node
