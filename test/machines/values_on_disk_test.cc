@@ -69,7 +69,7 @@ class DiskMember : public WithReads, public Member {
   [[nodiscard]] std::size_t parts() const {  // with values
     return static_cast<std::size_t>(std::ranges::count_if(files, [](const auto& file) {
       return file.first.starts_with(node::snapshot_part_prefix) &&
-             file.second[part_file_magic.size()] == part_file_version_with_values;
+             file.second[part_file_magic.size()] != part_file_version;
     }));
   }
   int open_files() {
@@ -220,7 +220,7 @@ TEST(ValuesOnDisk, ASmallStoreNeedsNoOpenFile) {
   member.restart();
   EXPECT_EQ(member.open_files(), 0);
   member.put_keys(1);
-  EXPECT_LT(member.save(), 2'000U);
+  EXPECT_LT(member.save(), 2'000U + parity_bytes);
   member.put_keys(70);
   member.save();
   EXPECT_EQ(member.open_files(), 1);
@@ -443,22 +443,49 @@ class ReaderOfDamage final : public node::SnapshotReader {
   const std::string damaged_;
 };
 
-TEST(ValuesOnDisk, AFlippedBitInThemDoesNotStopARestoreAndOneInTheKeysIsNeverAResult) {
+// Restores the snapshot of `member` with one bit flipped in its last part. What it restores must be right.
+Code restore_with_flip(DiskMember& member, std::size_t at) {
+  SnapshotFiles files = member.files;
+  auto& [name, part] = *files.rbegin();
+  part[at] = static_cast<char>(part[at] ^ (1 << at % 8));
+  DiskMember restarted;
+  ReaderOfDamage reader(files, restarted.disk, name);
+  if (const Result<> restored = restarted.machine.restore(reader); !restored) return restored.error().code;
+  EXPECT_EQ(restarted.state().take_corrected_parts(), std::vector{name}) << at;
+  EXPECT_EQ(restarted.machine.digest(), member.machine.digest()) << at;
+  return Code::ok;
+}
+
+TEST(ValuesOnDisk, AFlippedBitAnywhereInAPartDoesNotStopARestore) {
+  for (const std::size_t value_bytes : {10U, 300U}) {
+    DiskMember member(Revisions::counted, {.snapshot_part_bytes = 1 << 20});
+    for (std::uint64_t key = 0; key < 5; ++key) member.run(put(value_of(key), value_of(key, value_bytes)));
+    member.save();
+    for (std::size_t at = 0; at < member.files.rbegin()->second.size(); ++at) {
+      ASSERT_EQ(restore_with_flip(member, at), Code::ok) << at;
+    }
+  }
+}
+
+TEST(ValuesOnDisk, AFlippedBitInALaterBlockOfKeysDoesNotStopARestore) {
+  DiskMember member(Revisions::counted, {.snapshot_part_bytes = 1 << 20});
+  for (std::uint64_t key = 0; key < 5; ++key) member.run(put(value_of(key, 100'000), value_of(key)));
+  member.save();
+  for (std::size_t at = 0; at < member.files.rbegin()->second.size(); at += 49'999) {
+    ASSERT_EQ(restore_with_flip(member, at), Code::ok) << at;
+  }
+}
+
+TEST(ValuesOnDisk, InAGroupOfVersion11AFlippedBitInTheKeysIsNeverAResult) {
   DiskMember member;
+  member.version = versions::v11;
   member.put_keys(3);
   member.save();
-  const std::string name = member.files.rbegin()->first;
-  const std::size_t values_begin = member.files[name].size() - parity_bytes - 3'000;
-  for (std::size_t at = 0; at < member.files[name].size(); ++at) {
-    SnapshotFiles files = member.files;
-    files[name][at] = static_cast<char>(files[name][at] ^ (1 << at % 8));
-    DiskMember restarted;
-    ReaderOfDamage reader(files, restarted.disk, name);
-    const Result<> restored = restarted.machine.restore(reader);
-    ASSERT_EQ(restored ? Code::ok : restored.error().code, at < values_begin ? Code::corrupt : Code::ok) << at;
-    if (!restored) continue;
-    ASSERT_EQ(restarted.state().take_corrected_parts(), std::vector{name}) << at;
-    ASSERT_EQ(restarted.machine.digest(), member.machine.digest()) << at;
+  const Bytes& part = member.files.rbegin()->second;
+  ASSERT_EQ(part[part_file_magic.size()], part_file_version_with_values);
+  for (std::size_t at = 0; at < part.size(); ++at) {
+    const bool is_harmless = at == part_file_magic.size() || at >= part.size() - parity_bytes - 3'000;  // 2 becomes 3
+    ASSERT_EQ(restore_with_flip(member, at), is_harmless ? Code::ok : Code::corrupt) << at;
   }
 }
 

@@ -3,10 +3,13 @@
 // Writes and reads the header, the blocks and the numbers of the files in part_files.h, one block at a time.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "zraft/base/checksum.h"
@@ -14,6 +17,7 @@
 #include "zraft/machines/files/kv_file.h"
 #include "zraft/machines/files/part_files.h"
 #include "zraft/machines/files/part_plan.h"
+#include "zraft/machines/store/parity.h"
 
 namespace zraft::machines {
 
@@ -22,6 +26,7 @@ class BlockWriter {
  public:
   BlockWriter(node::SnapshotWriter& writer, const std::string& file, std::uint16_t version)
       : writer_(writer), state_(writer.begin(file)) {
+    if (version == part_file_version_with_parity) parity_.emplace();
     Bytes header(part_file_magic);
     Encoder(header).u16(version);
     append(header);
@@ -48,7 +53,17 @@ class BlockWriter {
   // Writes bytes outside the blocks.
   void append(BytesView bytes) {
     if (state_) state_ = writer_.append(bytes);
+    if (parity_) parity_->add(size_, bytes);
     size_ += bytes.size();
+  }
+  // Returns the first offset that the parity covers.
+  std::uint64_t begin_values() {
+    if (parity_) return 0;
+    parity_.emplace();
+    return size_;
+  }
+  void append_parity() {
+    if (parity_) append(parity_->last_block(size_));
   }
   [[nodiscard]] std::uint64_t size() const { return size_; }
 
@@ -68,8 +83,11 @@ class BlockWriter {
   Bytes block_;
   std::uint32_t checksum_ = 0;
   std::uint64_t size_ = 0;
+  std::optional<Parity> parity_;
 };
 
+// If the reader of the snapshot finds damage in a part, this reads on without it, and trusts the checksums of the
+// blocks. If one of them is wrong, it looks for the 4 KiB that the parity corrects.
 class BlockReader {
  public:
   BlockReader(node::SnapshotReader& reader, std::string file) : reader_(reader), file_(std::move(file)) {}
@@ -77,20 +95,18 @@ class BlockReader {
   Result<> open() {
     const Result<std::uint64_t> size = reader_.size(file_);
     if (!size) return size.error().code == Code::not_found ? corrupt("it is missing") : fail(size);
-    size_ = *size;
-    const Result<Bytes> header = take(part_header_size);
-    if (!header) return fail(header);
-    Decoder decoder(*header);
-    if (decoder.raw(part_file_magic.size()) != part_file_magic) return corrupt("its magic number is wrong");
-    version_ = decoder.u16();
-    if (version_ == part_file_version || version_ == part_file_version_with_values) return {};
+    size_ = file_size_ = *size;
+    const Result<> read = read_header();
+    if (has_damage() && (!read || !has_full_parity()) && correct_header()) return {};
+    if (!read) return read;
+    if (version_ >= part_file_version && version_ <= part_file_version_with_parity) return {};
     if (has_damage()) return corrupt("its version is wrong");
     return fail(Code::unsupported, "the file " + file_ + " of the snapshot has version " + std::to_string(version_) +
                                        ": run a newer build");
   }
 
   [[nodiscard]] std::uint16_t version() const { return version_; }
-  // The reader of the snapshot has found damage near the blocks. If their own checksums are right, it is in the values.
+  [[nodiscard]] bool has_full_parity() const { return version_ == part_file_version_with_parity; }
   [[nodiscard]] bool has_damage() const { return unverified_ != nullptr; }
 
   // The blocks end so many bytes before the file does. Returns that offset.
@@ -103,18 +119,10 @@ class BlockReader {
   Result<> begin_record() {
     if (failed()) return invalid_record();
     if (in_.left() != 0) return {};
-    const Result<Bytes> head = take(block_head_size);
-    if (!head) return fail(head);
-    Decoder decoder(*head);
-    const std::size_t length = decoder.u32();
-    if (length == 0 || length > kv_block_bytes_max) return corrupt("a block has an invalid length");
-    Result<Bytes> block = take(length);
-    if (!block) return fail(block);
-    block_ = std::move(*block);
-    in_ = Decoder(block_);
-    checksum_ = crc32c(block_, checksum_);
-    if (decoder.u32() != checksum_) return corrupt("invalid checksum");
-    return {};
+    const std::uint64_t begin = offset_;
+    Result<> read = read_block();
+    if (read || !has_damage() || !has_full_parity() || corrected_block_) return read;
+    return correct_block(begin) ? Result<>() : read;
   }
   std::uint64_t number() {
     std::uint64_t value = 0;
@@ -155,12 +163,69 @@ class BlockReader {
   // A bad sector cannot be read at all.
   static bool is_damage(Code code) { return code == Code::corrupt || code == Code::io; }
 
+  Result<> read_header() {
+    offset_ = 0;
+    const Result<Bytes> header = take(part_header_size);
+    if (!header) return fail(header);
+    Decoder decoder(*header);
+    if (decoder.raw(part_file_magic.size()) != part_file_magic) return corrupt("its magic number is wrong");
+    version_ = decoder.u16();
+    return {};
+  }
+
+  Result<> read_block() {
+    const Result<Bytes> head = take(block_head_size);
+    if (!head) return fail(head);
+    Decoder decoder(*head);
+    const std::size_t length = decoder.u32();
+    if (length == 0 || length > kv_block_bytes_max) return corrupt("a block has an invalid length");
+    Result<Bytes> block = take(length);
+    if (!block) return fail(block);
+    const std::uint32_t checksum = crc32c(*block, checksum_);
+    if (decoder.u32() != checksum) return corrupt("invalid checksum");
+    checksum_ = checksum;
+    block_ = std::move(*block);
+    in_ = Decoder(block_);
+    return {};
+  }
+
+  // The parity of an older format does not give a header of this one.
+  bool correct_header() {
+    const auto as_read = std::pair(version_, offset_);
+    parity_ = Parity::of(*unverified_, {0, file_size_});
+    corrected_block_ = 0;
+    if (parity_ && read_header() && has_full_parity()) return true;
+    parity_.reset();
+    corrected_block_.reset();
+    std::tie(version_, offset_) = as_read;
+    return false;
+  }
+
+  // `begin`: where the block began that could not be read. Its length is right, unless the damage is in its head.
+  bool correct_block(std::uint64_t begin) {
+    const std::uint64_t end = std::max(offset_, begin + block_head_size);
+    parity_ = Parity::of(*unverified_, {0, file_size_});
+    for (std::uint64_t block = begin / parity_bytes; parity_ && block * parity_bytes < end; ++block) {
+      corrected_block_ = block;
+      offset_ = begin;
+      if (read_block()) return true;
+    }
+    return false;
+  }
+
+  Result<Bytes> read_unverified(std::size_t length) const {
+    std::optional<Bytes> bytes = parity_ ? read_around_bad_block(*unverified_, offset_, length) : std::nullopt;
+    if (!bytes || !parity_ || !corrected_block_) return unverified_->read(offset_, length);
+    parity_->correct(*corrected_block_, offset_, *bytes);
+    return std::move(*bytes);
+  }
+
   Result<Bytes> take(std::size_t length) {
     if (length > size_ - offset_) return corrupt("it ends too early");
-    Result<Bytes> bytes = has_damage() ? unverified_->read(offset_, length) : reader_.read(file_, offset_, length);
+    Result<Bytes> bytes = has_damage() ? read_unverified(length) : reader_.read(file_, offset_, length);
     if (!bytes && !has_damage() && is_damage(bytes.error().code) && file_.starts_with(node::snapshot_part_prefix)) {
       unverified_ = reader_.open_part(file_).value_or(nullptr);
-      if (has_damage()) bytes = unverified_->read(offset_, length);
+      if (has_damage()) bytes = read_unverified(length);
     }
     if (bytes && bytes->size() != length) return corrupt("it is shorter than expected");
     offset_ += length;
@@ -170,6 +235,9 @@ class BlockReader {
   node::SnapshotReader& reader_;
   const std::string file_;
   std::shared_ptr<const node::OpenPart> unverified_;
+  std::optional<Parity> parity_;
+  std::optional<std::uint64_t> corrected_block_;  // of parity_bytes
+  std::uint64_t file_size_ = 0;
   std::uint16_t version_ = 0;
   std::uint64_t size_ = 0;
   std::uint64_t offset_ = 0;

@@ -30,6 +30,10 @@
 //
 // So a restore reads no large values. They stay in their parts, and a store reads them there (value_disk.h).
 //
+// Since version 12 of the group, the table and each new part have the format's version 3. They are laid out as in
+// version 2, but the parity of a part covers the whole file. If the size of its large values is 0, they are in their
+// records, as in version 1.
+//
 // Numbers in records have 7 bits in each byte, lowest first; the high bit says that a byte follows. `text` is a length
 // and that many bytes. The checksum precedes its block, because the CRC of data followed by its own CRC is a constant,
 // and a manifest could then not tell two parts apart.
@@ -50,6 +54,7 @@ constexpr const char* table_file_name = "table";
 constexpr BytesView part_file_magic = "zraft-kp";
 constexpr std::uint16_t part_file_version = 1;
 constexpr std::uint16_t part_file_version_with_values = 2;
+constexpr std::uint16_t part_file_version_with_parity = 3;
 
 // The lowest revision that is a change of the history. Empty: the store has no history.
 [[nodiscard]] std::optional<std::uint64_t> first_change_of(const VersionedMap& values);
@@ -60,7 +65,7 @@ constexpr std::uint16_t part_file_version_with_values = 2;
 [[nodiscard]] Result<> write_part_files(VersionedMap values, const PartRules& rules, node::SnapshotWriter& writer);
 struct ReadParts {
   VersionedMap values;
-  bool has_values_on_disk = false;  // the group has version 11
+  std::uint16_t group_version = 0;  // the least one that writes this table
 };
 
 // Reads the keys and changes into `values`. Requires: `values` has no keys or changes. Errors: corrupt; unsupported

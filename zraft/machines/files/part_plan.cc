@@ -44,6 +44,7 @@ Run written_run(PartRecords records) {
   return run;
 }
 
+// `size`: without the parity that a new part would have too.
 Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   if (records.size() == name.records) return {.records = records, .bytes = size, .shared = name};
   Run run{.records = records};
@@ -58,7 +59,8 @@ Run run_of_part(PartRecords records, PartName name, std::uint64_t size) {
   return run;
 }
 
-std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>& earlier) {
+std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>& earlier, const PartRules& rules) {
+  const std::uint64_t overhead = rules.protects_all_parts() ? parity_bytes : 0;
   std::vector<Run> runs;
   std::optional<std::uint64_t> covered;  // the last revision of the parts so far
   for (const node::SnapshotPart& part : earlier) {
@@ -68,7 +70,7 @@ std::vector<Run> runs_of(PartRecords rest, const std::vector<node::SnapshotPart>
     const auto end = std::ranges::upper_bound(begin, rest.end(), name->last, {}, &PartRecord::revision);
     if (begin == end || std::cmp_greater(end - begin, name->records)) continue;
     if (begin != rest.begin()) runs.push_back(written_run({rest.begin(), begin}));
-    runs.push_back(run_of_part({begin, end}, *name, part.size));
+    runs.push_back(run_of_part({begin, end}, *name, part.size - std::min(part.size, overhead)));
     rest = {end, rest.end()};
     covered = name->last;
   }
@@ -193,7 +195,7 @@ std::vector<PartRecord> records_of(const VersionedMap& values, const PartRules& 
 }
 
 PartPlan plan_parts(PartRecords records, const PartRules& rules, bool has_large_values, node::SnapshotWriter& writer) {
-  std::vector<Run> runs = runs_of(records, writer.earlier_parts());
+  std::vector<Run> runs = runs_of(records, writer.earlier_parts(), rules);
   for (Run& run : runs) {
     if (rules.disk != nullptr && has_large_values && run.shared && !is_read_by_store(run, rules))
       run = written_run(run.records);

@@ -36,6 +36,10 @@ struct PartRules {
   std::size_t part_bytes = 0;
   std::shared_ptr<ValueDisk> disk = {};  // null: the group is before version 11, and all values stay in memory
   bool is_tidy = false;                  // rule 2 allows only 1.05 times, and rewrites all that the disk allows
+  bool may_protect_keys = false;         // the group has version 12
+
+  // Whether also a part without large values gets a parity. It would be much for tiny parts.
+  [[nodiscard]] bool protects_all_parts() const { return may_protect_keys && part_bytes >= 16 * parity_bytes; }
 
   // Fewer bytes of large values are not worth an open file, of which a host with many small groups would need too many.
   [[nodiscard]] std::uint64_t values_worth_a_file() const { return part_bytes / 1024 + 1; }

@@ -2,6 +2,7 @@
 //
 // Reads the files described in part_files.h. Large values stay in their parts.
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <optional>
 #include <string>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "zraft/base/prefetch.h"
+#include "zraft/base/versions.h"
 #include "zraft/machines/files/held_items.h"
 #include "zraft/machines/files/part_blocks.h"
 #include "zraft/machines/store/value_disk.h"
@@ -87,10 +89,11 @@ class PartValues {
     const std::uint64_t end = in.end_before(parity_bytes) + parity_bytes;
     next_ = in.end_before(left_);
     if (in.failed() || !restoring.has_values_on_disk) return in.invalid_record();
+    are_in_records_ = in.has_full_parity() && left_ == 0;
+    if (are_in_records_) return {};
     auto opened = reader.open_part(name);
-    if (opened) {
-      place_.file = std::make_shared<const ValueFile>(restoring.disk, name, std::move(*opened), Covered{next_, end});
-    }
+    const Covered covered{in.has_full_parity() ? 0 : next_, end};
+    if (opened) place_.file = std::make_shared<const ValueFile>(restoring.disk, name, std::move(*opened), covered);
     return opened || opened.error().code == Code::unsupported ? Result<>() : fail(opened);
   }
 
@@ -119,9 +122,11 @@ class PartValues {
     return {};
   }
 
+  [[nodiscard]] bool are_in_records() const { return are_in_records_; }
   [[nodiscard]] bool is_at_end() const { return left_ == 0; }
 
  private:
+  bool are_in_records_ = true;
   ValuePlace place_;
   std::uint64_t next_ = 0;
   std::uint64_t left_ = 0;
@@ -133,7 +138,7 @@ std::optional<CowMap::NewItem> read_part_record(BlockReader& in, std::uint64_t r
   const std::uint64_t length = in.number();
   item.is_deletion = length == 0;
   if (item.is_deletion) return item;
-  if (in.version() == part_file_version || length - 1 <= small_value_bytes) {
+  if (values.are_in_records() || length - 1 <= small_value_bytes) {
     item.value = in.raw(length - 1);
   } else if (!values.take(in, length - 1, item)) {
     return std::nullopt;
@@ -285,13 +290,14 @@ Result<ReadParts> read_part_files(VersionedMap values, node::SnapshotReader& rea
   Result<PartTable> table = read_part_table(reader);
   if (!table) return fail(table);
   const std::optional<std::uint64_t> first_change = first_change_of(values);
-  const Restoring restoring{std::move(disk), table->version == part_file_version_with_values, first_change};
+  const Restoring restoring{std::move(disk), table->version != part_file_version, first_change};
   const auto with_changes = std::ranges::partition_point(
       table->parts, [&](const ListedPart& part) { return !first_change || part.name.last < *first_change; });
   Result<> read = read_first_state({table->parts.begin(), with_changes}, restoring, values, reader);
   if (read && first_change) read = read_changes({with_changes, table->parts.end()}, restoring, values, reader);
   if (!read) return fail(read);
-  if (values.now().size() == table->keys) return ReadParts{std::move(values), restoring.has_values_on_disk};
+  constexpr std::array group_versions = {versions::v10, versions::v11, versions::v12};
+  if (values.now().size() == table->keys) return ReadParts{std::move(values), group_versions.at(table->version - 1U)};
   return BlockReader(reader, table_file_name).corrupt("the number of keys is wrong");
 }
 

@@ -41,7 +41,7 @@ Result<> write_table(const VersionedMap& values, const std::vector<PlannedPart>&
       out.number(record.revision - revision);
       revision = record.revision;
       BytesView key = record.item->key();
-      if (version == part_file_version_with_values) {
+      if (version != part_file_version) {
         const auto same = static_cast<std::size_t>(std::ranges::mismatch(key, before).in1 - key.begin());
         before = key;
         out.number(same);
@@ -78,7 +78,7 @@ void write_record(const CowMap::Item& item, std::vector<std::uint32_t>* checksum
 }
 
 // Appends some of the large values of `rest`, and removes their items from it.
-Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, Parity& parity, BlockWriter& out) {
+Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, BlockWriter& out) {
   std::vector<std::variant<Piece, ValuePlace>> values;
   std::vector<ValuePlace> places;
   for (std::uint64_t bytes = 0; bytes < copied_at_once && !rest.empty(); rest = rest.subspan(1)) {
@@ -97,7 +97,6 @@ Result<> copy_some_values(std::span<const CowMap::Item* const>& rest, Parity& pa
         place == nullptr ? 0 : std::ranges::lower_bound(places, key_of(*place), {}, key_of) - places.begin();
     const BytesView bytes =
         place == nullptr ? std::get<Piece>(value).bytes : (*read)[static_cast<std::size_t>(at)].bytes;
-    parity.add(out.size(), bytes);
     out.append(bytes);
   }
   return out.end();
@@ -126,11 +125,17 @@ std::uint64_t bytes_to_move(const HeldItems& items, const PartRules& rules) {
   return is_on_disk || bytes >= rules.values_worth_a_file() ? bytes : 0;
 }
 
+std::uint16_t version_with_values(const PartRules& rules) {
+  return rules.may_protect_keys ? part_file_version_with_parity : part_file_version_with_values;
+}
+
 Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& writer) {
   const std::uint64_t value_bytes = bytes_to_move(part.items, rules);
   const std::string name = part.name.text();
-  BlockWriter out(writer, name, value_bytes == 0 ? part_file_version : part_file_version_with_values);
-  if (value_bytes != 0) out.number(value_bytes);
+  const std::uint16_t version =
+      value_bytes != 0 || rules.protects_all_parts() ? version_with_values(rules) : part_file_version;
+  BlockWriter out(writer, name, version);
+  if (version != part_file_version) out.number(value_bytes);
   std::vector<std::uint32_t> checksums;
   std::uint64_t revision = part.name.first;
   for (const CowMap::Item* item : part.items.all()) {
@@ -140,19 +145,23 @@ Result<> write_part(NewPart part, const PartRules& rules, node::SnapshotWriter& 
     out.end_record();
     if (value_bytes == 0 && rules.disk != nullptr && item->large() != nullptr) item->large()->leave_buffer();
   }
-  if (Result<> written = out.end(); !written || value_bytes == 0) return written;
+  if (Result<> written = out.end(); !written) return written;
+  if (value_bytes == 0) {
+    out.append_parity();
+    return out.end();
+  }
 
   const std::uint64_t begin = out.size();
-  Parity parity;
+  const std::uint64_t first_covered = out.begin_values();
   for (auto rest = part.items.all(); !rest.empty();) {
-    if (Result<> copied = copy_some_values(rest, parity, out); !copied) return copied;
+    if (Result<> copied = copy_some_values(rest, out); !copied) return copied;
   }
-  out.append(parity.last_block(out.size()));
-  const Covered covered{begin, out.size()};
-  writer.open_part_later(name, [disk = rules.disk, name, covered, items = std::move(part.items),
+  out.append_parity();
+  const Covered covered{first_covered, out.size()};
+  writer.open_part_later(name, [disk = rules.disk, name, begin, covered, items = std::move(part.items),
                                 checksums = std::move(checksums)](std::shared_ptr<const node::OpenPart> opened) {
     const auto file = std::make_shared<const ValueFile>(disk, name, std::move(opened), covered);
-    std::uint64_t offset = covered.begin;
+    std::uint64_t offset = begin;
     auto checksum = checksums.begin();
     for (const CowMap::Item* item : items.all()) {
       if (item->large() == nullptr) continue;
@@ -176,7 +185,7 @@ Result<> write_part_files(VersionedMap values, const PartRules& rules, node::Sna
     const VersionedMap here = std::move(values);
     const std::vector<PartRecord> records = records_of(here, rules);
     const PartPlan plan = plan_parts(records, rules, here.has_had_large_values(), writer);
-    const std::uint16_t version = rules.disk == nullptr ? part_file_version : part_file_version_with_values;
+    const std::uint16_t version = rules.disk == nullptr ? part_file_version : version_with_values(rules);
     if (Result<> written = write_table(here, plan.parts, version, writer); !written) return written;
     if (rules.disk != nullptr) rules.disk->set_waste(plan.leaves_waste);
     for (const PlannedPart& part : plan.parts) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 #include "zraft/machines/files/history_file.h"
 #include "zraft/machines/files/kv_file.h"
 #include "zraft/machines/files/part_files.h"
@@ -29,9 +30,9 @@ Result<> write_unless_empty(node::SnapshotWriter& writer, const char* file, Byte
   return begun ? writer.append(bytes) : begun;
 }
 
-// `files`: without the settings, the accounts, the table and the parts.
-Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, MemoryStore& store,
-                               node::SnapshotReader& reader) {
+// `files`: without the settings, the accounts, the table and the parts. Sets `version` to what the parts tell of it.
+Result<Contents> read_contents(const std::vector<std::string>& files, bool has_parts, const MemoryStore& store,
+                               node::SnapshotReader& reader, std::uint16_t& version) {
   Result<Contents> contents;
   if (files == std::vector<std::string>{history_file_name}) {
     contents = read_history_file(reader);
@@ -51,7 +52,7 @@ Result<Contents> read_contents(const std::vector<std::string>& files, bool has_p
   Result<ReadParts> parts = read_part_files(std::move(contents->values), reader, store.disk());
   if (!parts) return fail(parts);
   contents->values = std::move(parts->values);
-  if (parts->has_values_on_disk) store.quota().begin_values_on_disk();
+  version = parts->group_version;
   return contents;
 }
 
@@ -103,9 +104,10 @@ node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes)
   if (store.accounts().accounts().changes != 0) {
     accounts = encode_fields<OwnFields>(accounts_file_version, store.accounts().accounts(), store.tokens().all());
   }
-  const PartRules rules{part_bytes, quota.has_values_on_disk() ? store.disk() : nullptr, store.begin_snapshot()};
+  const PartRules rules{part_bytes, quota.has_values_on_disk() ? store.disk() : nullptr, store.begin_snapshot(),
+                        store.version() >= versions::v12};
   return [values = store.values().copy(), leases = store.leases().all(), settings = std::move(settings),
-          accounts = std::move(accounts), has_parts = store.has_parts(),
+          accounts = std::move(accounts), has_parts = store.version() >= versions::v10,
           rules](node::SnapshotWriter& writer) mutable -> Result<> {
     // Frees the memory here, and not on the thread that destroys the task.
     VersionedMap here = std::move(values);
@@ -150,9 +152,11 @@ Result<MemoryStore> restore_store(node::SnapshotReader& reader, std::shared_ptr<
       return fail(Code::corrupt, "the file settings of the snapshot is invalid: fetch or take another snapshot");
     }
   }
-  Result<Contents> contents = read_contents(files, has_parts, store, reader);
+  std::uint16_t group_version = 0;
+  Result<Contents> contents = read_contents(files, has_parts, store, reader, group_version);
   if (!contents) return fail(contents);
-  store.set_origin(is_counted, last, has_parts);
+  if (group_version >= versions::v11) store.quota().begin_values_on_disk();
+  store.set_origin(is_counted, last, group_version);
   store.set_contents(std::move(*contents));
   store.disk()->set_waste(may_have_waste(store, reader));
   return store;

@@ -173,7 +173,7 @@ node::StateUsage MemoryStore::usage() const {
   usage.memory_bytes = usage.data_bytes + usage.history_bytes;
   usage.held_bytes = usage.data_bytes + std::max(usage.history_bytes, values().held_memory());
   usage.deletion_bytes = values().deletion_memory();
-  if (has_parts()) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
+  if (version() >= versions::v10) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (quota_.has_values_on_disk()) {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
     usage.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
@@ -335,12 +335,12 @@ MemoryStore MemoryStore::frozen_with_unfreed() {
   return copy;
 }
 
-bool MemoryStore::has_parts() const { return is_restored_from_parts_ || entry_.version >= versions::v10; }
+std::uint16_t MemoryStore::version() const { return std::max(restored_version_, entry_.version); }
 
-void MemoryStore::set_origin(bool is_counted, raft::Index last, bool has_parts) {
+void MemoryStore::set_origin(bool is_counted, raft::Index last, std::uint16_t version) {
   is_counted_ = is_counted;
   entry_.index = last;
-  is_restored_from_parts_ = has_parts;
+  restored_version_ = version;
 }
 
 void MemoryStore::set_contents(Contents contents) {

@@ -98,10 +98,10 @@ class MemoryStore final : public KvStore {
   // A store that has only the ranges of this one, at all its revisions. Another thread may read it.
   [[nodiscard]] MemoryStore frozen();
   [[nodiscard]] MemoryStore frozen_with_unfreed();  // see VersionedMap
-  [[nodiscard]] bool has_parts() const;             // in its snapshots
+  [[nodiscard]] std::uint16_t version() const;      // of the group, as far as it decides the format of a snapshot
   // Tells an empty store what its snapshot knows besides contents, quota and accounts. `last`: the snapshot's last
   // entry.
-  void set_origin(bool is_counted, raft::Index last, bool has_parts);
+  void set_origin(bool is_counted, raft::Index last, std::uint16_t version);
 
   // Return the decoded message, which is valid until the next call.
   [[nodiscard]] const Result<kv::RevisionCommand>& command_in(BytesView bytes) const { return command_.of(bytes); }
@@ -122,7 +122,7 @@ class MemoryStore final : public KvStore {
   kv::AccountTable accounts_;
   TokenTable tokens_;
   bool is_counted_;
-  bool is_restored_from_parts_ = false;  // so the group has their version, even before the next entry tells it
+  std::uint16_t restored_version_ = 0;  // the group has at least this one, even before the next entry tells it
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;

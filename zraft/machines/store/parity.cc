@@ -32,7 +32,8 @@ void xor_into(char* to, BytesView bytes) {
   for (; at < bytes.size(); ++at) to[at] = static_cast<char>(to[at] ^ bytes[at]);
 }
 
-// An unreadable block appears as zeros. Gives up at the second one, because each may take the disk a long time.
+}  // namespace
+
 std::optional<Bytes> read_around_bad_block(const node::OpenPart& file, std::uint64_t offset, std::size_t size) {
   if (Result<Bytes> all = file.read(offset, size); all && all->size() == size) return std::move(*all);
   Bytes bytes;
@@ -46,8 +47,6 @@ std::optional<Bytes> read_around_bad_block(const node::OpenPart& file, std::uint
   }
   return bytes;
 }
-
-}  // namespace
 
 std::optional<Parity> Parity::of(const node::OpenPart& file, Covered covered) {
   Parity parity;
@@ -72,17 +71,20 @@ Bytes Parity::last_block(std::uint64_t offset) const {
   return sum_.substr(offset % parity_bytes) + sum_.substr(0, offset % parity_bytes);
 }
 
+void Parity::correct(std::uint64_t block, std::uint64_t offset, Bytes& bytes) const {
+  const std::uint64_t begin = std::max(offset, block * parity_bytes);
+  const std::uint64_t end = std::min(offset + bytes.size(), (block + 1) * parity_bytes);
+  if (begin < end) xor_into(&bytes[begin - offset], BytesView(sum_).substr(begin % parity_bytes, end - begin));
+}
+
 std::optional<Bytes> Parity::corrected(const node::OpenPart& file, std::uint64_t offset, std::size_t size,
                                        std::uint32_t checksum) const {
   std::optional<Bytes> value = read_around_bad_block(file, offset, size);
   if (!value) return std::nullopt;
-  for (std::size_t at = 0; at < size;) {
-    const BytesView difference =
-        BytesView(sum_).substr((offset + at) % parity_bytes, bytes_in_block(offset + at, size - at));
-    xor_into(&(*value)[at], difference);
+  for (std::uint64_t block = offset / parity_bytes; block * parity_bytes < offset + size; ++block) {
+    correct(block, offset, *value);
     if (crc32c(*value) == checksum) return value;
-    xor_into(&(*value)[at], difference);
-    at += difference.size();
+    correct(block, offset, *value);  // undoes it
   }
   return std::nullopt;
 }
