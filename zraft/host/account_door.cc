@@ -50,11 +50,15 @@ bool is_open_to_all(const net::RequestBody& request) {
          std::holds_alternative<net::UpgradeGroup>(request);
 }
 
+bool is_node_of(const raft::Member& member, const node::Principal& client) {
+  return client.may_be_host && client.has(member.peer.substr(0, member.peer.find('@')));
+}
+
 bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name) {
   if (!member.runner().usage().has_revisions) return true;
-  const auto is_its = [&client](const raft::Member& one) { return client.has(one.peer.substr(0, one.peer.find('@'))); };
-  return client.may_be_host &&
-         (client.has(own_name) || std::ranges::any_of(member.core().membership().members, is_its));
+  const auto is_its = [&client](const raft::Member& one) { return is_node_of(one, client); };
+  return (client.may_be_host && client.has(own_name)) ||
+         std::ranges::any_of(member.core().membership().members, is_its);
 }
 
 // A client's own signature is removed even while authentication seems to be off, because this member may lag.

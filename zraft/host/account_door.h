@@ -24,6 +24,9 @@ namespace zraft::host {
 // True if the request needs no user. An upgrade qualifies, because etcd upgrades by itself when all members are new.
 [[nodiscard]] bool is_open_to_all(const net::RequestBody& request);
 
+// True if this client's certificate is that of the member's node.
+[[nodiscard]] bool is_node_of(const raft::Member& member, const node::Principal& client);
+
 // True if the store accepts the caller that this client names in a message. `own_name`: the name of this host.
 [[nodiscard]] bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name);
 

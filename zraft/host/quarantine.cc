@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/host/account_door.h"
+
 namespace zraft::host {
 namespace {
 
@@ -83,6 +85,17 @@ std::vector<Error> Quarantine::problems() const {
   return all;
 }
 
+// The store cannot tell who else may read it.
+std::optional<raft::GroupId> Quarantine::log_to_offer(directories::PeerKey key, raft::NodeId to,
+                                                      const node::Principal* outsider) const {
+  const auto found = peers_.find(key);
+  if (found == peers_.end() || !found->second.lacks_snapshot) return std::nullopt;
+  const std::vector<raft::Member> members = members_of(found->second.recovered).members;
+  const auto asker = std::ranges::find(members, to, &raft::Member::id);
+  if (asker == members.end() || (outsider != nullptr && !is_node_of(*asker, *outsider))) return std::nullopt;
+  return found->second.entry.log;
+}
+
 // Requests a snapshot from any member that sends a message, not only from the leader. A snapshot contains only
 // committed entries. If most members have lost their snapshots, no leader can be elected until they are repaired.
 void Quarantine::receive(directories::PeerKey key, const raft::Message& message, const std::string& address) {
@@ -95,6 +108,8 @@ void Quarantine::receive(directories::PeerKey key, const raft::Message& message,
   if (peer.snapshots == nullptr || term < message.term) return fetch(peer, message, address);
   // Another member may have another snapshot, so that the transfer would begin again.
   if (peer.snapshots->is_served()) return;
+  // What has arrived may have repaired this member's own snapshot.
+  if (peer.snapshots->is_stuck()) return restart_soon(key);
   // The member that was asked before may be gone, or have no snapshot that reaches the log.
   peer.snapshots->learn(message.from, address);
   peer.snapshots->fetch({.from = message.from, .last = {}, .term = peer.recovered.hard_state.term}, {});
@@ -113,12 +128,7 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
     write.hard_state = peer.recovered.hard_state;
   }
   // On success and on failure: start again and check the files.
-  const auto fetched = [this, key](const Result<raft::SnapshotMeta>&) {
-    // Posted, because the snapshots object makes this call.
-    loop_.post([this, key, life = lifetime_.watch()] {
-      if (!life.is_over()) restart(key);
-    });
-  };
+  const auto fetched = [this, key](const Result<raft::SnapshotMeta>&) { restart_soon(key); };
   const auto written = [this, key, from = message.from, address, fetched](const Result<>& how) {
     const auto found = peers_.find(key);
     if (!how || found == peers_.end()) return;  // if the log failed, the host stops
@@ -133,6 +143,13 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
   };
   peer.log->write(std::move(write), node::Durability::durable, [life = lifetime_.watch(), written](Result<> how) {
     if (!life.is_over()) written(how);
+  });
+}
+
+// Posted, because the caller may be the member's transport or its snapshots.
+void Quarantine::restart_soon(directories::PeerKey key) {
+  loop_.post([this, key, life = lifetime_.watch()] {
+    if (!life.is_over()) restart(key);
   });
 }
 

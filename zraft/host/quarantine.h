@@ -9,7 +9,8 @@
 //                              |     '-- the disk was full or failed: after a pause -----------------------------|
 //                              '------------------------- fails again ---------------------------- start again <-'
 //
-// All methods run on the loop of the shard.
+// It still sends its snapshot to the other members, so that those that are damaged in different places repair each
+// other. All methods run on the loop of the shard.
 #pragma once
 
 #include <functional>
@@ -23,6 +24,7 @@
 #include "zraft/host/options.h"
 #include "zraft/host/peer_start.h"
 #include "zraft/node/loop.h"
+#include "zraft/node/network.h"
 #include "zraft/node/storage.h"
 #include "zraft/node/transport.h"
 #include "zraft/raft/core.h"
@@ -60,6 +62,9 @@ class Quarantine {
   [[nodiscard]] const Error* find(directories::PeerKey key) const;
   [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching(directories::PeerKey key) const;
   [[nodiscard]] std::vector<Error> problems() const;  // of all members in quarantine
+  // The log whose snapshots may be sent to `to`, although they are damaged. Empty: none may. `outsider`: see Shard.
+  [[nodiscard]] std::optional<raft::GroupId> log_to_offer(directories::PeerKey key, raft::NodeId to,
+                                                          const node::Principal* outsider) const;
   // Receives a message for this member. `address`: where the sender serves its snapshots. Requires: find(key).
   void receive(directories::PeerKey key, const raft::Message& message, const std::string& address);
   // Rewrites the log entries of this member, so that old segments can be removed. Does nothing if it is not here.
@@ -84,6 +89,7 @@ class Quarantine {
 
   void ask(directories::PeerKey key);
   void fetch(Peer& peer, const raft::Message& message, const std::string& address);
+  void restart_soon(directories::PeerKey key);
   void restart(directories::PeerKey key);
 
   node::Loop& loop_;

@@ -2,6 +2,8 @@
 //
 // The life of a member on its shard: it runs, may fail and come back, may be removed from its group, and ends.
 #include <algorithm>
+#include <functional>
+#include <map>
 #include <utility>
 
 #include "zraft/base/check.h"
@@ -101,6 +103,14 @@ void Shard::open_snapshot(const net::FetchSnapshot& asked, const node::Principal
   if (peer != peers_.end()) {
     if (asked.partial && asked.partial->term == raft::Term{}) peer->second->node().need_snapshot(asked.partial->index);
     return peer->second->snapshots().open(asked, std::move(found));
+  }
+  if (const auto log = quarantine_.log_to_offer({asked.group, asked.from}, asked.to, outsider)) {
+    const auto opened = std::make_shared<Result<std::shared_ptr<snapshots::SharedSnapshot>>>();
+    return seams_.snapshot_worker.run([&files = seams_.snapshot_files, log = *log, asked,
+                                       opened] { *opened = snapshots::open_unverified(files, log, asked); },
+                                      [life = lifetime_.watch(), opened, found = std::move(found)]() mutable {
+                                        if (!life.is_over()) found(std::move(*opened));
+                                      });
   }
   if (is_loading_) return found(fail(Code::loading, "node " + options_.name + " is loading its groups; try again"));
   found(fail(Code::not_found, "node " + options_.name + " has no member with this id"));
@@ -213,13 +223,12 @@ void Shard::on_pinned(const storage::Pinned& pinned) {
 // A busy member does this itself. A quiet one gets no turn in which it could.
 void Shard::relieve_memory() {
   if (options_.memory == nullptr || !options_.memory->are_logs_long()) return;
-  std::vector<std::pair<std::size_t, MemberMemory*>> longest;
+  std::multimap<std::size_t, MemberMemory*, std::greater<>> longest;
   std::size_t saving = 0;
   for (const auto& [key, peer] : by_key_) {
     if (peer->node().runner().is_saving()) ++saving;
-    if (const std::size_t excess = peer->memory()->excess(); excess != 0) longest.emplace_back(excess, peer->memory());
+    if (const std::size_t excess = peer->memory()->excess(); excess != 0) longest.emplace(excess, peer->memory());
   }
-  std::ranges::stable_sort(longest, std::greater(), &decltype(longest)::value_type::first);
   for (const auto& [excess, member] : longest) {
     if (member->relieve(saving < relieved_at_once)) ++saving;
   }

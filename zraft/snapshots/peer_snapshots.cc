@@ -24,6 +24,15 @@ std::uint64_t room_in(storage::Files& files) {
   return space->free - std::min({space->free, space->total / reserved_share, reserved_bytes_max});
 }
 
+Result<std::shared_ptr<SharedSnapshot>> open_to_send(storage::Files& files, const std::string& directory,
+                                                     const storage::SnapshotManifest& manifest,
+                                                     std::shared_ptr<void> pin) {
+  auto opened = storage::open_snapshot_to_send(files, directory, manifest);
+  if (!opened) return fail(opened);
+  return std::make_shared<SharedSnapshot>(SharedSnapshot{
+      .manifest = storage::encode(manifest), .parsed = manifest, .files = std::move(*opened), .pin = std::move(pin)});
+}
+
 }  // namespace
 
 std::string snapshot_directory_of(raft::GroupId log) {
@@ -35,6 +44,17 @@ storage::Covered covered_by(storage::Files& files) {
     const auto found = storage::look_for_snapshots(files, snapshot_directory_of(log));
     return found && !found->complete.empty() ? found->complete.back().meta.last.index : raft::Index{};
   };
+}
+
+Result<std::shared_ptr<SharedSnapshot>> open_unverified(storage::Files& files, raft::GroupId log,
+                                                        const net::FetchSnapshot& asked) {
+  const std::string directory = snapshot_directory_of(log);
+  const auto found = storage::look_for_snapshots(files, directory);
+  if (!found) return fail(found);
+  if (found->complete.empty()) return fail(Code::not_found, "this member cannot run, and has no snapshot");
+  const auto is_asked = [&asked](const storage::SnapshotManifest& one) { return one.meta.last == asked.partial; };
+  const auto wanted = std::ranges::find_if(found->complete, is_asked);
+  return open_to_send(files, directory, wanted == found->complete.end() ? found->complete.back() : *wanted, nullptr);
 }
 
 PeerSnapshots::PeerSnapshots(Seams seams, Settings settings, Peer peer, Found found, Random random, LogSink tell)
@@ -123,7 +143,7 @@ bool PeerSnapshots::has_room(std::uint64_t bytes) {
 }
 
 void PeerSnapshots::doubt_part(const std::string& name) {
-  tell_(LogLevel::warning, "parity has corrected a damaged block in " + name + " of the snapshot: check the disk");
+  tell_(LogLevel::warning, name + " of the snapshot is damaged, and is read with its parity: check the disk");
   if (complete_.empty()) return;
   const storage::SnapshotManifest& newest = complete_.back();
   const auto file = std::ranges::find(newest.files, name, &storage::SnapshotFile::name);
@@ -249,12 +269,7 @@ void PeerSnapshots::open_newest(raft::NodeId to, std::optional<raft::Position> p
   using Opened = Result<std::shared_ptr<SharedSnapshot>>;
   on_disk<Opened>(
       [&files = seams_.files, directory = peer_.directory, manifest = *wanted,
-       pin = pin(wanted->meta.last, settings_.keep_sent)]() -> Opened {
-        auto opened = storage::open_snapshot_to_send(files, directory, manifest);
-        if (!opened) return fail(opened);
-        return std::make_shared<SharedSnapshot>(SharedSnapshot{
-            .manifest = storage::encode(manifest), .parsed = manifest, .files = std::move(*opened), .pin = pin});
-      },
+       pin = pin(wanted->meta.last, settings_.keep_sent)] { return open_to_send(files, directory, manifest, pin); },
       [this, position = wanted->meta.last, found = std::move(found)](Opened opened) mutable {
         if (opened || opened.error().code != Code::corrupt) return found(std::move(opened));
         on_damaged(position, opened.error());

@@ -38,6 +38,10 @@ constexpr const char* snapshots_directory = "snapshots";
 [[nodiscard]] std::string snapshot_directory_of(raft::GroupId log);
 // Tells the recovery of a log how far the snapshots in these files reach. The files must outlive the result.
 [[nodiscard]] storage::Covered covered_by(storage::Files& files);
+// For a member that cannot run: opens the snapshot that is asked for, or else its newest, although it may be damaged.
+// The receiver verifies each chunk, and may need only intact ones. Blocks.
+[[nodiscard]] Result<std::shared_ptr<SharedSnapshot>> open_unverified(storage::Files& files, raft::GroupId log,
+                                                                      const net::FetchSnapshot& asked);
 
 class PeerSnapshots final : public node::Snapshots {
  public:
@@ -102,6 +106,7 @@ class PeerSnapshots final : public node::Snapshots {
   [[nodiscard]] const std::vector<storage::SnapshotManifest>& complete() const { return complete_; }
   [[nodiscard]] std::optional<SnapshotFetcher::Progress> fetching() const;
   [[nodiscard]] bool is_served() const { return fetcher_ != nullptr && fetcher_->is_served(); }
+  [[nodiscard]] bool is_stuck() const { return fetcher_ != nullptr && fetcher_->is_stuck(); }
 
  private:
   void add(storage::SnapshotManifest manifest);

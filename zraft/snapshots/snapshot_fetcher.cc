@@ -144,8 +144,25 @@ void SnapshotFetcher::go_to(raft::NodeId from, const std::string& address, raft:
 
 // If the sender's file is damaged, its chunk arrives in a frame with a wrong checksum.
 void SnapshotFetcher::on_closed(const Error& why) {
-  if (why.code == Code::corrupt && !asked_.empty()) doubted_ = want_of(asked_.front());
+  if (why.code == Code::corrupt && !asked_.empty()) {
+    held_ -= length_of(asked_.front());
+    put_off(asked_.front());
+    asked_.pop_front();
+  }
   retry(why);
+}
+
+// The other chunks come first, because they may repair a part that this member's own snapshot shares.
+void SnapshotFetcher::put_off(Chunk damaged) {
+  doubted_ = want_of(damaged);
+  damaged_.insert(damaged);
+  missing_.push_back(damaged);
+}
+
+bool SnapshotFetcher::is_stuck() const {
+  const auto is_damaged = [this](Chunk chunk) { return damaged_.contains(chunk); };
+  const bool is_idle = disk_state_ == DiskState::fetching && asked_.empty() && arrived_.empty() && !writing_;
+  return has_written_ && is_idle && !missing_.empty() && std::ranges::all_of(missing_, is_damaged);
 }
 
 void SnapshotFetcher::on_frame(node::FrameKind kind, const SharedBytes& body) {
@@ -271,6 +288,7 @@ void SnapshotFetcher::begin(storage::SnapshotManifest manifest) {
   manifest_ = std::move(manifest);
   ++begins_;
   missing_.clear();
+  damaged_.clear();
   arrived_.clear();
   writing_.reset();
   held_ = 0;
@@ -321,16 +339,17 @@ void SnapshotFetcher::on_written(const Written& written) {
     if (i < written.count) {
       bytes_ += one.data.size();
       speed_.add(seams_.loop.now(), one.data.size());
+      damaged_.erase(one.chunk);
+      has_written_ = true;
+    } else if (i == written.count) {
+      put_off(one.chunk);
     } else {
       missing_.push_front(one.chunk);
     }
   }
   write_some();
   // The frame arrived intact, so the data is wrong on the other side.
-  if (!written.how) {
-    doubted_ = want_of((*batch)[written.count].chunk);
-    return retry(written.how.error());
-  }
+  if (!written.how) return retry(written.how.error());
   pause_ = settings_.pause_min;
   told_.reset();
   ask_for_more();

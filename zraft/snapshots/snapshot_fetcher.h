@@ -20,6 +20,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -88,6 +89,8 @@ class SnapshotFetcher final : private node::LinkHandler {
   [[nodiscard]] Progress progress() const;
   // Whether the sender has offered a snapshot that is accepted, and has not failed since.
   [[nodiscard]] bool is_served() const { return link_state_ == LinkState::offered; }
+  // Whether some chunks have arrived, and all others are damaged at the sender.
+  [[nodiscard]] bool is_stuck() const;
 
  private:
   using Chunk = SnapshotTarget::Chunk;
@@ -115,6 +118,7 @@ class SnapshotFetcher final : private node::LinkHandler {
   void connect();
   void drop_link();
   void retry(const Error& why);
+  void put_off(Chunk damaged);
   void watch_silence();
   void ask_for_more();
   void wait_for_rate();
@@ -161,6 +165,8 @@ class SnapshotFetcher final : private node::LinkHandler {
   std::deque<Chunk> missing_;               // not requested
   std::deque<Chunk> asked_;                 // requested over this link, in the order of the answers
   std::optional<net::WantChunk> doubted_;   // arrived damaged; the sender verifies its copy
+  std::set<Chunk> damaged_;                 // all that did, and are still missing
+  bool has_written_ = false;
   Batch arrived_;                           // not passed to the disk yet
   std::shared_ptr<const Batch> writing_;    // null: nothing
   std::size_t held_ = 0;                    // bytes of asked, arrived and writing
