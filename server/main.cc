@@ -269,7 +269,6 @@ int run(const std::vector<std::string>& arguments, const CommandLine& asked) {
   if (!fitted) return refuse({fitted.error().text});
   for (const std::string& note : notes) log(LogLevel::warning, note);
   settings = std::move(*fitted);
-  settings.host.host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory));
   fit_into_limit_of_files(settings.host.host, log);
   if (settings.host.host.sync_mode != node::SyncMode::durable) {
     log(LogLevel::warning, "log_sync_mode is not durable: a power failure can lose acknowledged writes");

@@ -26,6 +26,7 @@ constexpr std::chrono::milliseconds short_interval{100};  // with little memory,
 constexpr std::int64_t busy_measurements = 10;            // in an interval, while the account changes
 constexpr std::chrono::seconds period{2};  // each snapshot frees a piece of the log, which a quiet node refills slowly
 constexpr std::chrono::seconds limit_interval{2};
+constexpr std::chrono::milliseconds lasting_time{400};  // see MemoryAccount::end_period()
 constexpr std::int64_t little_memory = std::int64_t{2} << 30;
 constexpr std::int64_t free_share = 16;  // this part of the memory may be free for a short time
 
@@ -67,10 +68,17 @@ MemoryKeeper::~MemoryKeeper() {
 }
 
 void MemoryKeeper::run() {
-  const auto interval = account_->limit() < little_memory ? short_interval : usual_interval;
-  IdleHeap idle(static_cast<std::size_t>(account_->limit() / free_share), period / interval);
+  while (run_with_limit(account_->limit())) {
+  }
+}
+
+// Returns true when the limit has changed.
+bool MemoryKeeper::run_with_limit(std::int64_t limit) {
+  const auto interval = limit < little_memory ? short_interval : usual_interval;
+  IdleHeap idle(static_cast<std::size_t>(limit / free_share), period / interval);
   Clock::time_point next_sample = Clock::now() + interval;
   Clock::time_point next_limit = Clock::now() + limit_interval;
+  Clock::time_point period_ends = Clock::now();
   Clock::time_point busy_until = next_sample;
   std::int64_t drawn = 0;
   std::unique_lock lock(mutex_);
@@ -82,12 +90,18 @@ void MemoryKeeper::run() {
       next_sample = now + interval;
       if (const std::size_t bytes = idle.take_sample(free_heap_bytes()); bytes > 0) return_free_memory(bytes);
     }
+    if (period_ends <= now) {
+      period_ends = now + lasting_time;
+      account_->end_period();
+    }
     if (options_.follows_limit && next_limit <= now) {
       next_limit = now + limit_interval;
       follow_limit();
+      if (account_->limit() != limit) return true;
     }
     ends_.wait_for(lock, now < busy_until ? interval / busy_measurements : interval, [this] { return is_ending_; });
   }
+  return false;
 }
 
 // The allocator's free memory counts as free, so it must go as soon as others may need its place.

@@ -31,6 +31,7 @@ class MemoryKeeper {
 
  private:
   void run();
+  [[nodiscard]] bool run_with_limit(std::int64_t limit);
   void measure();
   void follow_limit();
 

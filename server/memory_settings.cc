@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "server/memory_limit.h"
+#include "zraft/host/host_memory.h"
+#include "zraft/net/frame.h"
 
 namespace zraft::server {
 namespace {
@@ -71,6 +73,17 @@ void fit_links(host::Options& options, std::uint64_t memory, const Fitting& fit)
   if (memory < plenty_of_memory) options.query_queue_bytes_max = 2 * part;
 }
 
+// Only what a node admits may depend on its memory. It must take all that a leader has admitted, and pass it on.
+void leave_room_for_peers(host::EmbedOptions& fitted, const host::EmbedOptions& configured) {
+  host::Options& own = fitted.host;
+  const std::size_t command = std::min(configured.host.command_bytes_max, net::frame_body_max);
+  if (command <= own.command_bytes_max) return;
+  own.memory->command_bytes_of_peers = command;
+  own.log_bytes_max += command - own.command_bytes_max;
+  own.link_queue_bytes_max = std::max(own.link_queue_bytes_max, command + mebibyte);
+  fitted.inbound_bytes_max = std::max(configured.inbound_bytes_max, own.link_queue_bytes_max);
+}
+
 }  // namespace
 
 std::uint64_t memory_for_store(std::uint64_t bytes) { return bytes * quota_share; }
@@ -84,6 +97,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   }
   const Fitting fit(memory, notes);
   const Settings usual;
+  const Settings configured = with_room_for_etcd(settings);
   const std::uint64_t request = std::max(memory / 16, 2 * mebibyte);
   fit.limit("etcd_request_bytes_max", settings.etcd.request_bytes, usual.etcd.request_bytes, request);
   host::Options& given = settings.host.host;
@@ -97,6 +111,8 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   host.quota_bytes = memory / quota_share;
   fit_log(host, memory / 8, fit);
   fit_links(host, memory, fit);
+  host.memory = host::host_memory_of(std::make_shared<node::MemoryAccount>(memory));
+  leave_room_for_peers(settings.host, configured.host);
   return settings;
 }
 

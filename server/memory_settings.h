@@ -15,8 +15,8 @@
 
 namespace zraft::server {
 
-// Returns the settings with room for the requests of etcd's clients, and with the default quota. Adds a line to `notes`
-// for each chosen value that it lowers. Errors: bad_request (no node can run in this memory).
+// Returns the settings with room for the requests of etcd's clients, the default quota, and an account. Adds a line to
+// `notes` for each chosen value that it lowers. Errors: bad_request (no node can run in this memory).
 [[nodiscard]] Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory,
                                                std::vector<std::string>& notes);
 [[nodiscard]] http::AdminLimits admin_limits_of(const std::shared_ptr<node::MemoryAccount>& account);

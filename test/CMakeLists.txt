@@ -116,7 +116,7 @@ zraft_tests(etcd_transport FOLDER etcd/transport DEPENDS zraft_etcd ${NGHTTP2_LI
 if(TARGET etcd_transport_tests)
   target_sources(etcd_transport_tests PRIVATE net_real/real_world.cc)
 endif()
-zraft_tests(server DEPENDS zraft_server)
+zraft_tests(server DEPENDS zraft_server zraft_etcd)
 zraft_tests(cli DEPENDS zraft_cli)
 add_subdirectory(system)
 

@@ -62,6 +62,14 @@ TEST_F(WriteLimits, LeaveHalfOfAShortTimeout) {
   EXPECT_LE(backlog_, 20U);
 }
 
+TEST_F(WriteLimits, LetTheWritesOfAPatientCallerWaitForHalfOfTheirTimeout) {
+  limit_.be_patient();
+  timeout_ = Duration::seconds(4);
+  run(10, 10);
+  EXPECT_GT(backlog_, 300U);
+  EXPECT_LE(backlog_, 400U);
+}
+
 TEST_F(WriteLimits, LetABurstAndAFixedNumberInFlightWait) {
   offer(5'000);
   run(10, 1);

@@ -40,6 +40,7 @@ class MemoryOfAHost : public ::testing::Test {
     peer.backend = "counted";
     peer.version = versions::newest;
     ASSERT_EQ(world_.told(peer).error.code, Code::ok);
+    world_.run(Duration::milliseconds(100));  // until it has its version
   }
   static Bytes key_of(int number, std::size_t size) {
     Bytes key = std::to_string(number);
@@ -102,6 +103,7 @@ TEST_F(MemoryOfAHost, QuietGroupsGiveUpTheirLogs) {
 }
 
 TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {
+  world_.options.max_segment_size = 16 * mebibyte;  // a further one would need the worker
   start(16 * mebibyte);
   create("other");
   EXPECT_TRUE(put(0, 1, 10, 1'000, "other"));

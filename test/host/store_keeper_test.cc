@@ -132,6 +132,75 @@ TEST_F(ValuesOfHosts, AMemberThatFindsADamagedValueRepairsItselfFromTheOthers) {
   EXPECT_EQ(get(3, "299"), value_);
 }
 
+TEST_F(ValuesOfHosts, AFlippedBitAnywhereInAPartChangesNoAnswerOfARunningMember) {
+  host(2).end();
+  host(1).end();
+  for (std::size_t at = 0; at < 30'000; at += 2'999) {
+    const std::string part = host(3).paths("zraft.part-").back();
+    host(3).disk.flip(part, at, 0);
+    for (int key = 0; key < 300; ++key) ASSERT_EQ(get(3, std::to_string(key)), value_) << at;
+    host(3).restart();
+    first_.run(Duration::seconds(3));
+  }
+}
+
+class DamagedHosts : public StoresOfHosts {
+ protected:
+  // A part of 4 MB, and so of four chunks.
+  DamagedHosts() {
+    for (std::size_t n = 1; n <= 3; ++n) host(n).options.quota_bytes = 100 * small_memory;
+    for (std::size_t n = 1; n <= 3; ++n) host(n).restart();
+    first_.run(Duration::seconds(3));
+    for (std::size_t n = 2; n <= 3; ++n) host(n).told(net::TransferLeadership{"kv", member(1).id});
+    first_.run(Duration::seconds(1));
+    for (int number = 0; number < 70; ++number) write(kv::Put{Bytes(60'000, 'k') + std::to_string(number), "v"});
+    first_.run(Duration::seconds(1));
+    for (std::size_t n = 1; n <= 3; ++n) save(n);
+  }
+  void save(std::size_t n) { EXPECT_EQ(host(n).told(net::SaveSnapshot{"kv"}).error.code, Code::ok); }
+  // More than the parity corrects.
+  void damage(std::size_t n, std::uint64_t chunk) {
+    const std::string part = host(n).paths("zraft.part-").front();
+    for (const std::uint64_t at : {5'000U, 10'000U}) host(n).disk.flip(part, (chunk << 20) + at, 0);
+  }
+  // Returns how many members run after a restart of all, and some time.
+  int restart_all() {
+    for (std::size_t n = 1; n <= 3; ++n) host(n).end();
+    for (std::size_t n = 1; n <= 3; ++n) host(n).must_start();
+    first_.run(Duration::seconds(40));
+    int running = 0;
+    for (std::size_t n = 1; n <= 3; ++n) {
+      const auto is_refusal = [](const auto& line) { return has(line, "cannot run"); };
+      EXPECT_TRUE(std::ranges::any_of(host(n).said, is_refusal)) << n;
+      const net::Query get{
+          .group = "kv", .consistency = net::Consistency::stale, .data = kv::encode(kv::Query(kv::Get{"k"}))};
+      running += host(n).told(get).error.code == Code::ok ? 1 : 0;
+    }
+    return running;
+  }
+};
+
+TEST_F(DamagedHosts, RepairEachOtherIfTheyAreDamagedInDifferentPlaces) {
+  for (std::size_t n = 1; n <= 3; ++n) damage(n, n);
+  EXPECT_EQ(restart_all(), 3);
+}
+
+TEST_F(DamagedHosts, RepairTheirOwnSnapshotFromTheIntactChunksOfADamagedOne) {
+  write(kv::Put{"later", "v"});
+  first_.run(Duration::seconds(1));
+  for (std::size_t n = 2; n <= 3; ++n) {
+    save(n);
+    host(n).disk.flip(host(n).paths("table").back(), 20, 0);
+  }
+  damage(1, 1);
+  EXPECT_GE(restart_all(), 1);
+}
+
+TEST_F(DamagedHosts, WaitIfAllAreDamagedInTheSamePlace) {
+  for (std::size_t n = 1; n <= 3; ++n) damage(n, 1);
+  EXPECT_EQ(restart_all(), 0);
+}
+
 TEST_F(ValuesOfHosts, AMemberGoesOnAfterReadsHaveFailedForAMoment) {
   host(2).end();
   host(1).end();
@@ -205,6 +274,16 @@ TEST_F(StoresOfHosts, AMemberThatIsDownStillCounts) {
   host(3).end();
   first_.run(Duration::seconds(5));
   EXPECT_LT(fill(), 200);
+}
+
+TEST_F(StoresOfHosts, ADeletionFreesRoomAtAMemberThatIsDown) {
+  const int keys = fill();
+  first_.run(Duration::seconds(2));
+  host(3).end();
+  for (int number = 0; number < keys; ++number) write(kv::Delete{key_of(number)});
+  first_.propose("kv", kv::encode(kv::RevisionCommand(kv::Compact{2 * keys + 1})));
+  first_.run(Duration::seconds(10));
+  EXPECT_NEAR(fill(), keys, 10);
 }
 
 TEST_F(StoresOfHosts, ALeaderThatNeverHeardAMemberDoesNotRaiseTheQuota) {

@@ -10,10 +10,12 @@
 namespace zraft::http {
 namespace {
 
+using Ticket = std::shared_ptr<Admission::Ticket>;
+
 TEST(Admission, ConnectionsTakeTurnsAndSmallRequestsPass) {
   zraft::test::ManualLoop loop;
   Admission admission(loop, 110'000);
-  node::Allowance::Share running;
+  Ticket running;
   ASSERT_TRUE(admission.admit(100'000, running));
   std::string order;
   const auto wait = [&](std::uint64_t& turn, char name) {
@@ -27,14 +29,39 @@ TEST(Admission, ConnectionsTakeTurnsAndSmallRequestsPass) {
   std::uint64_t modest = 0;
   for (int count = 0; count < 4; ++count) wait(greedy, 'g');
   wait(modest, 'm');
-  node::Allowance::Share small;
+  Ticket small;
   EXPECT_TRUE(admission.admit(1'000, small));
   while (admission.has_waiting()) {
     running = nullptr;
     EXPECT_FALSE(admission.admit(50'000, small));
     loop.advance(Duration::milliseconds(1));
   }
-  EXPECT_EQ(order, "ggmgg");
+  EXPECT_EQ(order, "gmggg");
+
+  std::uint64_t newcomer = 0;
+  order.clear();
+  for (int count = 0; count < 3; ++count) wait(newcomer, 'n');
+  wait(greedy, 'g');
+  for (; admission.has_waiting(); loop.advance(Duration::milliseconds(1))) running = nullptr;
+  EXPECT_EQ(order, "ngnn") << "the past of a connection does not count";
+}
+
+TEST(Admission, FewRequestsRunAtOnceAndSlowOnesLetOthersRun) {
+  zraft::test::ManualLoop loop;
+  const auto account = std::make_shared<node::MemoryAccount>(512 << 20);
+  const Admission admission(loop, {account, {.kind = node::MemoryKind::requests}});
+  std::vector<Ticket> tickets;
+  const auto admit_all = [&] {
+    for (Ticket one; admission.admit(1 << 20, one);) tickets.push_back(one);
+    return tickets.size();
+  };
+  EXPECT_EQ(admit_all(), 16U);
+  for (const Ticket& one : tickets) one->set_slow(true);
+  EXPECT_EQ(admit_all(), 32U);
+  EXPECT_EQ(account->held(node::MemoryKind::requests), 32 << 20);
+  tickets.clear();
+  account->set_limit(256 << 20);
+  EXPECT_EQ(admit_all(), 8U);
 }
 
 }  // namespace

@@ -63,6 +63,19 @@ TEST_F(Allowances, WhatLastsLeavesTheReserveForDeletions) {
   EXPECT_EQ(watches_.size(), 50 * mebibyte) << "requests pass";
 }
 
+TEST_F(Allowances, WhatLastsGivesWayToMemoryThatStaysUsedAndNotToAPeak) {
+  const auto measure = [this](std::initializer_list<std::size_t> sizes) {
+    for (const std::size_t size : sizes) account_->note_measured(size * mebibyte);
+    account_->end_period();
+    return static_cast<std::size_t>(account_->free_for_good()) / mebibyte;
+  };
+  EXPECT_EQ(measure({10}), 208U);
+  EXPECT_EQ(measure({150, 10, 100}), 208U);
+  EXPECT_EQ(measure({120, 150}), 124U);
+  account_->note_measured(24 * mebibyte);
+  EXPECT_EQ(account_->free_for_good(), 200 * mebibyte);
+}
+
 TEST_F(Allowances, OneClientLeavesSomeForOthers) {
   const Allowance fixed(800);
   std::size_t own = 0;

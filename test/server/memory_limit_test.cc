@@ -10,6 +10,8 @@
 #include "server/heap_trimmer.h"
 #include "server/memory_settings.h"
 #include "server/settings.h"
+#include "zraft/etcd/port_memory.h"
+#include "zraft/host/host_memory.h"
 
 namespace zraft::server {
 namespace {
@@ -89,7 +91,8 @@ TEST(MemoryLimit, NoSettingTakesMostOfIt) {
   std::vector<std::string> notes;
   const Settings fitted = fit_into_memory(chosen, memory, notes).value();
   EXPECT_EQ(fitted.etcd.request_bytes, memory / 16);
-  EXPECT_LE(fitted.host.host.log_bytes_max, memory / 2);
+  EXPECT_LE(fitted.host.host.snapshots.bytes, memory / 8);
+  EXPECT_LE(fitted.host.host.uncommitted_bytes_max, memory / 4);
   EXPECT_LE(fitted.host.host.max_segment_size, memory / 8);
   EXPECT_TRUE(host::problems_of(fitted.host.host).empty());
   ASSERT_EQ(notes.size(), 9U);
@@ -97,6 +100,24 @@ TEST(MemoryLimit, NoSettingTakesMostOfIt) {
             "etcd_request_bytes_max is reduced from 33554432 to 16777216, because this node may use 256 MiB of memory; "
             "give it more");
   EXPECT_TRUE(fit_into_memory(chosen, 1 << 20, notes).error().text.contains("1 MiB of memory, and needs at least 16"));
+}
+
+TEST(MemoryLimit, ASmallNodeTakesWhatALargeLeaderWithItsSettingsAdmits) {
+  Settings chosen = named_settings();
+  chosen.etcd.request_bytes = std::size_t{32} << 20;
+  std::vector<std::string> notes;
+  const std::size_t command = fit_into_memory(chosen, std::uint64_t{8} << 30, notes)->host.host.command_bytes_max;
+  const host::EmbedOptions small = fit_into_memory(chosen, 64 << 20, notes)->host;
+  EXPECT_LT(small.host.command_bytes_max, command);
+  EXPECT_EQ(small.host.memory->command_bytes_of_peers, command);
+  EXPECT_GT(std::min({small.inbound_bytes_max, small.host.link_queue_bytes_max, small.host.log_bytes_max}), command);
+}
+
+TEST(MemoryLimit, TheLargestRequestOfEtcdIsAdmittedAloneAlsoIfNothingIsFree) {
+  const auto account = std::make_shared<node::MemoryAccount>(128 << 20);
+  const etcd::Limits limits = etcd::PortMemory(account).limits_of_transport({.request_bytes = 8 << 20});
+  account->note_measured(128 << 20);
+  EXPECT_TRUE(limits.admitted_bytes.has_room(limits.message_bytes / 3 * 4 + 4096));
 }
 
 TEST(IdleHeap, ReturnsWhatHasStayedFreeAndWhatIsTooMuch) {

@@ -68,6 +68,19 @@ TEST_F(WatchesTest, CopyOfALongListOnlyWhatTheyOrTheHistoryCanUse) {
   EXPECT_EQ(add(elsewhere, {{"k5000"}}, 11).error().code, Code::compacted);
 }
 
+TEST_F(WatchesTest, ThatNeedMostOfTheMemoryForALongListEnd) {
+  const node::LongChanges changes = [](const node::ShowChange& show) {
+    for (int key = 0; key < 10'000; ++key) show("k" + std::to_string(key), [] { return Bytes("gone"); });
+  };
+  ASSERT_TRUE(add(first, {{"k9999"}}, 10));
+  ASSERT_TRUE(add(second, {{"k", true}}, 10));
+  std::vector<node::Change> chosen = watches.choose(changes, SIZE_MAX, 30'000);
+  EXPECT_LT(chosen.size(), 300U);
+  EXPECT_TRUE(take().at(0).contains("than the node has memory for"));
+  apply(11, std::move(chosen));
+  EXPECT_EQ(take(), (Strings{"1.1 at 11: k9999=gone"}));
+}
+
 TEST_F(WatchesTest, ReportChangesOfTheirKeyInOrder) {
   ASSERT_TRUE(add(first, {{"a"}}, 10));
   apply(11, {{"a", "1"}});

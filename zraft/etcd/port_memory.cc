@@ -46,15 +46,14 @@ Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   limits.first_window =
       static_cast<std::uint32_t>(std::clamp<std::size_t>(limit_ / 4'096, least_window, stream_window));
 
-  const std::size_t body = limits.message_bytes / 2 * 3;  // as JSON
   limits.connection_bytes = {account_, {.kind = connections, .eighths = 6, .least = 8 * mebibyte}};
   limits.memory_bytes = {account_, {.kind = buffers, .eighths = 3, .least = 6 * mebibyte, .most = 256 * mebibyte}};
   limits.unread_bytes = node::Allowance(account_, {.kind = answers, .eighths = 2, .most = 256 * mebibyte});
   limits.call_bytes = {account_, {.kind = requests, .least = 3 * mebibyte, .most = gibibyte}};
   limits.waiting_bytes = {account_, {.kind = buffers, .eighths = 5, .least = 4 * mebibyte, .most = gibibyte}};
-  // More of them would only wait for the log.
-  const std::size_t admitted = std::max(std::min(limit_ / 32, 512 * mebibyte), 2 * body);
-  limits.admitted_bytes = {account_, {.kind = requests, .eighths = 2, .least = 3 * mebibyte, .most = admitted}};
+  const std::size_t body = limits.message_bytes / 2 * 3;  // as JSON. A request that never fits would block the others
+  limits.admitted_bytes = {account_,
+                           {.kind = requests, .eighths = 2, .least = std::max(body, 3 * mebibyte), .most = gibibyte}};
   return limits;
 }
 

@@ -160,11 +160,14 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
     *one = std::move(*pool);
   }
   // The links of other nodes count too: they need room for a command, and for the chunks of two snapshots.
-  const node::Allowance inbound(options.host.memory == nullptr ? nullptr : options.host.memory->account,
-                          {.kind = node::MemoryKind::buffers,
-                           .eighths = 2,
-                           .least = options.host.command_bytes_max + (std::size_t{4} << 20),
-                           .most = options.inbound_bytes_max});
+  const HostMemory* const memory = options.host.memory.get();
+  const std::size_t command =
+      std::max(options.host.command_bytes_max, memory == nullptr ? 0 : memory->command_bytes_of_peers);
+  const node::Allowance inbound(memory == nullptr ? nullptr : memory->account,
+                                {.kind = node::MemoryKind::buffers,
+                                 .eighths = 2,
+                                 .least = command + (std::size_t{4} << 20),
+                                 .most = options.inbound_bytes_max});
   network = std::make_unique<net::TcpNetwork>(
       *loop, net::NetworkSettings{
                  .inbound_max = options.host.client_links_max + options.host.greeting_links_max + host_links_max,

@@ -365,7 +365,8 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
   if (role_reader_ != nullptr) role_reader_->on_changed();
   end_watches_of_former_rights();
   if (effects.long_changes) {
-    effects.changes = watches_.choose(effects.long_changes, net::frame_body_max);
+    const std::size_t room = memory_ == nullptr ? SIZE_MAX : memory_->room_for_events();
+    effects.changes = watches_.choose(effects.long_changes, net::frame_body_max, room);
     // An event may lack its value. The member stops with its next entry or query.
     if (const auto failure = parts_.machine->large_state()->failure()) {
       watches_.end_all({Code::stopped, failure->text});

@@ -10,18 +10,18 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t log_entry_overhead = sizeof(raft::Record) + 32;  // with its offset, and its buffer's head
-constexpr std::size_t logs_least_part = 32;                            // of the limit
+constexpr std::int64_t logs_least_part = 32;                           // of the limit
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
 
 }  // namespace
 
 std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account) {
-  const auto limit = static_cast<std::size_t>(account->limit());
   auto memory = std::make_shared<HostMemory>();
   memory->account = account;
   memory->stores = {account, {.kind = node::MemoryKind::stores}};
   memory->reserve = {account, {.kind = node::MemoryKind::reserve}};
-  memory->logs = {account, {.kind = node::MemoryKind::logs, .least = limit / logs_least_part}};
+  memory->logs = {account, {.kind = node::MemoryKind::logs, .least_part = logs_least_part}};
+  memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};

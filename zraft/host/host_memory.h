@@ -23,10 +23,13 @@ struct HostMemory {
   node::Allowance stores = {};  // only counted, like the next one: see store_keeper.h
   node::Allowance reserve = {};
   node::Allowance logs = {};
+  node::Allowance events = {};       // only asked for its size: the connections count them
   node::Allowance connections = {};  // of clients, like the next two
   node::Allowance watches = {};
   node::Allowance requests = {};
   std::atomic<std::size_t> members = 0;
+  // A node with the same settings and more memory may send a command of this size, which this one would not admit.
+  std::size_t command_bytes_of_peers = 0;
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
 };
@@ -49,6 +52,8 @@ class MemberMemory {
   bool relieve(bool may_save);
   // True if the log must take no new commands now. That passes without them.
   [[nodiscard]] bool is_log_full() const;
+  // What the events of one entry may take, for all watches.
+  [[nodiscard]] std::size_t room_for_events() const { return all_->events.size(); }
 
  private:
   [[nodiscard]] std::size_t fair_bytes() const;

@@ -16,6 +16,7 @@ constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
 constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
+constexpr Duration look_for_room = Duration::seconds(1);
 constexpr Duration proposal_timeout = Duration::seconds(5);
 constexpr Duration pause_after_failure = Duration::seconds(1);
 
@@ -55,6 +56,7 @@ StoreKeeper::~StoreKeeper() {
 void StoreKeeper::on_applied() {
   const node::StateUsage& usage = node_.runner().usage();
   const std::uint64_t bytes = usage.memory_bytes;
+  if (bytes < bytes_ || !reports_.empty()) note_reports(bytes < bytes_);
   if (bytes < bytes_ && (bytes_ >= peak_bytes_ || peak_until_ <= loop_.now())) {
     peak_bytes_ = bytes_;
     peak_until_ = loop_.now() + time_to_hear_of_shrinking;
@@ -62,6 +64,23 @@ void StoreKeeper::on_applied() {
   count(bytes, usage.has_chosen_quota);
   warn(usage);
   tend();
+}
+
+// The other members' reports of their room may predate a shrinking of the store.
+std::uint64_t StoreKeeper::recent_bytes() const {
+  return std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0);
+}
+
+// The report of a member that is down never changes. Yet it will have more room when it has applied the deletions.
+void StoreKeeper::note_reports(bool shrinks) {
+  std::erase_if(reports_, [this](const auto& one) {
+    return transport_.room_of(one.first).value_or(node::Room{}).left != one.second.left;
+  });
+  if (!shrinks) return;
+  for (const raft::Member& member : node_.core().membership().members) {
+    const std::int64_t left = transport_.room_of(member.id).value_or(node::Room{}).left;
+    if (left != node::Room::unlimited) reports_.try_emplace(member.id, Report{left, recent_bytes()});
+  }
 }
 
 void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
@@ -77,13 +96,16 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   const std::optional<std::uint64_t> named = node_.runner().usage().default_quota;
   if (!named) return std::nullopt;
   const auto own = static_cast<std::int64_t>(bytes_);
-  // Uses the recent peak size, because the other members' reports of their room may predate a shrinking of the store.
-  const auto recent = static_cast<std::int64_t>(std::max(bytes_, loop_.now() < peak_until_ ? peak_bytes_ : 0));
+  const auto recent = static_cast<std::int64_t>(recent_bytes());
   const raft::Membership& membership = node_.core().membership();
   node::Room room = room_ == nullptr ? node::Room{} : room_->now();
   bool is_complete = true;
   for (const raft::Member& member : membership.members) {
-    const std::optional<node::Room> there = transport_.room_of(member.id);
+    std::optional<node::Room> there = transport_.room_of(member.id);
+    if (const auto old = reports_.find(member.id); there && old != reports_.end() && old->second.left == there->left) {
+      there->left = std::min(there->left, room_max) +
+                    std::max<std::int64_t>(static_cast<std::int64_t>(old->second.bytes) - recent, 0);
+    }
     is_complete = is_complete && there;
     // Ignores a learner that is too small for the store: that member fails by itself, and must not stop the others.
     if (there && (membership.is_voter(member.id) || there->total >= own)) room = room.least(*there);
@@ -126,10 +148,18 @@ void StoreKeeper::tend() {
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }
-  if (!usage.upkeep_at) return;
   // KeepHistory would begin a history, which changes the revisions that can be read.
-  if (*usage.upkeep_at <= *now) return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
-  const Instant due = loop_.now() + Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
+  if (usage.upkeep_at && *usage.upkeep_at <= *now) {
+    return usage.has_history ? propose(kv::KeepHistory{}) : propose(kv::Configure{});
+  }
+  // Room may return without any entry, and the first write after that should not be refused.
+  std::optional<Duration> pause = has_warned_ ? std::optional(look_for_room) : std::nullopt;
+  if (usage.upkeep_at) {
+    const Duration upkeep = Duration::nanoseconds(usage.upkeep_at->ns - now->ns);
+    pause = std::min(pause.value_or(upkeep), upkeep);
+  }
+  if (!pause) return;
+  const Instant due = loop_.now() + *pause;
   if (timer_ != node::TimerId{} && timer_due_ <= due + pause_after_failure) return;
   loop_.cancel(timer_);
   timer_due_ = due;

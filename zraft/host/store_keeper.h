@@ -14,6 +14,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,7 +59,14 @@ class StoreKeeper {
   [[nodiscard]] std::uint64_t quota() const;
 
  private:
+  struct Report {
+    std::int64_t left = 0;
+    std::uint64_t bytes = 0;  // of this store, at that time
+  };
+
   [[nodiscard]] std::optional<std::uint64_t> default_quota() const;
+  [[nodiscard]] std::uint64_t recent_bytes() const;
+  void note_reports(bool shrinks);
   void count(std::uint64_t bytes, bool is_doubled);
   void warn(const node::StateUsage& usage);
   void tend();
@@ -73,6 +81,7 @@ class StoreKeeper {
   std::uint64_t doubled_ = 0;     // the same, if it has a chosen quota
   std::uint64_t peak_bytes_ = 0;  // the size before the store shrank; counts until `peak_until_`
   Instant peak_until_;
+  std::map<raft::NodeId, Report> reports_;  // those that have not changed since the store shrank
   bool has_warned_ = false;
   bool is_proposing_ = false;
   node::TimerId timer_;

@@ -11,20 +11,36 @@ namespace {
 
 constexpr std::size_t tiny_request_bytes = 512;                  // the memory of its call includes it
 constexpr Duration admission_pause = Duration::milliseconds(1);  // polling interval while requests wait
+constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default buffer for receiving
+
+std::size_t running_max_of(const node::MemoryAccount* account) {
+  constexpr std::int64_t part_of_limit = 32;
+  if (account == nullptr) return SIZE_MAX;
+  return static_cast<std::size_t>(std::clamp<std::int64_t>(account->limit() / part_of_limit, 6 << 20, 512 << 20));
+}
 
 }  // namespace
 
-bool Admission::admit(std::size_t request_bytes, node::Allowance::Share& share) const {
+bool Admission::admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const {
   if (request_bytes <= tiny_request_bytes) return true;
   if (request_bytes > small_bytes && has_waiting() && !is_retrying_) return false;
-  node::Allowance::Share taken = bytes_.take(request_bytes);
+  if (running_.used() != 0 && running_.used() + request_bytes > running_max_of(bytes_.account())) return false;
+  std::shared_ptr<Ticket> taken = take(request_bytes);
   if (taken == nullptr) return false;
-  share = std::move(taken);
+  ticket = std::move(taken);
   return true;
 }
 
+std::shared_ptr<Admission::Ticket> Admission::take(std::size_t request_bytes) const {
+  return bytes_.has_room(request_bytes) ? std::make_shared<Ticket>(*this, request_bytes) : nullptr;
+}
+
+node::Allowance::Share Admission::take_for_socket(std::size_t request_bytes) const {
+  return waiting_bytes_.take(std::min(request_bytes, socket_bytes));
+}
+
 void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) {
-  last_turn = has_waiting() ? std::max(last_turn, waiting_.begin()->first) + 1 : last_turn;
+  last_turn = std::max(last_turn, turn_) + 1;
   waiting_.emplace(last_turn, std::move(retry));
   if (timer_ == node::TimerId{}) retry_later();
 }
@@ -32,7 +48,12 @@ void Admission::await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry) 
 void Admission::retry_later() {
   timer_ = loop_.wake_at(loop_.now() + admission_pause, [this] {
     is_retrying_ = true;
-    while (has_waiting() && waiting_.begin()->second()) waiting_.erase(waiting_.begin());
+    while (has_waiting()) {
+      const auto first = waiting_.begin();
+      if (!first->second()) break;
+      turn_ = first->first;
+      waiting_.erase(first);
+    }
     is_retrying_ = false;
     timer_ = {};
     if (has_waiting()) retry_later();

@@ -2,12 +2,13 @@
 //
 // Gives requests the memory for their bodies. A request without it waits, and its sender with it, because the node
 // reads no more of it. Connections take turns, so one with many requests does not delay the others. Small requests
-// pass those that wait.
+// pass those that wait. Only a small part of the memory runs at once, because more would only wait for the log.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/node/allowance.h"
@@ -24,13 +25,31 @@ class Admission {
   // While others wait, an admitted request ends if nothing of it arrives for this time.
   static constexpr Duration patience = Duration::seconds(4);
 
-  Admission(node::Loop& loop, const node::Allowance& bytes) : loop_(loop), bytes_(bytes) {}
+  // Held from the admission of a request to its answer.
+  class Ticket {
+   public:
+    Ticket(const Admission& from, std::size_t bytes) : memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
+    // A request that is still arriving after a while keeps its memory, but lets others run meanwhile.
+    void set_slow(bool is_slow) { running_.set(is_slow ? 0 : memory_.bytes()); }
+
+   private:
+    node::Allowance::Charge memory_;
+    node::Allowance::Charge running_;
+  };
+
+  // `waiting`: for the sockets of requests that wait.
+  Admission(node::Loop& loop, const node::Allowance& bytes, const node::Allowance& waiting = {})
+      : loop_(loop), bytes_(bytes), waiting_bytes_(waiting) {}
   ~Admission() { loop_.cancel(timer_); }
   Admission(const Admission&) = delete;
   Admission& operator=(const Admission&) = delete;
 
-  // Sets `share`, unless the request is tiny. Returns false if the request must wait.
-  [[nodiscard]] bool admit(std::size_t request_bytes, node::Allowance::Share& share) const;
+  // Sets `ticket`, unless the request is tiny. Returns false if the request must wait.
+  [[nodiscard]] bool admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const;
+  // For a request that has arrived, and cannot wait. Null: there is no memory.
+  [[nodiscard]] std::shared_ptr<Ticket> take(std::size_t request_bytes) const;
+  // The memory that the kernel needs while a socket is not read. Null: there is none, so refuse the request.
+  [[nodiscard]] node::Allowance::Share take_for_socket(std::size_t request_bytes) const;
   // Calls `retry` in its turn, and again until it returns true. `retry` may call admit(). `last_turn`: of the
   // connection, 0 at first.
   void await(std::uint64_t& last_turn, MoveOnlyFunction<bool()> retry);
@@ -41,6 +60,9 @@ class Admission {
 
   node::Loop& loop_;
   const node::Allowance bytes_;
+  const node::Allowance waiting_bytes_;
+  const node::Allowance running_ = {};                              // only counts
+  std::uint64_t turn_ = 0;                                          // of the last request that has stopped waiting
   std::multimap<std::uint64_t, MoveOnlyFunction<bool()>> waiting_;  // by turn
   bool is_retrying_ = false;
   node::TimerId timer_;

@@ -79,14 +79,16 @@ void Http1Session::take(BytesView& input) {
 bool Http1Session::admit() {
   const Admission* const admission = application_.admission();
   const std::size_t size = reader_.body_bytes(Admission::small_bytes);
-  if (admission == nullptr || body_share_ != nullptr || outlet_.is_spare()) return true;
-  return (size <= Admission::small_bytes && !is_complete_) || admission->admit(size, body_share_);
+  if (admission == nullptr || ticket_ != nullptr || outlet_.is_spare()) return true;
+  return (size <= Admission::small_bytes && !is_complete_) || admission->admit(size, ticket_);
 }
 
 void Http1Session::await_admission() {
+  auto socket = application_.admission()->take_for_socket(reader_.body_bytes(Admission::small_bytes));
+  if (socket == nullptr) return refuse_for_memory();
   is_paused_ = true;
   outlet_.pause(true);
-  application_.admission()->await(last_turn_, [this, life = lifetime_.watch()] {
+  application_.admission()->await(last_turn_, [this, life = lifetime_.watch(), socket = std::move(socket)] {
     if (life.is_over() || is_last_) return true;
     if (!admit()) return false;
     is_paused_ = false;
@@ -96,6 +98,12 @@ void Http1Session::await_admission() {
     outlet_.want_flush();  // also takes the input that waits
     return true;
   });
+}
+
+void Http1Session::refuse_for_memory() {
+  is_last_ = true;
+  waited_ = {};
+  respond(503, application_.explain({.status = 503, .text = waited_for_memory}));
 }
 
 // Lets the client send the rest, if the request is not complete yet.
@@ -111,7 +119,8 @@ void Http1Session::start_request() {
   }
   is_answered_ = false;
   HttpRequest request = reader_.take_request();
-  request.memory = std::move(body_share_);
+  if (ticket_ != nullptr) ticket_->set_slow(false);
+  request.memory = std::move(ticket_);
   body_size_ = request.memory == nullptr ? request.body.size() : 0;
   exchange_ = application_.begin(*this);
   const auto exchange = exchange_;
@@ -170,12 +179,9 @@ bool Http1Session::check(Instant now) {
   const Limits& limits = application_.limits();
   waited_ = waited_ + limits.check_interval;
   silent_ = silent_ + limits.check_interval;
-  if (is_paused_ && !is_last_ && waited_ > limits.request_time) {
-    is_last_ = true;
-    waited_ = {};
-    respond(503, application_.explain({.status = 503, .text = waited_for_memory}));
-  }
-  if (body_share_ != nullptr && silent_ > Admission::patience && application_.admission()->has_waiting()) return false;
+  if (is_paused_ && !is_last_ && waited_ > limits.request_time) refuse_for_memory();
+  if (ticket_ != nullptr) ticket_->set_slow(true);
+  if (ticket_ != nullptr && silent_ > Admission::patience && application_.admission()->has_waiting()) return false;
   return waited_ <= (reader_.is_between_requests() ? limits.idle_time : limits.request_time);
 }
 

@@ -33,7 +33,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
     return exchange_ == nullptr && (is_last_ || (is_input_over_ && waiting_.empty() && !is_paused_));
   }
   [[nodiscard]] std::size_t memory() const override {
-    return output_.size() + waiting_.size() + (body_share_ == nullptr ? reader_.memory() : 0) + body_size_;
+    return output_.size() + waiting_.size() + (ticket_ == nullptr ? reader_.memory() : 0) + body_size_;
   }
   [[nodiscard]] std::size_t unread_bytes() const override { return output_.size(); }
   [[nodiscard]] std::optional<Duration> silence() const override;
@@ -54,6 +54,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
   void take(BytesView& input);
   [[nodiscard]] bool admit();
   void await_admission();
+  void refuse_for_memory();
   void start_request();
   void take_waiting();
   void begin_answer(int status, const std::string& type);
@@ -75,9 +76,9 @@ class Http1Session final : public Protocol, public HttpAnswer {
   Bytes waiting_;          // input that arrived while a request was being answered
   std::size_t taken_ = 0;  // bytes consumed from the front of `waiting_`
   Duration waited_;
-  node::Allowance::Share body_share_;  // of the request that is arriving
-  bool is_complete_ = false;           // that request has arrived
-  bool is_paused_ = false;             // it waits for its admission
+  std::shared_ptr<Admission::Ticket> ticket_;  // of the request that is arriving
+  bool is_complete_ = false;                   // that request has arrived
+  bool is_paused_ = false;                     // it waits for its admission
   std::uint64_t last_turn_ = 0;
   Duration silent_;  // since the last input
   node::Lifetime lifetime_;

@@ -9,7 +9,6 @@
 namespace zraft::node {
 namespace {
 
-constexpr std::int64_t least_part_of_limit = 128;
 constexpr std::size_t own_per_left_max = 7;
 constexpr std::size_t rough_bytes = std::size_t{4} << 10;
 
@@ -33,7 +32,7 @@ std::size_t Allowance::size() const {
     free = std::min(free + account->held(MemoryKind::reserve), account->free_for_good());
   }
   const std::int64_t part = (free + static_cast<std::int64_t>(used())) / 8 * terms.eighths;
-  const auto size = static_cast<std::size_t>(std::max(part, account->limit() / least_part_of_limit));
+  const auto size = static_cast<std::size_t>(std::max(part, account->limit() / terms.least_part));
   return std::min(std::max(size, terms.least), terms.most);
 }
 

@@ -24,8 +24,9 @@ class Allowance {
   struct Terms {
     MemoryKind kind = MemoryKind::other;
     std::int64_t eighths = 4;  // of what the others leave
-    std::size_t least = 0;     // also when memory is short; never less than 1/128 of the limit
+    std::size_t least = 0;     // also when memory is short
     std::size_t most = SIZE_MAX;
+    std::int64_t least_part = 128;  // the same, as a part of the limit
   };
   using Share = std::shared_ptr<const void>;
 

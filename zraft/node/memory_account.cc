@@ -37,12 +37,18 @@ void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
 void MemoryAccount::note_measured(std::uint64_t bytes) {
   const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
   held_[std::to_underlying(MemoryKind::other)].store(other, std::memory_order_relaxed);
+  least_other_ = std::min(least_other_, other);
+  if (other < lasting_other_) lasting_other_ = other;
 }
+
+void MemoryAccount::end_period() { lasting_other_ = std::exchange(least_other_, held(MemoryKind::other)); }
 
 std::int64_t MemoryAccount::free() const { return limit() / 16 * 15 - held_up_to(MemoryKind::other); }
 
 std::int64_t MemoryAccount::free_for_good() const {
-  return limit() / 8 * 7 - std::min(program_bytes, limit() / 4) - held_up_to(MemoryKind::watches);
+  const std::int64_t other =
+      std::max(std::min(program_bytes, limit() / 4), lasting_other_.load(std::memory_order_relaxed));
+  return limit() / 8 * 7 - other - held_up_to(MemoryKind::watches);
 }
 
 }  // namespace zraft::node

@@ -49,6 +49,9 @@ class MemoryAccount {
   void add(MemoryKind kind, std::int64_t bytes);
   // Takes a measurement of all that the process holds.
   void note_measured(std::uint64_t bytes);
+  // What `other` has had for a whole period counts as lasting, such as the gaps between the keys that a deletion has
+  // left. Call it and note_measured() on one thread.
+  void end_period();
 
   // What all holders together may still take. Negative if they have too much.
   [[nodiscard]] std::int64_t free() const;
@@ -60,6 +63,8 @@ class MemoryAccount {
 
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
+  std::atomic<std::int64_t> lasting_other_ = 0;
+  std::int64_t least_other_ = 0;  // in this period
 };
 
 }  // namespace zraft::node

@@ -156,10 +156,17 @@ void Watches::on_applied(raft::Index index, std::vector<node::Change> changes) {
 }
 
 // The result begins with all changes, until they overflow the history. So the history never keeps an incomplete list.
-std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std::size_t bytes_max) {
+std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std::size_t bytes_max, std::size_t room) {
+  constexpr std::size_t copies = 3;  // in the result, in the message of a watch, and in its frame
+  struct Heard {
+    std::size_t bytes = 0;
+    std::size_t memory = 0;
+  };
+  const std::size_t fair_memory = set_ == nullptr ? room : room / std::max<std::size_t>(set_->watches.size(), 1);
   std::vector<node::Change> chosen;
   std::size_t counted = 0;
-  std::map<WatchId, std::size_t> heard_bytes;
+  std::size_t memory = 0;
+  std::map<WatchId, Heard> heard;
   changes([&](BytesView key, const auto& event) {
     std::set<WatchId> hearing;
     if (set_ != nullptr) set_->listeners.collect(key, [&hearing](WatchId watch) { hearing.insert(watch); });
@@ -167,11 +174,15 @@ std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std:
     const node::Change& change = chosen.emplace_back(node::Change{Bytes(key), event()});
     counted += counted_size(change);
     for (const WatchId watch : hearing) {
-      if ((heard_bytes[watch] += key.size() + change.event.size()) <= bytes_max) continue;
+      Heard& own = heard[watch];
+      own.bytes += key.size() + change.event.size();
+      own.memory += copies * counted_size(change);
+      memory += copies * counted_size(change);
+      if (own.bytes <= bytes_max && (memory <= room || own.memory <= fair_memory)) continue;
       remove(watch);
-      sink_.on_ended(watch, {Code::too_large,
-                             "one write has changed more bytes that are watched than a message can have; read them, "
-                             "and watch again"});
+      const std::string limit = own.bytes <= bytes_max ? "the node has memory for" : "a message can have";
+      sink_.on_ended(watch, {Code::too_large, "one write has changed more bytes that are watched than " + limit +
+                                                  "; read them, and watch again"});
     }
   });
   return chosen;
@@ -213,12 +224,12 @@ void Watches::on_session_ended(SessionId session) {
   }
 }
 
-// A member may become leader and accept watches while it still restores a snapshot that it fetched before.
 void Watches::forget_history() {
   history_.begin_after(applied_);
   tell_progress();
 }
 
+// A member may become leader and accept watches while it still restores a snapshot that it fetched before.
 void Watches::on_installed(raft::Index index) {
   history_.begin_after(index);
   told_bytes_ = 0;

@@ -223,7 +223,7 @@ TEST_F(GrpcTest, ALargeRequestWaitsUntilAnEarlierOneIsAnswered) {
   for (std::int32_t& stream : further) stream = client_->call(range, large);
   run();
   const auto message_of = [this](std::int32_t stream) { return client_->answer(stream).field("grpc-message"); };
-  EXPECT_EQ(std::ranges::count(further, "etcdserver: too many requests", message_of), 1) << "six windows fit";
+  EXPECT_EQ(std::ranges::count(further, "etcdserver: too many requests", message_of), 2) << "five windows fit";
   for (const std::int32_t stream : {first, second}) {
     ASSERT_EQ(world_->fake.waiting.size(), 1U);
     std::exchange(world_->fake.waiting, {}).front()->finish({});

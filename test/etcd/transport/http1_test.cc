@@ -83,6 +83,15 @@ TEST(Http1, ARequestThatWaitsInVainLearnsWhy) {
   EXPECT_TRUE(world.session->is_over());
 }
 
+TEST(Http1, ARequestDoesNotWaitIfItsSocketWouldNeedTooMuchMemory) {
+  ServiceOptions options;
+  options.limits.admitted_bytes = 10'000;
+  options.limits.waiting_bytes = 10'000;
+  World world(options);
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", std::string(60'000, ' '))));
+  EXPECT_TRUE(world.take_output().starts_with("HTTP/1.1 503"));
+}
+
 TEST(Http1, ReadsChunks) {
   const Bytes head = "POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n";
   const Bytes answer = answer_to(head + "8;name=value\r\n{\"key\":\"\r\n6\r\na2V5\"}\r\n0\r\nTrailer: x\r\n\r\n");

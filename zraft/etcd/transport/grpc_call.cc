@@ -85,7 +85,7 @@ bool GrpcCall::admit(BytesView start) {
   Service& service = session()->service();
   const std::optional<std::size_t> size = announced_length(start);
   if (!size) return false;
-  if (*size <= service.limits().message_bytes && !service.admission()->admit(*size, request_share_)) return false;
+  if (*size <= service.limits().message_bytes && !service.admission()->admit(*size, ticket_)) return false;
   admitted_ = size;
   session()->resume(*this, *size);
   return true;
@@ -104,7 +104,7 @@ bool GrpcCall::read_held() {
 void GrpcCall::read(BytesView data) {
   while (!is_finished()) {
     auto message = reader_.take(data);
-    count(request_share_ == nullptr ? reader_.memory() : 0);
+    count(ticket_ == nullptr ? reader_.memory() : 0);
     if (!message) return finish(std::move(message.error()));
     if (!*message) return;
     take(**message);
@@ -124,9 +124,10 @@ void GrpcCall::take(BytesView message) {
     }
     // A compressed request has grown.
     if (message.size() > admitted_) {
-      request_share_ = service.limits().admitted_bytes.take(message.size());
-      if (request_share_ == nullptr) return finish(too_many_calls());
+      ticket_ = service.admission()->take(message.size());
+      if (ticket_ == nullptr) return finish(too_many_calls());
     }
+    if (ticket_ != nullptr) ticket_->set_slow(false);
   }
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
@@ -171,7 +172,8 @@ void GrpcCall::on_check(Instant now) {
   const bool is_waiting = reader_.memory() > 0 || !held_.empty() || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
   silent_ = silent_ + limits.check_interval;
-  const bool is_in_the_way = is_waiting && request_share_ != nullptr && silent_ > http::Admission::patience &&
+  if (ticket_ != nullptr && call_ == nullptr) ticket_->set_slow(true);
+  const bool is_in_the_way = is_waiting && ticket_ != nullptr && silent_ > http::Admission::patience &&
                              session()->service().admission()->has_waiting();
   if (waited_ <= limits.request_time && !is_in_the_way) return;
   if (announced_length(held_)) return finish({.code = Status::Code::unavailable, .text = http::waited_for_memory});

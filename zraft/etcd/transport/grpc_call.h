@@ -18,6 +18,7 @@
 #include "zraft/etcd/transport/grpc_format.h"
 #include "zraft/etcd/transport/http2_stream.h"
 #include "zraft/etcd/transport/service.h"
+#include "zraft/http/admission.h"
 
 namespace zraft::etcd {
 
@@ -61,7 +62,7 @@ class GrpcCall final : public Http2Stream, public Answers {
   Service::Presence presence_;
   std::unique_ptr<Call> call_;
   node::Allowance::Share call_share_;  // the shares last as long as this object, which a request in flight keeps
-  node::Allowance::Share request_share_;
+  std::shared_ptr<http::Admission::Ticket> ticket_;
   std::optional<std::size_t> admitted_;  // the size of the unary request. Empty: it is not admitted yet
   Bytes held_;                           // the bytes that have arrived before that
   MessageReader reader_;

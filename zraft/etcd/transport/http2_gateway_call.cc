@@ -51,6 +51,7 @@ void Http2GatewayCall::on_data(BytesView data) {
     return respond(400, service.explain({.text = "the body is longer than its Content-Length"}));
   }
   request_.body += data;
+  silent_ = {};
   go_on();
 }
 
@@ -63,10 +64,10 @@ void Http2GatewayCall::on_end() {
 bool Http2GatewayCall::admit() {
   Service& service = session()->service();
   const bool is_small = request_.body.size() <= http::Admission::small_bytes;
-  if (request_.memory != nullptr || (is_small && !is_complete_)) return true;
+  if (ticket_ != nullptr || (is_small && !is_complete_)) return true;
   const std::size_t size =
       is_complete_ ? request_.body.size() : std::min(length_.value_or(SIZE_MAX), service.limits().body_bytes);
-  if (!service.admission()->admit(size, request_.memory)) return false;
+  if (!service.admission()->admit(size, ticket_)) return false;
   static_cast<void>(session()->count_waiting(*this, 0));
   session()->resume(*this, size);
   return true;
@@ -80,18 +81,20 @@ void Http2GatewayCall::go_on() {
       const auto self = std::static_pointer_cast<Http2GatewayCall>(weak.lock());
       if (self == nullptr || self->session() == nullptr || self->is_answered()) return true;
       if (!self->admit()) return false;
-      self->waited_ = {};
+      self->waited_ = self->silent_ = {};
       self->go_on();
       return true;
     });
   }
-  const std::size_t counted = is_paused || is_complete_ || request_.memory != nullptr ? 0 : request_.body.size();
+  const std::size_t counted = is_paused || is_complete_ || ticket_ != nullptr ? 0 : request_.body.size();
   session()->count_received(std::exchange(counted_, counted), counted);
   if (is_paused && !session()->count_waiting(*this, request_.body.size())) return refuse(too_many_calls());
   if (is_paused || !is_complete_) return;
   call_ = std::make_shared<GatewayCall>(session()->service(), *this);
   http::HttpRequest request = std::exchange(request_, {});
   request_.method = request.method;  // for respond()
+  if (ticket_ != nullptr) ticket_->set_slow(false);
+  request.memory = std::move(ticket_);
   call_->start(std::move(request));
   if (!is_answered()) count_overhead(0);
 }
@@ -115,14 +118,18 @@ void Http2GatewayCall::on_check(Instant now) {
   if (call_ != nullptr) return call_->check(now);
   const Limits& limits = session()->service().limits();
   waited_ = waited_ + limits.check_interval;
-  if (waited_ <= limits.request_time) return;
+  silent_ = silent_ + limits.check_interval;
+  if (ticket_ != nullptr) ticket_->set_slow(true);
+  const bool is_in_the_way =
+      ticket_ != nullptr && silent_ > http::Admission::patience && session()->service().admission()->has_waiting();
+  if (waited_ <= limits.request_time && !is_in_the_way) return;
   if (is_paused) return refuse({.code = Status::Code::unavailable, .text = http::waited_for_memory});
   refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});
 }
 
 void Http2GatewayCall::respond(int status, http::HttpContent content) {
   Bytes().swap(request_.body);  // of a request that is refused; an assignment would keep the memory
-  request_.memory = nullptr;
+  ticket_ = nullptr;
   const std::string status_text = std::to_string(status);
   const std::string size = std::to_string(content.body.size());
   const std::string date = session()->date();

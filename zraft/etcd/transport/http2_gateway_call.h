@@ -10,6 +10,7 @@
 
 #include "zraft/etcd/transport/gateway.h"
 #include "zraft/etcd/transport/http2_stream.h"
+#include "zraft/http/admission.h"
 
 namespace zraft::etcd {
 
@@ -44,9 +45,11 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   http::HttpRequest request_;
   std::shared_ptr<GatewayCall> call_;  // null until the request is complete
   Duration waited_;                    // time spent waiting for the request
-  std::size_t overhead_ = 0;           // the memory of this stream, while `call_` does not count it
-  std::size_t counted_ = 0;            // of the body, while it has no admission and does not wait for one
-  std::optional<std::size_t> length_;  // of the body, as announced
+  Duration silent_;
+  std::shared_ptr<http::Admission::Ticket> ticket_;  // until the request is complete
+  std::size_t overhead_ = 0;                         // the memory of this stream, while `call_` does not count it
+  std::size_t counted_ = 0;                          // of the body, while it has no admission and does not wait for one
+  std::optional<std::size_t> length_;                // of the body, as announced
   bool is_complete_ = false;
 };
 

@@ -35,7 +35,7 @@ struct Limits : http::Limits {
   // Memory for the requests of unary calls, until they are answered. Further ones wait. Requires: at least
   // `message_bytes`, or such a request waits in vain.
   node::Allowance admitted_bytes = std::size_t{512} << 20;
-  node::Allowance waiting_bytes = std::size_t{512} << 20;  // what these have sent meanwhile, in HTTP/2; beyond: refused
+  node::Allowance waiting_bytes = std::size_t{512} << 20;  // what these have sent meanwhile; beyond: refused
   std::uint32_t first_window = 1 << 20;                    // of a new stream: what it can send before it is admitted
   // After this time without a leader, calls with the header `hasleader` end. A normal election takes less time.
   Duration time_without_leader = Duration::seconds(3);
@@ -124,7 +124,7 @@ class Service final : public http::Application {
   std::set<http::Outlet*> held_;
   const Presence presence_ = std::make_shared<const char>();
   const Presence json_streams_ = std::make_shared<const char>();
-  http::Admission admission_{loop_, limits().admitted_bytes};
+  http::Admission admission_{loop_, limits().admitted_bytes, limits().waiting_bytes};
 };
 
 // The flow-control window of a stream whose request is admitted.
