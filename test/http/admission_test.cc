@@ -56,12 +56,25 @@ TEST(Admission, FewRequestsRunAtOnceAndSlowOnesLetOthersRun) {
     return tickets.size();
   };
   EXPECT_EQ(admit_all(), 16U);
-  for (const Ticket& one : tickets) one->set_slow(true);
+  for (const Ticket& one : tickets) EXPECT_TRUE(one->may_go_on(Duration::seconds(1)));
   EXPECT_EQ(admit_all(), 32U);
   EXPECT_EQ(account->held(node::MemoryKind::requests), 32 << 20);
   tickets.clear();
   account->set_limit(256 << 20);
   EXPECT_EQ(admit_all(), 8U);
+}
+
+TEST(Admission, ASilentRequestEndsOnlyIfOthersWait) {
+  zraft::test::ManualLoop loop;
+  Admission admission(loop, 110'000);
+  Ticket ticket;
+  ASSERT_TRUE(admission.admit(100'000, ticket));
+  EXPECT_TRUE(ticket->may_go_on(Duration::seconds(10)));
+  std::uint64_t turn = 0;
+  admission.await(turn, [] { return false; });
+  ticket->on_input();
+  EXPECT_TRUE(ticket->may_go_on(Duration::seconds(3)));
+  EXPECT_FALSE(ticket->may_go_on(Duration::seconds(3)));
 }
 
 }  // namespace

@@ -16,7 +16,6 @@ namespace {
 class SlowMachine : public AnyMachineRunner {};
 INSTANTIATE_TEST_SUITE_P(Machines, SlowMachine, ::testing::Bool(), name_of_kind);
 
-// The loop must send heartbeats, and a query must not wait for all commands.
 TEST_P(SlowMachine, ReportsLargeOutcomesBeforeItMakesMore) {
   make();
   const std::string large(3'000'000, 'x');
@@ -25,6 +24,7 @@ TEST_P(SlowMachine, ReportsLargeOutcomesBeforeItMakesMore) {
   EXPECT_EQ(applied_to, (Indices{2, 3}));
 }
 
+// The loop must send heartbeats, and a query must not wait for all commands.
 TEST_P(SlowMachine, W40_LetsOtherWorkRunBetweenItsCommands) {
   machine.on_apply = [this] { loop.pause(Duration::milliseconds(1)); };
   make();

@@ -51,7 +51,7 @@ Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   limits.unread_bytes = node::Allowance(account_, {.kind = answers, .eighths = 2, .most = 256 * mebibyte});
   limits.call_bytes = {account_, {.kind = requests, .least = 3 * mebibyte, .most = gibibyte}};
   limits.waiting_bytes = {account_, {.kind = buffers, .eighths = 5, .least = 4 * mebibyte, .most = gibibyte}};
-  const std::size_t body = limits.message_bytes / 2 * 3;  // as JSON. A request that never fits would block the others
+  const std::size_t body = limits.json_message_bytes();  // a request that never fits would block the others
   limits.admitted_bytes = {account_,
                            {.kind = requests, .eighths = 2, .least = std::max(body, 3 * mebibyte), .most = gibibyte}};
   return limits;

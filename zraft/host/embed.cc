@@ -42,8 +42,8 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds busy_pause{20};
 constexpr Duration certificates_pause = Duration::seconds(5);
 constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
-// Snapshots always take a while, and more of them at a time only compete for the disk.
 constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task takes a few MiB
+// Snapshots always take a while, and more of them at a time only compete for the disk.
 constexpr Duration snapshot_pool_patience = Duration::milliseconds(500);
 
 thread_local const void* world_of_thread = nullptr;  // for which this thread works, unless it is one of its loops

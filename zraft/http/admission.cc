@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::size_t tiny_request_bytes = 512;                  // the memory of its call includes it
 constexpr Duration admission_pause = Duration::milliseconds(1);  // polling interval while requests wait
+constexpr Duration patience = Duration::seconds(4);              // with a silent request
 constexpr std::size_t socket_bytes = std::size_t{128} << 10;     // Linux's default buffer for receiving
 
 std::size_t running_max_of(const node::MemoryAccount* account) {
@@ -20,6 +21,12 @@ std::size_t running_max_of(const node::MemoryAccount* account) {
 }
 
 }  // namespace
+
+bool Admission::Ticket::may_go_on(Duration interval) {
+  running_.set(0);
+  silent_ = silent_ + interval;
+  return silent_ <= patience || !from_.has_waiting();
+}
 
 bool Admission::admit(std::size_t request_bytes, std::shared_ptr<Ticket>& ticket) const {
   if (request_bytes <= tiny_request_bytes) return true;

@@ -22,19 +22,24 @@ constexpr const char* waited_for_memory =
 class Admission {
  public:
   static constexpr std::size_t small_bytes = std::size_t{16} << 10;
-  // While others wait, an admitted request ends if nothing of it arrives for this time.
-  static constexpr Duration patience = Duration::seconds(4);
 
   // Held from the admission of a request to its answer.
   class Ticket {
    public:
-    Ticket(const Admission& from, std::size_t bytes) : memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
-    // A request that is still arriving after a while keeps its memory, but lets others run meanwhile.
-    void set_slow(bool is_slow) { running_.set(is_slow ? 0 : memory_.bytes()); }
+    Ticket(const Admission& from, std::size_t bytes)
+        : from_(from), memory_(from.bytes_, bytes), running_(from.running_, bytes) {}
+
+    void on_input() { silent_ = {}; }
+    // Call every `interval` while the request arrives. Such a slow one keeps its memory, but lets others run. Returns
+    // false if it must end, because it is silent while others wait. Requires: the admission still exists.
+    [[nodiscard]] bool may_go_on(Duration interval);
+    void on_complete() { running_.set(memory_.bytes()); }
 
    private:
+    const Admission& from_;
     node::Allowance::Charge memory_;
     node::Allowance::Charge running_;
+    Duration silent_;
   };
 
   // `waiting`: for the sockets of requests that wait.

@@ -52,7 +52,7 @@ Http1Session::~Http1Session() {
 }
 
 bool Http1Session::receive(BytesView input) {
-  silent_ = {};
+  if (ticket_ != nullptr) ticket_->on_input();
   if (waiting_.empty()) take(input);
   if (is_last_ || input.empty()) return true;
   waiting_ += input;
@@ -92,7 +92,7 @@ void Http1Session::await_admission() {
     if (life.is_over() || is_last_) return true;
     if (!admit()) return false;
     is_paused_ = false;
-    waited_ = silent_ = {};
+    waited_ = {};
     outlet_.pause(false);
     start_request();
     outlet_.want_flush();  // also takes the input that waits
@@ -119,7 +119,7 @@ void Http1Session::start_request() {
   }
   is_answered_ = false;
   HttpRequest request = reader_.take_request();
-  if (ticket_ != nullptr) ticket_->set_slow(false);
+  if (ticket_ != nullptr) ticket_->on_complete();
   request.memory = std::move(ticket_);
   body_size_ = request.memory == nullptr ? request.body.size() : 0;
   exchange_ = application_.begin(*this);
@@ -178,10 +178,8 @@ bool Http1Session::check(Instant now) {
   }
   const Limits& limits = application_.limits();
   waited_ = waited_ + limits.check_interval;
-  silent_ = silent_ + limits.check_interval;
   if (is_paused_ && !is_last_ && waited_ > limits.request_time) refuse_for_memory();
-  if (ticket_ != nullptr) ticket_->set_slow(true);
-  if (ticket_ != nullptr && silent_ > Admission::patience && application_.admission()->has_waiting()) return false;
+  if (ticket_ != nullptr && !ticket_->may_go_on(limits.check_interval)) return false;
   return waited_ <= (reader_.is_between_requests() ? limits.idle_time : limits.request_time);
 }
 

@@ -80,7 +80,6 @@ class Http1Session final : public Protocol, public HttpAnswer {
   bool is_complete_ = false;                   // that request has arrived
   bool is_paused_ = false;                     // it waits for its admission
   std::uint64_t last_turn_ = 0;
-  Duration silent_;  // since the last input
   node::Lifetime lifetime_;
 };
 

@@ -26,9 +26,7 @@ constexpr std::size_t bytes_of_freed_change = 64;
 
 }  // namespace
 
-std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes, std::uint64_t page_cache_bytes) {
-  return std::make_shared<ValueCache>(bytes, page_cache_bytes);
-}
+std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes) { return std::make_shared<ValueCache>(bytes); }
 
 MemoryKv::MemoryKv(KvLimits limits, Revisions revisions, std::shared_ptr<ValueCache> cache)
     : MemoryKv(limits, revisions, std::move(cache), node::Allowance()) {}

@@ -28,11 +28,8 @@ class ValueCache;
 class ValueReader;
 
 // Memory for values on the disk that are read often. Several stores can share it, on any threads.
-// While all their values fit into `page_cache_bytes` of the system's cache, lists read the disk in large pieces.
 constexpr std::size_t value_cache_bytes_default = std::size_t{64} << 20;
-constexpr std::uint64_t page_cache_bytes_default = std::uint64_t{1} << 30;
-[[nodiscard]] std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes = value_cache_bytes_default,
-                                                           std::uint64_t page_cache_bytes = page_cache_bytes_default);
+[[nodiscard]] std::shared_ptr<ValueCache> make_value_cache(std::size_t bytes = value_cache_bytes_default);
 
 // How a store numbers the versions of its keys. All members of a group must do it alike.
 enum class Revisions : std::uint8_t {

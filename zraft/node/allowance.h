@@ -26,7 +26,7 @@ class Allowance {
     std::int64_t eighths = 4;  // of what the others leave
     std::size_t least = 0;     // also when memory is short
     std::size_t most = SIZE_MAX;
-    std::int64_t least_part = 128;  // the same, as a part of the limit
+    std::int64_t least_part = 128;  // like `least`: the limit of the account, divided by this
   };
   using Share = std::shared_ptr<const void>;
 

@@ -62,7 +62,7 @@ void GrpcCall::begin_call() {
 
 void GrpcCall::on_data(BytesView data) {
   if (is_finished()) return;
-  silent_ = {};
+  if (ticket_ != nullptr) ticket_->on_input();
   if (method_->is_stream || admitted_ || (held_.empty() && admit(data))) return read(data);
   hold(data);
 }
@@ -95,7 +95,7 @@ bool GrpcCall::admit(BytesView start) {
 bool GrpcCall::read_held() {
   if (!admit(held_)) return false;
   static_cast<void>(session()->count_waiting(*this, 0));
-  waited_ = silent_ = {};
+  waited_ = {};
   read(std::exchange(held_, {}));
   if (is_complete_) on_end();
   return true;
@@ -127,7 +127,7 @@ void GrpcCall::take(BytesView message) {
       ticket_ = service.admission()->take(message.size());
       if (ticket_ == nullptr) return finish(too_many_calls());
     }
-    if (ticket_ != nullptr) ticket_->set_slow(false);
+    if (ticket_ != nullptr) ticket_->on_complete();
   }
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
@@ -171,10 +171,7 @@ void GrpcCall::on_check(Instant now) {
   if (requires_leader_ && method_->is_stream && session()->service().has_lost_leader()) return finish(no_leader());
   const bool is_waiting = reader_.memory() > 0 || !held_.empty() || (call_ == nullptr && !is_complete_);
   waited_ = is_waiting ? waited_ + limits.check_interval : Duration{};
-  silent_ = silent_ + limits.check_interval;
-  if (ticket_ != nullptr && call_ == nullptr) ticket_->set_slow(true);
-  const bool is_in_the_way = is_waiting && ticket_ != nullptr && silent_ > http::Admission::patience &&
-                             session()->service().admission()->has_waiting();
+  const bool is_in_the_way = ticket_ != nullptr && call_ == nullptr && !ticket_->may_go_on(limits.check_interval);
   if (waited_ <= limits.request_time && !is_in_the_way) return;
   if (announced_length(held_)) return finish({.code = Status::Code::unavailable, .text = http::waited_for_memory});
   finish({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});

@@ -69,7 +69,6 @@ class GrpcCall final : public Http2Stream, public Answers {
   std::size_t counted_ = 0;  // the reader's memory, as last reported to the session
   Instant deadline_ = Instant::never();
   Duration waited_;  // time spent waiting for the request
-  Duration silent_;  // since its last bytes
   bool is_complete_ = false;
   bool requires_leader_ = false;
   std::string text_;  // the status text, percent-encoded

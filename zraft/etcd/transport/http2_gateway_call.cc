@@ -51,7 +51,7 @@ void Http2GatewayCall::on_data(BytesView data) {
     return respond(400, service.explain({.text = "the body is longer than its Content-Length"}));
   }
   request_.body += data;
-  silent_ = {};
+  if (ticket_ != nullptr) ticket_->on_input();
   go_on();
 }
 
@@ -81,7 +81,7 @@ void Http2GatewayCall::go_on() {
       const auto self = std::static_pointer_cast<Http2GatewayCall>(weak.lock());
       if (self == nullptr || self->session() == nullptr || self->is_answered()) return true;
       if (!self->admit()) return false;
-      self->waited_ = self->silent_ = {};
+      self->waited_ = {};
       self->go_on();
       return true;
     });
@@ -93,7 +93,7 @@ void Http2GatewayCall::go_on() {
   call_ = std::make_shared<GatewayCall>(session()->service(), *this);
   http::HttpRequest request = std::exchange(request_, {});
   request_.method = request.method;  // for respond()
-  if (ticket_ != nullptr) ticket_->set_slow(false);
+  if (ticket_ != nullptr) ticket_->on_complete();
   request.memory = std::move(ticket_);
   call_->start(std::move(request));
   if (!is_answered()) count_overhead(0);
@@ -118,10 +118,7 @@ void Http2GatewayCall::on_check(Instant now) {
   if (call_ != nullptr) return call_->check(now);
   const Limits& limits = session()->service().limits();
   waited_ = waited_ + limits.check_interval;
-  silent_ = silent_ + limits.check_interval;
-  if (ticket_ != nullptr) ticket_->set_slow(true);
-  const bool is_in_the_way =
-      ticket_ != nullptr && silent_ > http::Admission::patience && session()->service().admission()->has_waiting();
+  const bool is_in_the_way = ticket_ != nullptr && !ticket_->may_go_on(limits.check_interval);
   if (waited_ <= limits.request_time && !is_in_the_way) return;
   if (is_paused) return refuse({.code = Status::Code::unavailable, .text = http::waited_for_memory});
   refuse({.code = Status::Code::deadline_exceeded, .text = "the request did not arrive in time"});

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "zraft/etcd/transport/gateway.h"
@@ -43,9 +44,8 @@ class Http2GatewayCall final : public Http2Stream, public http::HttpAnswer {
   void count_overhead(std::size_t bytes);
 
   http::HttpRequest request_;
-  std::shared_ptr<GatewayCall> call_;  // null until the request is complete
-  Duration waited_;                    // time spent waiting for the request
-  Duration silent_;
+  std::shared_ptr<GatewayCall> call_;                // null until the request is complete
+  Duration waited_;                                  // time spent waiting for the request
   std::shared_ptr<http::Admission::Ticket> ticket_;  // until the request is complete
   std::size_t overhead_ = 0;                         // the memory of this stream, while `call_` does not count it
   std::size_t counted_ = 0;                          // of the body, while it has no admission and does not wait for one

@@ -19,9 +19,8 @@ constexpr std::size_t unary_call_bytes = std::size_t{3} << 10;      // in all la
 constexpr std::size_t streaming_call_bytes = std::size_t{8} << 10;  // with what it may queue while the port has no room
 constexpr std::size_t usual_header_bytes = 1'024;
 
-// JSON has bytes in base64, which needs a third more.
 ServiceOptions with_body_limit(ServiceOptions options) {
-  options.limits.body_bytes = options.limits.message_bytes / 3 * 4 + 4096;
+  options.limits.body_bytes = options.limits.json_message_bytes();
   return options;
 }
 

@@ -27,6 +27,9 @@ namespace zraft::etcd {
 struct Limits : http::Limits {
   Limits() { stall_time = Duration::seconds(10); }
 
+  // JSON has bytes in base64, which needs a third more.
+  [[nodiscard]] std::size_t json_message_bytes() const { return message_bytes / 3 * 4 + 4096; }
+
   std::size_t calls_per_connection = 10'000;
   std::size_t streams = 0;                              // see PortLimits
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes

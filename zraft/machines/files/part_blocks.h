@@ -26,7 +26,7 @@ class BlockWriter {
  public:
   BlockWriter(node::SnapshotWriter& writer, const std::string& file, std::uint16_t version)
       : writer_(writer), state_(writer.begin(file)) {
-    if (version == part_file_version_with_parity) parity_.emplace();
+    if (version == part_file_version_with_parity && file != table_file_name) parity_.emplace();
     Bytes header(part_file_magic);
     Encoder(header).u16(version);
     append(header);

@@ -96,6 +96,9 @@ class CowMap {
     static void hold(const Item* item);
     static void drop(const Item* item);
 
+    // The revisions of a longer key share it. For a shorter one, that would save little, and cost a miss of the cache.
+    static constexpr std::size_t own_key_size_max = 64;
+
    private:
     struct Past {
       std::uint64_t create_revision = 0;
@@ -112,7 +115,6 @@ class CowMap {
 
       [[nodiscard]] const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
     };
-    static constexpr std::size_t own_key_size_max = 64;  // sharing would save little, and cost a miss of the cache
     static constexpr std::size_t key_pointer_size = sizeof(const void*);
 
     Item(const NewItem& fresh);

@@ -28,7 +28,8 @@ class ValueCache {
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 
-  explicit ValueCache(const node::Allowance& bytes_max, std::uint64_t page_cache_bytes = 0)
+  // While all files fit into `page_cache_bytes` of the system's cache, lists read them in large pieces.
+  explicit ValueCache(const node::Allowance& bytes_max, std::uint64_t page_cache_bytes = std::uint64_t{1} << 30)
       : bytes_max_(bytes_max), page_cache_bytes_(page_cache_bytes) {}
 
   void add_file(std::uint64_t bytes) { file_bytes_ += bytes; }

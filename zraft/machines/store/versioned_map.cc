@@ -19,14 +19,13 @@ std::uint64_t bytes_of(const ChangeLog::Change& change) {
   return change_bytes + (change.before == nullptr ? 0 : change.before->key().size() + change.before->value_size());
 }
 
-// Items share a longer key, so it counts for their deletion.
-constexpr std::uint64_t copied_key_max = 64;
 constexpr std::uint64_t old_item_bytes = 88;
 constexpr std::uint64_t tombstone_bytes = 104;  // with its slot in the tree
 
+// Items share a long key, so it counts for their deletion.
 std::uint64_t held_by(const CowMap::Item* old) {
   if (old == nullptr || old->is_deletion()) return 0;
-  return old_item_bytes + std::min<std::uint64_t>(old->key().size(), copied_key_max) +
+  return old_item_bytes + std::min<std::uint64_t>(old->key().size(), CowMap::Item::own_key_size_max) +
          memory_of_value(old->value_size());
 }
 
@@ -85,7 +84,7 @@ std::uint64_t VersionedMap::deletion_memory() const {
   const std::uint64_t overhead = keys * static_cast<std::uint64_t>(quota_bytes(0, 0, false));
   const std::uint64_t texts = static_cast<std::uint64_t>(now_.quota_bytes().memory) - overhead;
   return keys * (sizeof(ChangeLog::Change) + old_item_bytes + tombstone_bytes) - overhead +
-         std::min(texts, keys * copied_key_max);
+         std::min(texts, keys * CowMap::Item::own_key_size_max);
 }
 
 // --- changes ---
