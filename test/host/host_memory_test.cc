@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
+#include "test/host/caller.h"
 #include "test/host/host_world.h"
 #include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
@@ -19,6 +20,20 @@ extern "C" [[gnu::weak]] std::size_t __sanitizer_get_current_allocated_bytes();
 namespace zraft::host::test {
 namespace {
 
+class CountingStore final : public machines::MemoryKv {
+ public:
+  explicit CountingStore(int& snapshots)
+      : MemoryKv({}, machines::Revisions::counted, machines::make_value_cache(0)), snapshots_(snapshots) {}
+
+  Result<node::SnapshotTask> snapshot() override {
+    ++snapshots_;
+    return MemoryKv::snapshot();
+  }
+
+ private:
+  int& snapshots_;
+};
+
 class MemoryOfAHost : public ::testing::Test {
  protected:
   using Kind = node::MemoryKind;
@@ -28,10 +43,7 @@ class MemoryOfAHost : public ::testing::Test {
     account_ = std::make_shared<node::MemoryAccount>(limit);
     world_.options.memory = host_memory_of(account_);
     world_.options.quota_bytes = limit / 3;
-    world_.backends["counted"] = [] {
-      return std::make_unique<machines::MemoryKv>(machines::KvLimits{}, machines::Revisions::counted,
-                                                  machines::make_value_cache(0));
-    };
+    world_.backends["counted"] = [this] { return std::make_unique<CountingStore>(snapshots_); };
     world_.must_start();
     create("kv");
   }
@@ -60,6 +72,12 @@ class MemoryOfAHost : public ::testing::Test {
     all.then.push_back({kv::DeleteOperation{.keys = {.key = Bytes(kv::no_end), .end = Bytes(kv::no_end)}}});
     EXPECT_TRUE(run(std::move(all), "kv"));
   }
+  void compact() {
+    const net::Reply reply =
+        world_.told(net::Query{.group = "kv", .data = encode(kv::RevisionQuery(kv::ReadStoreStatus{}))});
+    const auto status = kv::decode_revision_answer(std::get<net::Data>(reply.body).data).value();
+    world_.propose("kv", encode(kv::RevisionCommand(kv::Compact{std::get<kv::StoreStatus>(status).revision})));
+  }
   bool run(kv::Txn all, const std::string& group) {
     const net::Reply reply = world_.propose(group, encode(kv::RevisionCommand(std::move(all))));
     EXPECT_EQ(reply.error.code, Code::ok) << reply.error.text;
@@ -82,6 +100,7 @@ class MemoryOfAHost : public ::testing::Test {
     EXPECT_EQ(account_->drawn(), 0);
   }
 
+  int snapshots_ = 0;  // that the stores have begun
   HostWorld world_;
   std::shared_ptr<node::MemoryAccount> account_;
   std::uint64_t groups_ = 0;
@@ -147,6 +166,50 @@ TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
   EXPECT_NEAR(quota(), 1'024 * mebibyte, 100);
 }
 
+TEST_F(MemoryOfAHost, AConnectionWithManyRequestsLeavesMemoryForAnother) {
+  start(16 * mebibyte);
+  world_.disk.set_settings({.latency_mean = Duration::seconds(1)});
+  const net::Propose write{"kv", kv::encode(kv::Command(kv::Put{"a", Bytes(100'000, 'v')}))};
+  Caller greedy(world_);
+  Caller modest(world_);
+  greedy.greet();
+  modest.greet();
+  greedy.run();
+  for (std::uint64_t id = 1; id <= 60; ++id) greedy.request(id, write);
+  world_.run(Duration::milliseconds(50));
+  modest.request(1, write);
+  EXPECT_GE(account_->held(Kind::requests), 2 * mebibyte);
+  EXPECT_LE(account_->held(Kind::requests), 4 * mebibyte);
+  world_.disk.set_settings({});
+  world_.run(Duration::seconds(10));
+  EXPECT_TRUE(has(greedy.replies.at(0).error.text, "no memory for more requests"));
+  EXPECT_EQ(modest.replies.at(0).error.code, Code::ok);
+  EXPECT_EQ(account_->held(Kind::requests), 0);
+}
+
+TEST_F(MemoryOfAHost, AFullDiskBesideTheLogRefusesPutsAndADeletionStartsASnapshot) {
+  world_.mounted.log = &world_.log_disk;
+  start(1'024 * mebibyte);
+  ASSERT_TRUE(put(0, 30, 10, 100'000));
+  ASSERT_EQ(world_.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  const auto write_for = [this](int tenths) {
+    Code code = Code::ok;
+    for (; tenths > 0; --tenths, world_.run(Duration::milliseconds(100))) {
+      code = world_.told(net::Propose{"kv", kv::encode(kv::Command(kv::Put{"a", "b"}))}).error.code;
+    }
+    return code;
+  };
+  world_.disk.set_full(true);
+  EXPECT_EQ(write_for(120), Code::no_space);
+  const int before = snapshots_;
+  delete_all();
+  compact();
+  EXPECT_NE(write_for(3), Code::ok);
+  EXPECT_GT(snapshots_, before) << "only a snapshot frees the values";
+  world_.disk.set_full(false);
+  EXPECT_EQ(write_for(3), Code::ok);
+}
+
 // Such values are too few for a file of their own.
 TEST_F(MemoryOfAHost, AValueThatStaysInMemoryKeepsNoEntryOfTheLog) {
   world_.options.log_bytes_retained = 0;
@@ -181,6 +244,36 @@ INSTANTIATE_TEST_SUITE_P(Shapes, AccountOfAHost,
                                            Shape{20'000, 20'000, 60, 256, 20'000}, Shape{40'000, 100, 20, 10},
                                            Shape{20'000, 100, 40, 10, 100}, Shape{2'000, 2'000, 2'000, 8, 2'000},
                                            Shape{6'000, 6'000, 20, 600}, Shape{1'500, 1'500, 20, 4'000}));
+
+class RandomAccount : public MemoryOfAHost, public ::testing::WithParamInterface<std::uint64_t> {};
+
+TEST_P(RandomAccount, HasWhatTheAllocatorHas) {
+  Random dice(GetParam());
+  const auto one_of = [&dice](std::initializer_list<std::size_t> all) { return all.begin()[dice.below(all.size())]; };
+  const std::size_t key_bytes = one_of({8, 40, 64, 65, 500, 5'000});
+  const std::size_t keys = one_of({100, 2'000, 100'000});
+  const std::size_t value_bytes = one_of({0, 20, 256, 300, 3'000});
+  const std::int64_t lease = dice.between(0, 1);
+  start(one_of({128, 1'024}) * mebibyte);
+  world_.propose("kv", encode(kv::RevisionCommand(kv::GrantLease{1, 3'600})));
+  for (std::size_t bytes = 0; bytes < 6 * mebibyte; bytes += 100 * (200 + key_bytes + value_bytes)) {
+    kv::Txn all;
+    const auto first = static_cast<int>(dice.below(keys / 100) * 100);
+    const std::uint64_t kind = dice.below(8);
+    for (int number = first; number < first + 100; ++number) {
+      const Bytes key = key_of(number, key_bytes);
+      const kv::PutOperation put{
+          .key = key, .value = Bytes(kind == 1 ? 0 : value_bytes, 'v'), .lease = lease, .keeps_value = kind == 1};
+      all.then.push_back(kind == 0 ? kv::Operation{kv::DeleteOperation{.keys = {.key = key}}} : kv::Operation{put});
+    }
+    run(std::move(all), "kv");
+    if (dice.below(100) == 0) delete_all();
+    if (dice.below(200) == 0) compact();
+  }
+  world_.run(Duration::seconds(1));
+  expect_true_account();
+}
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomAccount, ::testing::Range<std::uint64_t>(1, 13));
 
 }  // namespace
 }  // namespace zraft::host::test

@@ -20,6 +20,8 @@ using SnapshotFiles = std::map<std::string, Bytes>;
 struct PartReads {
   std::atomic<int> open = 0;
   std::atomic<int> reads = 0;
+  std::atomic<std::size_t> announced_bytes = 0;
+  std::optional<std::uint64_t> flipped;       // the offset of a wrong bit in each part
   std::function<Result<Bytes>(Bytes)> spoil;  // may be null
 };
 
@@ -33,8 +35,10 @@ class MemoryPart final : public node::OpenPart {
   [[nodiscard]] Result<Bytes> read(std::uint64_t offset, std::size_t length) const override {
     ++reads_.reads;
     Bytes bytes = content_.substr(std::min<std::size_t>(offset, content_.size()), length);
+    if (reads_.flipped && *reads_.flipped - offset < bytes.size()) bytes[*reads_.flipped - offset] ^= 1;
     return reads_.spoil ? reads_.spoil(std::move(bytes)) : bytes;
   }
+  void announce(std::uint64_t /*offset*/, std::size_t length) const override { reads_.announced_bytes += length; }
 
  private:
   const Bytes content_;

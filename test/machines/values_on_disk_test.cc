@@ -12,6 +12,7 @@
 #include "zraft/base/random.h"
 #include "zraft/machines/files/part_files.h"
 #include "zraft/machines/store/memory_store.h"
+#include "zraft/machines/store/value_disk.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines::test {
@@ -464,6 +465,32 @@ TEST(ValuesOnDisk, AFlippedBitAnywhereInAPartDoesNotStopARestore) {
     for (std::size_t at = 0; at < member.files.rbegin()->second.size(); ++at) {
       ASSERT_EQ(restore_with_flip(member, at), Code::ok) << at;
     }
+  }
+}
+
+TEST(ValuesOnDisk, AFlippedBitAnywhereInAnOpenPartChangesNoAnswer) {
+  DiskMember member(Revisions::counted, {.snapshot_part_bytes = 1 << 20});
+  for (std::uint64_t key = 0; key < 30; ++key) member.run(put(std::to_string(key), value_of(key, 300)));
+  member.save();
+  const RangeResult right = member.read({.keys = all});
+  for (std::size_t at = 0; at < member.files.rbegin()->second.size(); ++at) {
+    DiskMember running;
+    MemorySnapshotReader reader(member.files, &running.disk);
+    ASSERT_TRUE(running.machine.restore(reader).has_value());
+    running.disk.flipped = at;
+    ASSERT_TRUE(running.read({.keys = all}) == right) << at;
+    ASSERT_GT(running.disk.reads, 0);
+  }
+}
+
+TEST(ValuesOnDisk, AListLoadsWholeFilesOnlyIfTheyFitThePageCache) {
+  for (const std::uint64_t page_cache_bytes : {1U << 20, 8U << 20}) {
+    PartReads disk;
+    const auto files = std::make_shared<ValueDisk>(std::make_shared<ValueCache>(0, page_cache_bytes));
+    const ValueFile file(files, "f", std::make_shared<zraft::test::MemoryPart>(Bytes(3 << 20, 'v'), disk),
+                         {0, 3 << 20});
+    for (const std::uint64_t offset : {0U, 1'100'000U, 1'200'000U, 1'300'000U, 2'200'000U}) file.load_around(offset);
+    EXPECT_EQ(disk.announced_bytes, page_cache_bytes == 1 << 20 ? 0U : 1U << 20);
   }
 }
 
