@@ -144,7 +144,7 @@ TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {
 
 TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheClientsAndForADeletion) {
   start(16 * mebibyte);
-  const node::Allowance::Charge watches(world_.options.memory->watches, 6 * mebibyte);
+  const node::Allowance::Charge watches(world_.options.memory->watches, 4 * mebibyte);
   int keys = 0;
   for (; keys < 100'000 && put(keys, 200, 8, 0); keys += 200) world_.run(Duration::milliseconds(20));
   EXPECT_GT(keys, 10'000);
@@ -153,6 +153,22 @@ TEST_F(MemoryOfAHost, TheQuotaLeavesRoomForTheClientsAndForADeletion) {
   delete_all();
   EXPECT_LE(account_->held(Kind::stores), reserved + 8'192);
   EXPECT_EQ(account_->held(Kind::reserve), 0);
+}
+
+TEST_F(MemoryOfAHost, ADeletionThatFreesNoMemoryMakesNoRoom) {
+  start(64 * mebibyte);
+  const node::Allowance::Charge watches(world_.options.memory->watches, 22 * mebibyte);
+  const auto fill = [this](int first) {
+    int keys = 0;
+    for (; put(first + keys, 20, 5'000, 0); keys += 20) world_.run(Duration::milliseconds(10));
+    return keys;
+  };
+  const int keys = fill(0);
+  delete_all();
+  EXPECT_TRUE(put(0, 1, 10, 0));
+  compact();
+  const node::Allowance::Charge more(world_.options.memory->watches, 8 * mebibyte);
+  EXPECT_LT(fill(keys), keys / 3);
 }
 
 TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
@@ -166,12 +182,21 @@ TEST_F(MemoryOfAHost, TheQuotaFollowsTheLimit) {
   EXPECT_NEAR(quota(), 1'024 * mebibyte, 100);
 }
 
+TEST_F(MemoryOfAHost, ASmallStoreCannotMakeAResultThatIsTooLargeForTheMemory) {
+  start(128 * mebibyte);
+  EXPECT_TRUE(put(0, 1, 10, 500'000));
+  world_.run(Duration::seconds(1));
+  kv::Txn gets;
+  gets.then.assign(20, {kv::RangeOperation{.keys = {.key = key_of(0, 10)}}});
+  EXPECT_FALSE(run(gets, "kv"));
+}
+
 TEST_F(MemoryOfAHost, AConnectionWithManyRequestsLeavesMemoryForAnother) {
   start(16 * mebibyte);
   world_.disk.set_settings({.latency_mean = Duration::seconds(1)});
   const net::Propose write{"kv", kv::encode(kv::Command(kv::Put{"a", Bytes(100'000, 'v')}))};
   Caller greedy(world_);
-  Caller modest(world_);
+  Caller modest(world_, world_.world.add_host("c2"));
   greedy.greet();
   modest.greet();
   greedy.run();
@@ -190,7 +215,7 @@ TEST_F(MemoryOfAHost, AConnectionWithManyRequestsLeavesMemoryForAnother) {
 TEST_F(MemoryOfAHost, AFullDiskBesideTheLogRefusesPutsAndADeletionStartsASnapshot) {
   world_.mounted.log = &world_.log_disk;
   start(1'024 * mebibyte);
-  ASSERT_TRUE(put(0, 30, 10, 100'000));
+  ASSERT_TRUE(put(0, 15, 10, 100'000) && put(15, 15, 10, 100'000));
   ASSERT_EQ(world_.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
   const auto write_for = [this](int tenths) {
     Code code = Code::ok;
@@ -217,6 +242,16 @@ TEST_F(MemoryOfAHost, AValueThatStaysInMemoryKeepsNoEntryOfTheLog) {
   for (int done = 0; done < 150; done += 10) EXPECT_TRUE(put(done, 10, 50'000, 300));
   EXPECT_EQ(world_.told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
   world_.run(Duration::seconds(1));
+  expect_true_account();
+}
+
+TEST_F(MemoryOfAHost, TheAccountHasTheCopiesOfKeysWithAnOwner) {
+  start(1'024 * mebibyte);
+  world_.propose("kv", encode(kv::RevisionCommand(kv::GrantLease{1, 3'600})));
+  for (int number = 0; number < 200; ++number) {
+    EXPECT_TRUE(run({.then = {{kv::PutOperation{.key = key_of(number, 50'000), .lease = 1}}}}, "kv"));
+  }
+  EXPECT_GT(account_->held(Kind::stores), 2 * 200 * 50'000);
   expect_true_account();
 }
 

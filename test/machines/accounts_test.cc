@@ -148,6 +148,15 @@ TEST_F(Guarded, ASnapshotHasTheAccountsAndTheTokens) {
   EXPECT_EQ(restore(other.machine, files).error().code, Code::corrupt);
 }
 
+TEST(Tokens, CountTheirMemory) {
+  TokenTable tokens;
+  for (const char* digest : {"a", "b", "c", "c"}) tokens.add({digest, Bytes(1'000, *digest), {}});
+  EXPECT_NEAR(static_cast<double>(tokens.memory()), 4'000, 300);
+  tokens.end_those_of(Bytes(1'000, 'a'));
+  tokens.end_until({});
+  EXPECT_EQ(tokens.memory(), 0U);
+}
+
 TEST(Tokens, TheOneThatEndsFirstMakesRoom) {
   TokenTable tokens;
   for (std::size_t number = 0; number <= TokenTable::tokens_max; ++number) {

@@ -14,6 +14,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/store/quota.h"
+#include "zraft/node/large_state.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines {
@@ -261,6 +262,47 @@ TEST_F(LargeResults, AreRefusedWhateverChoosesTheirKeys) {
   for (int i = 10; i < 50; ++i) touches.push_back({PutOperation{.key = "b" + std::to_string(i), .keeps_value = true}});
   touches.push_back({RangeOperation{.keys = all, .min_mod_revision = kv::revision_of_number(member_.index) + 1}});
   EXPECT_TRUE(is_refused(touches));
+}
+
+TEST_F(LargeResults, MayTakeASixteenthOfTheDefaultQuotaSinceVersion12) {
+  const auto large_ones = [](std::int64_t limit) {
+    return Operation{RangeOperation{.keys = {.key = "b", .end = "c"}, .limit = limit}};
+  };
+  member_.apply(RevisionCommand(Configure{.default_quota = 160 << 20}));
+  EXPECT_FALSE(is_refused({large_ones(9)}));
+  EXPECT_TRUE(is_refused({large_ones(10)}));
+  Member restored;
+  restored.restore_from(member_);
+  const Bytes query = encode(RevisionQuery(Txn{.then = {large_ones(10)}}));
+  const RevisionAnswer frozen = *decode_revision_answer(restored.machine.large_state()->freeze(query)()->result);
+  EXPECT_EQ(std::get<Refusal>(frozen).why, Refusal::Why::result_too_large);
+  member_.version = versions::v11;
+  EXPECT_FALSE(is_refused({large_ones(31)}));
+}
+
+TEST_F(LargeResults, DoNotCountWritesForRangesWithoutItemsSinceVersion12) {
+  std::vector<Operation> operations(40, {RangeOperation{.keys = all, .only_count = true}});
+  operations.push_back(put("new", Bytes(std::size_t{1} << 20, 'x')).then[0]);
+  EXPECT_FALSE(is_refused(operations));
+  member_.version = versions::v11;
+  EXPECT_TRUE(is_refused(operations));
+}
+
+TEST(Revisions, TheKeysOfALeaseAreListedOnlyIfTheMemoryAllowsIt) {
+  Member member;
+  member.apply(RevisionCommand(GrantLease{.lease = 7, .seconds = 1'000}));
+  for (int key = 0; key < 250; ++key) member.run(put(std::to_string(key) + Bytes(60'000, 'k'), "", 7));
+  EXPECT_EQ(std::get<Leases>(member.ask(ReadLease{.lease = 7, .wants_keys = true})).keys.size(), 250U);
+  member.apply(RevisionCommand(Configure{.default_quota = 64 << 20}));
+  EXPECT_EQ(std::get<Refusal>(member.ask(ReadLease{.lease = 7, .wants_keys = true})).why,
+            Refusal::Why::result_too_large);
+}
+
+TEST(Revisions, ANativeTransactionMayHaveAsManyOperationsAsTheMemoryAllows) {
+  const Member member(Revisions::index, {.operations_max = 3});
+  Transaction three = Transaction().if_value("a", "1").put("a", "2").remove("b");
+  EXPECT_TRUE(member.machine.admit(encode(kv::Command(three))).has_value());
+  EXPECT_EQ(member.machine.admit(encode(kv::Command(three.if_absent("c")))).error().code, Code::too_large);
 }
 
 TEST_F(LargeResults, DoNotIncludeWhatIsLeftOut) {

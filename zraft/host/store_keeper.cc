@@ -12,6 +12,7 @@ namespace {
 constexpr auto share = static_cast<std::int64_t>(kv::history_share);
 constexpr std::int64_t room_max = INT64_MAX / 16;
 constexpr std::uint64_t quota_steps = 16;
+constexpr std::uint64_t small_quota_bytes = std::uint64_t{512} << 20;
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
@@ -99,6 +100,7 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
   const auto recent = static_cast<std::int64_t>(recent_bytes());
   const raft::Membership& membership = node_.core().membership();
   node::Room room = room_ == nullptr ? node::Room{} : room_->now();
+  if (room.left != node::Room::unlimited) room.left -= recent - own;  // it is never out of date
   bool is_complete = true;
   for (const raft::Member& member : membership.members) {
     std::optional<node::Room> there = transport_.room_of(member.id);
@@ -144,7 +146,10 @@ void StoreKeeper::tend() {
   if (const std::optional<std::uint64_t> wanted = default_quota()) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
-    const bool matters = named != 0 || bytes > std::min(*wanted / quota_steps, small_store_bytes);
+    // The quota also limits results, which can be many times as large as the store.
+    const bool limits_results =
+        room_ != nullptr && room_->account != nullptr && usage.has_history && *wanted < small_quota_bytes;
+    const bool matters = named != 0 || limits_results || bytes > std::min(*wanted / quota_steps, small_store_bytes);
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});
   }

@@ -15,11 +15,12 @@ namespace zraft::kv {
 namespace {
 
 constexpr std::uint8_t put_number = 1;
+constexpr std::uint8_t transaction_number = 5;
 
 // The type of a message is its position in its variant, from 1.
 static_assert(is_alternative<put_number, Command, Put> && is_alternative<2, Command, Delete> &&
               is_alternative<3, Command, CompareAndPut> && is_alternative<4, Command, CompareAndDelete> &&
-              is_alternative<5, Command, Transaction>);
+              is_alternative<transaction_number, Command, Transaction>);
 static_assert(is_alternative<1, Outcome, Done> && is_alternative<2, Outcome, Conflict> &&
               is_alternative<3, Outcome, Refused>);
 static_assert(is_alternative<1, Query, Get> && is_alternative<2, Query, Scan> && is_alternative<3, Query, Count>);
@@ -98,6 +99,18 @@ Result<> check(const Command& command) {
         }
       },
       command);
+}
+
+bool has_more_operations(BytesView command, std::size_t most) {
+  Decoder in(command);
+  if (command.size() <= most || in.u8() != transaction_number) return false;
+  FieldReader<MessageFields> fields{in};
+  const std::size_t conditions = in.u32();
+  for (std::size_t left = conditions <= most ? conditions : 0; left > 0 && !in.failed(); --left) {
+    Condition skipped;
+    fields(skipped);
+  }
+  return conditions > most || conditions + in.u32() > most;
 }
 
 Error not_a_store() {

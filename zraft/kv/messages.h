@@ -125,6 +125,8 @@ using Command = std::variant<Put, Delete, CompareAndPut, CompareAndDelete, Trans
 // Checks the rules that do not depend on a member's settings: keys are not empty, and a transaction writes each key
 // at most once. Errors: bad_request.
 [[nodiscard]] Result<> check(const Command& command);
+// True for an encoded Transaction with more conditions and writes. It decodes no more than that many.
+[[nodiscard]] bool has_more_operations(BytesView command, std::size_t most);
 
 // The command was applied. `version` is its log index, and becomes the version of the keys that it puts. In a group
 // that was created with counted revisions, it is the revision of the store after the command. Versions only increase,

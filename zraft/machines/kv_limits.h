@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include "zraft/base/result.h"
 
@@ -18,6 +19,7 @@ struct KvLimits {
   std::size_t steps_on_loop_max = 20'000;
   // The backend `memory` cuts its snapshots into files of about this size, which later snapshots share.
   std::size_t snapshot_part_bytes = std::size_t{64} << 20;
+  std::size_t operations_max = SIZE_MAX;  // conditions and writes of a kv::Transaction; beyond: too_large
 
   // Errors: bad_request; the text names a limit that is 0, or larger than an entry of the log.
   [[nodiscard]] Result<> valid() const;

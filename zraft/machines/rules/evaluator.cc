@@ -87,10 +87,12 @@ std::optional<KvItem> Evaluator::find(BytesView key) {
 }
 
 std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations, Piece command) {
+  const std::optional<std::size_t> room = store_.result_room();
+  plan_.bytes_max = std::min(room.value_or(SIZE_MAX), result_bytes_max);
   choose(operations);
   if (const auto why = check(operations)) return std::unexpected(*why);
-  // Ranges may read what earlier operations write.
-  if (plan_.bytes_read + plan_.bytes_written * plan_.ranges > result_bytes_max) {
+  // Ranges may read what earlier operations write. Before version 12, those without items count too.
+  if (plan_.bytes_read + plan_.bytes_written * (room ? plan_.large_ranges : plan_.ranges) > plan_.bytes_max) {
     return std::unexpected(Why::result_too_large);
   }
   if (!puts_.empty() && !has_room(puts_)) return std::unexpected(Why::no_space);
@@ -155,11 +157,12 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::RangeOperation& range) 
   if (range.revision != 0 && range.revision > store_.revision()) return Why::future_revision;
   if (range.revision != 0 && range.revision < store_.compacted()) return Why::compacted;
   ++plan_.ranges;
+  if (!range.only_count) ++plan_.large_ranges;
   if (!may_be_large(range)) return std::nullopt;
   if (range.limit <= 0 || plan_.has_written) {
     add_size(range);
-  } else if (plan_.bytes_read <= result_bytes_max) {
-    plan_.read_early.push_back(take(read_within(store_, values_, range, result_bytes_max, plan_.bytes_read)));
+  } else if (plan_.bytes_read <= plan_.bytes_max) {
+    plan_.read_early.push_back(take(read_within(store_, values_, range, plan_.bytes_max, plan_.bytes_read)));
   }
   return std::nullopt;
 }
@@ -183,8 +186,8 @@ std::optional<Evaluator::Why> Evaluator::check(const kv::DeleteOperation& erase)
 }
 
 void Evaluator::add_size(const kv::RangeOperation& range) {
-  if (plan_.bytes_read > result_bytes_max) return;
-  plan_.bytes_read += take(result_size(store_, range, result_bytes_max - plan_.bytes_read));
+  if (plan_.bytes_read > plan_.bytes_max) return;
+  plan_.bytes_read += take(result_size(store_, range, plan_.bytes_max - plan_.bytes_read));
 }
 
 // Subtracts the replaced and deleted items only if the store is nearly full, because finding them takes time.

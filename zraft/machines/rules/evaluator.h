@@ -23,7 +23,7 @@
 
 namespace zraft::machines {
 
-constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // size limit of a result; equal at all members
+constexpr std::size_t result_bytes_max = std::size_t{32} << 20;  // see also KvStore::result_room()
 // An entry copies about so many bytes for its changes. Beyond that, a store with a history lists them when needed.
 constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 
@@ -62,9 +62,11 @@ class Evaluator {
   struct Plan {
     std::vector<bool> path = {};  // whether the comparisons hold, for each transaction in the order in which they run
     std::size_t step = 0;         // the next position in `path`
+    std::size_t bytes_max = 0;    // of the result
     std::size_t bytes_read = 0;
     std::size_t bytes_written = 0;
     std::size_t ranges = 0;
+    std::size_t large_ranges = 0;  // those that return items
     bool has_written = false;
     // Results of the limited ranges that precede the first write. The size check reads these ranges early.
     std::vector<kv::RangeResult> read_early = {};

@@ -184,6 +184,11 @@ Result<> admit_command(BytesView command, const KvLimits& limits) {
   const KvLimits wanted = is_native ? limits : limits_for_etcd(limits);
   if (const auto put = view_put(command)) return check_sizes(put->key, put->value, wanted);
   if (is_native) {
+    if (has_more_operations(command, limits.operations_max)) {
+      return fail(Code::too_large,
+                  "the memory of the node allows " + std::to_string(limits.operations_max) +
+                      " conditions and writes in a transaction: split it, or give the node more memory");
+    }
     const Result<Txn> operations = operations_of(command);
     return operations ? check_sizes(*operations, wanted, true) : fail(operations);
   }

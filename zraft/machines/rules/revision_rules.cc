@@ -4,7 +4,6 @@
 #include "zraft/machines/rules/revision_rules.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -26,6 +25,7 @@ namespace {
 
 constexpr std::size_t freed_at_once = 100'000;  // old items freed by one command; takes some 5 ms
 constexpr std::size_t changes_read = 20'000;    // limit for the changes that one query reads
+constexpr std::size_t results_in_key_list = 3;  // only one member builds the list of a lease, and one at a time
 constexpr std::uint32_t page_bytes_usual = 1U << 20;
 
 Refusal refusal_of(Refusal::Why why, const VersionedMap& values) {
@@ -225,9 +225,13 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
   Leases result{
       .revision = values.revision(), .count = static_cast<std::int64_t>(store.leases().size()), .leases = {*state}};
   if (!query.wants_keys) return result;
+  const std::size_t room = store.result_room().value_or(SIZE_MAX);
+  std::size_t bytes = 0;
   for (const std::uint64_t owner : store.owners_of(query.lease, versions::v10)) {
-    std::vector<Bytes> keys = store.owned_by(owner).value();
-    std::ranges::move(keys, std::back_inserter(result.keys));
+    for (auto key = store.first_owned(owner); key; key = store.first_owned(owner, result.keys.back() + '\0')) {
+      bytes += sizeof(Bytes) + result.keys.emplace_back(*key).size();
+      if (bytes / results_in_key_list > room) return refusal_of(Refusal::Why::result_too_large, values);
+    }
   }
   return result;
 }

@@ -111,6 +111,8 @@ class KvStore {
   [[nodiscard]] virtual std::optional<std::uint64_t> owner_of(std::int64_t /*lease*/) const { return std::nullopt; }
   // True if the quota allows the data to grow so much. `growth` may be negative.
   [[nodiscard]] virtual bool has_room(Growth /*growth*/) const { return true; }
+  // The size limit of a result, if the store has one of its own. It is part of the replicated state.
+  [[nodiscard]] virtual std::optional<std::size_t> result_room() const { return std::nullopt; }
   // True if a quota of etcd allows this many further database_bytes().
   [[nodiscard]] virtual bool has_room_in_database(std::uint64_t /*bytes*/) const { return true; }
 };

@@ -187,6 +187,7 @@ node::StateUsage MemoryStore::usage() const {
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
   }
+  usage.held_bytes += owned_key_bytes_ + accounts_.bytes() + tokens_.memory();
   if (is_counted_) usage.revision = kv::number_of(revision());
   usage.upkeep_at = next_freeing();
   if (!usage.upkeep_at) usage.upkeep_at = quota_.next_forget(contents_, last_command_);
@@ -280,12 +281,13 @@ node::LongChanges MemoryStore::end_changes() {
 // --- owners ---
 
 void MemoryStore::gain(std::uint64_t owner, BytesView key) {
-  if (owner != 0) owned_[owner].emplace(key);
+  if (owner != 0 && owned_[owner].emplace(key).second) owned_key_bytes_ += key.size();
 }
 
 void MemoryStore::lose(std::uint64_t owner, BytesView key) {
   if (owner == 0) return;
   const auto keys = owned_.find(owner);
+  owned_key_bytes_ -= key.size();
   keys->second.erase(keys->second.find(key));
   if (keys->second.empty()) owned_.erase(keys);
 }
@@ -326,6 +328,7 @@ std::optional<std::uint64_t> MemoryStore::owner_of(std::int64_t lease) const {
 MemoryStore MemoryStore::frozen() {
   MemoryStore copy(false, disk_);
   copy.values() = values().frozen();
+  copy.frozen_result_room_ = result_room();
   return copy;
 }
 
@@ -333,6 +336,15 @@ MemoryStore MemoryStore::frozen_with_unfreed() {
   MemoryStore copy(false, disk_);
   copy.values() = values().frozen_with_unfreed();
   return copy;
+}
+
+// Every member builds the result of a command, also at a start, and holds it several times on its way to the client.
+std::optional<std::size_t> MemoryStore::result_room() const {
+  constexpr std::uint64_t share_of_quota = 16;
+  constexpr std::uint64_t least = std::uint64_t{4} << 20;
+  if (version() < versions::v12) return frozen_result_room_;
+  const std::uint64_t quota = quota_.settings().default_quota;
+  return quota == 0 ? SIZE_MAX : static_cast<std::size_t>(std::max(quota / share_of_quota, least));
 }
 
 std::uint16_t MemoryStore::version() const { return std::max(restored_version_, entry_.version); }

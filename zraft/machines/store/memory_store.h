@@ -47,6 +47,7 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] kv::Revision compacted() const override { return values().compacted(); }
   [[nodiscard]] std::optional<std::uint64_t> owner_of(std::int64_t lease) const override;
   [[nodiscard]] bool has_room(Growth growth) const override { return quota_.has_room(contents_, growth); }
+  [[nodiscard]] std::optional<std::size_t> result_room() const override;
   [[nodiscard]] bool has_room_in_database(std::uint64_t bytes) const override {
     return quota_.has_room_in_database(contents_, bytes);
   }
@@ -123,6 +124,7 @@ class MemoryStore final : public KvStore {
   TokenTable tokens_;
   bool is_counted_;
   std::uint16_t restored_version_ = 0;  // the group has at least this one, even before the next entry tells it
+  std::optional<std::size_t> frozen_result_room_;  // a frozen copy has no settings
   node::LogEntry entry_;
   ClusterTime term_began_;
   ClusterTime last_command_;
@@ -142,6 +144,7 @@ class MemoryStore final : public KvStore {
   std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
+  std::uint64_t owned_key_bytes_ = 0;  // the quota does not count these copies
   mutable LastDecoded<kv::RevisionCommand, kv::decode_revision_command> command_;
   mutable LastDecoded<kv::RevisionQuery, kv::decode_revision_query> query_;
 };

@@ -25,6 +25,7 @@ void TokenTable::add(Token token) {
   erase(token.digest);
   if (tokens_.size() >= tokens_max) erase(by_end_.begin()->second);
   by_end_.emplace(token.end, token.digest);
+  user_bytes_ += token.user.size();
   const Bytes digest = token.digest;
   tokens_.emplace(digest, std::move(token));
 }
@@ -39,14 +40,16 @@ void TokenTable::end_until(ClusterTime time) {
 }
 
 void TokenTable::end_those_of(BytesView user) {
-  std::erase_if(tokens_, [&](const auto& one) {
-    return one.second.user == user && by_end_.erase({one.second.end, one.first}) != 0;
-  });
+  user_bytes_ -= user.size() * std::erase_if(tokens_, [&](const auto& one) {
+                   return one.second.user == user && by_end_.erase({one.second.end, one.first}) != 0;
+                 });
 }
 
 void TokenTable::erase(const Bytes& digest) {
   const auto found = tokens_.extract(digest);
-  if (!found.empty()) by_end_.erase({found.mapped().end, found.key()});
+  if (found.empty()) return;
+  by_end_.erase({found.mapped().end, found.key()});
+  user_bytes_ -= found.mapped().user.size();
 }
 
 }  // namespace zraft::machines

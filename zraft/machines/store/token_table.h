@@ -29,6 +29,7 @@ class TokenTable {
   };
 
   [[nodiscard]] std::size_t size() const { return tokens_.size(); }
+  [[nodiscard]] std::size_t memory() const { return tokens_.size() * token_overhead + user_bytes_; }
   [[nodiscard]] std::optional<BytesView> user_of(const Bytes& digest) const;
   [[nodiscard]] std::optional<ClusterTime> first_end() const;
   [[nodiscard]] std::vector<Token> all() const;
@@ -39,10 +40,13 @@ class TokenTable {
   void end_those_of(BytesView user);
 
  private:
+  static constexpr std::size_t token_overhead = 368;  // in both indexes
+
   void erase(const Bytes& digest);
 
   std::map<Bytes, Token> tokens_;
   std::set<std::pair<ClusterTime, Bytes>> by_end_;
+  std::size_t user_bytes_ = 0;
 };
 
 }  // namespace zraft::machines
