@@ -50,7 +50,7 @@ TEST_F(Allowances, ShrinkWithWhatNobodyHasDrawnAndWithTheLimit) {
   EXPECT_EQ(account_->held(MemoryKind::other), 40 * mebibyte);
   EXPECT_EQ(requests_.size(), 100 * mebibyte);
   account_->set_limit(128 * mebibyte);
-  EXPECT_EQ(requests_.size(), 40 * mebibyte);
+  EXPECT_EQ(requests_.size(), 36 * mebibyte) << "a small node keeps as much headroom as one of 256 MiB";
   account_->note_measured(200 * mebibyte);
   EXPECT_EQ(answers_.size(), mebibyte);
   EXPECT_EQ(Allowance(account_, {.least = 3 * mebibyte}).size(), 3 * mebibyte);
@@ -74,6 +74,16 @@ TEST_F(Allowances, WhatLastsGivesWayToMemoryThatStaysUsedAndNotToAPeak) {
   EXPECT_EQ(measure({120, 150}), 124U);
   account_->note_measured(24 * mebibyte);
   EXPECT_EQ(account_->free_for_good(), 200 * mebibyte);
+}
+
+TEST_F(Allowances, TheGapsOfADeletionLastAtOnce) {
+  Allowance::Charge store(Allowance(account_, {.kind = MemoryKind::stores}), 100 * mebibyte);
+  account_->note_measured(100 * mebibyte);
+  store.set(10 * mebibyte);
+  account_->note_measured(70 * mebibyte);
+  EXPECT_EQ(account_->free_for_good(), 154 * mebibyte);
+  account_->end_period();
+  EXPECT_EQ(account_->free_for_good(), 154 * mebibyte);
 }
 
 TEST_F(Allowances, OneClientLeavesSomeForOthers) {

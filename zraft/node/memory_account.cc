@@ -12,6 +12,12 @@ namespace {
 constexpr std::uint64_t account_limit_max = std::uint64_t{1} << 56;  // so that no product overflows
 constexpr std::int64_t program_bytes = std::int64_t{16} << 20;       // `other`, in a node at rest
 
+// What the kinds that last leave to the others. In a small node, these have least sizes that do not shrink with it.
+std::int64_t headroom_of(std::int64_t limit) {
+  constexpr std::int64_t least = std::int64_t{32} << 20;
+  return std::clamp(least, limit / 8, limit / 4);
+}
+
 }  // namespace
 
 void MemoryAccount::set_limit(std::uint64_t limit) {
@@ -36,19 +42,25 @@ void MemoryAccount::add(MemoryKind kind, std::int64_t bytes) {
 
 void MemoryAccount::note_measured(std::uint64_t bytes) {
   const std::int64_t other = std::max<std::int64_t>(static_cast<std::int64_t>(bytes) - drawn(), 0);
-  held_[std::to_underlying(MemoryKind::other)].store(other, std::memory_order_relaxed);
+  const std::int64_t rise = other - held_[std::to_underlying(MemoryKind::other)].exchange(other);
+  // What the stores have freed, and the process still holds, lies between their keys. It lasts from the beginning.
+  const std::int64_t stores = held(MemoryKind::stores);
+  if (const std::int64_t gaps = std::min(rise, std::exchange(measured_stores_, stores) - stores); gaps > 0) {
+    lasting_other_ += gaps;
+    least_other_ += gaps;
+  }
   least_other_ = std::min(least_other_, other);
   if (other < lasting_other_) lasting_other_ = other;
 }
 
 void MemoryAccount::end_period() { lasting_other_ = std::exchange(least_other_, held(MemoryKind::other)); }
 
-std::int64_t MemoryAccount::free() const { return limit() / 16 * 15 - held_up_to(MemoryKind::other); }
+std::int64_t MemoryAccount::free() const { return limit() - headroom_of(limit()) / 2 - held_up_to(MemoryKind::other); }
 
 std::int64_t MemoryAccount::free_for_good() const {
   const std::int64_t other =
       std::max(std::min(program_bytes, limit() / 4), lasting_other_.load(std::memory_order_relaxed));
-  return limit() / 8 * 7 - other - held_up_to(MemoryKind::watches);
+  return limit() - headroom_of(limit()) - other - held_up_to(MemoryKind::watches);
 }
 
 }  // namespace zraft::node

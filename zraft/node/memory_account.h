@@ -4,7 +4,7 @@
 // (allowance.h). What nobody has drawn, such as the code's own data, is measured and counts as `other`.
 //
 //   0 |--- stores, reserve, connections, watches ---|--- everything else ---|--- the kernel and the code ---| limit
-//                                               at most 7/8             at most 15/16
+//                                               at most 7/8             at most 15/16; both less below 256 MiB
 //
 // Whether memory is short differs between members. So it may decide what a leader admits, and never a result.
 // Thread-safe.
@@ -64,7 +64,8 @@ class MemoryAccount {
   std::atomic<std::int64_t> limit_;
   std::array<std::atomic<std::int64_t>, memory_kind_names.size()> held_{};
   std::atomic<std::int64_t> lasting_other_ = 0;
-  std::int64_t least_other_ = 0;  // in this period
+  std::int64_t least_other_ = 0;      // in this period
+  std::int64_t measured_stores_ = 0;  // at the last measurement
 };
 
 }  // namespace zraft::node
