@@ -19,6 +19,7 @@ constexpr std::uint64_t memory_min = 16 * mebibyte;
 constexpr std::uint64_t small_memory = 256 * mebibyte;  // a node with less keeps the limits of its requests
 constexpr std::uint64_t plenty_of_memory = 4'096 * mebibyte;
 constexpr std::uint64_t quota_share = 3;
+constexpr std::uint64_t native_operation_bytes = 512;  // while its transaction is applied
 
 class Fitting {
  public:
@@ -27,12 +28,12 @@ class Fitting {
   // Lowers a value above `most`, and says so unless it is the default.
   template <class Number>
   void limit(std::string_view name, Number& value, Number by_default, std::uint64_t most) const {
-    if (value <= most) return;
+    if (std::cmp_less_equal(value, most)) return;
     if (value != by_default) {
       notes_.push_back(std::string(name) + " is reduced from " + std::to_string(value) + " to " + std::to_string(most) +
                        ", because this node may use " + mebibytes_of(memory_) + " of memory; give it more");
     }
-    value = most;
+    value = static_cast<Number>(most);
   }
 
   // The same, but a default is lowered to `usual`, and a chosen value may be twice as large.
@@ -100,6 +101,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
   const Settings configured = with_room_for_etcd(settings);
   const std::uint64_t request = std::max(memory / 16, 2 * mebibyte);
   fit.limit("etcd_request_bytes_max", settings.etcd.request_bytes, usual.etcd.request_bytes, request);
+  fit.limit("etcd_operations_max", settings.etcd.operations, usual.etcd.operations, etcd::operations_for(memory));
   host::Options& given = settings.host.host;
   fit.limit("command_bytes_max", given.command_bytes_max, usual.host.host.command_bytes_max, request + 2 * mebibyte);
   fit.limit(
@@ -107,6 +109,7 @@ Result<Settings> fit_into_memory(Settings settings, std::uint64_t memory, std::v
       std::max<std::uint64_t>(std::max(memory, small_memory / 2) / 8 / settings.host.shards / mebibyte, 1) * mebibyte);
   settings = with_room_for_etcd(std::move(settings));
 
+  settings.kv.operations_max = memory / 8 / native_operation_bytes;
   host::Options& host = settings.host.host;
   host.quota_bytes = memory / quota_share;
   fit_log(host, memory / 8, fit);

@@ -102,6 +102,16 @@ TEST(MemoryLimit, NoSettingTakesMostOfIt) {
   EXPECT_TRUE(fit_into_memory(chosen, 1 << 20, notes).error().text.contains("1 MiB of memory, and needs at least 16"));
 }
 
+TEST(MemoryLimit, TheOperationsOfATransactionFitIntoIt) {
+  Settings chosen = named_settings();
+  chosen.etcd.operations = 100'000;
+  std::vector<std::string> notes;
+  const Settings fitted = fit_into_memory(chosen, 256 << 20, notes).value();
+  EXPECT_EQ(fitted.etcd.operations / 256, 85U);
+  EXPECT_EQ(fitted.kv.operations_max / 256, 256U);
+  EXPECT_TRUE(notes.at(0).starts_with("etcd_operations_max is reduced"));
+}
+
 TEST(MemoryLimit, ASmallNodeTakesWhatALargeLeaderWithItsSettingsAdmits) {
   Settings chosen = named_settings();
   chosen.etcd.request_bytes = std::size_t{32} << 20;

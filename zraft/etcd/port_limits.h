@@ -20,4 +20,8 @@ struct PortLimits {
   Duration progress_interval = Duration::seconds(600);  // between progress notifications to an idle watch
 };
 
+constexpr std::size_t operation_bytes = 1'536;  // of a transaction, in all its forms together
+// How many one transaction may have at a node with this memory.
+[[nodiscard]] constexpr std::size_t operations_for(std::size_t memory) { return memory / 8 / operation_bytes; }
+
 }  // namespace zraft::etcd

@@ -17,6 +17,8 @@ constexpr std::size_t gibibyte = std::size_t{1} << 30;
 constexpr std::size_t plenty_of_memory = 64 * gibibyte;
 constexpr std::size_t memory_for_bulk = 5 * gibibyte / 2;     // the largest result of the store is a small part of it
 constexpr std::size_t memory_for_snapshot = 1300 * mebibyte;  // allows one more
+constexpr std::size_t memory_for_list = 256 * mebibyte;       // the same
+constexpr std::size_t fields_of_operation = 12;
 constexpr std::size_t message_overhead = std::size_t{512} << 10;  // as in etcd
 constexpr std::size_t least_window = 65'535;                      // RFC 9113, 6.9.2: a client begins with it anyway
 
@@ -41,6 +43,7 @@ Limits PortMemory::limits_of_transport(const PortLimits& port) const {
   limits.streams = port.streams;
   limits.request_bytes = port.request_bytes;
   limits.message_bytes = port.request_bytes + message_overhead;
+  limits.message_fields = operations_for(limit_) * fields_of_operation;
   const std::size_t spares = std::min(port.connections / 16, limit_ / (16 * mebibyte));
   limits.spare_connections = std::clamp<std::size_t>(spares, 16, limits.spare_connections);
   limits.first_window =
@@ -65,6 +68,9 @@ void PortMemory::set_in(ServedGroupOptions& group) const {
   group.kept_bytes = {account_, {.kind = answers, .eighths = 1, .most = 128 * mebibyte}};
   group.sorted_bytes = {account_, {.kind = answers, .eighths = 5}};
   group.has_room_for_bulk = limit_ >= memory_for_bulk;
+  group.transaction_bytes = {account_, {.kind = requests, .eighths = 2, .most = gibibyte}};
+  group.operations_in_memory = operations_for(limit_);
+  group.whole_lists = std::clamp<std::size_t>(limit_ / memory_for_list, 1, group.whole_lists);
 }
 
 WatchLimits PortMemory::limits_of_watches(const PortLimits& port) const {

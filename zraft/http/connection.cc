@@ -15,7 +15,8 @@
 namespace zraft::http {
 namespace {
 
-constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;  // every connection may have this much unread
+constexpr std::size_t small_backlog_bytes = std::size_t{16} << 10;      // every connection may have this much unread
+constexpr std::size_t proof_of_reading_bytes = std::size_t{512} << 10;  // more than the buffers of sockets take
 constexpr std::size_t control_bytes_max = 64;  // a write up to this size counts as a ping, not as progress
 
 }  // namespace
@@ -74,10 +75,13 @@ std::size_t Connection::memory() const {
   return protocol_->memory() - (all_.application().limits().stall_time ? protocol_->unread_bytes() : 0);
 }
 
-// The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them.
+// The second half of the memory is reserved for clients that keep up, so that a slow client does not delay them. Only a
+// large answer shows whether a client reads at all, so the last quarter is for those that have read one.
 bool Connection::has_room() const {
-  const std::size_t bytes_max = all_.application().limits().unread_bytes_max();
-  return all_.unread_bytes() < (unread_bytes_ < small_backlog_bytes ? bytes_max : bytes_max / 2);
+  const std::size_t quarters = unread_bytes_ >= small_backlog_bytes      ? 2
+                               : written_bytes_ < proof_of_reading_bytes ? 3
+                                                                         : 4;
+  return all_.unread_bytes() < all_.application().limits().unread_bytes_max() / 4 * quarters;
 }
 
 bool Connection::can_hold(std::size_t size) const {
@@ -101,6 +105,7 @@ bool Connection::fill() {
   count_unread();
   if (out.empty()) return false;
   if (out.size() > control_bytes_max) stalled_ = {};
+  written_bytes_ += out.size();
   queue().push(std::move(out));
   return true;
 }

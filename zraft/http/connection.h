@@ -57,7 +57,8 @@ class Connection final : public net::TcpConnection, public Outlet {
   bool is_finished_ = false;            // the client has everything, and must close the connection now
   Duration waited_;                     // time spent waiting for the first bytes, or for the client to close
   std::size_t unread_bytes_ = 0;        // as counted in Connections; 0 without Limits::stall_time
-  Duration stalled_;                    // time since the client last read any of the unread bytes
+  std::uint64_t written_bytes_ = 0;
+  Duration stalled_;  // time since the client last read any of the unread bytes
 };
 
 }  // namespace zraft::http

@@ -9,6 +9,7 @@
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/etcd/port_limits.h"
 
 namespace zraft::etcd {
 namespace {
@@ -78,6 +79,18 @@ TEST_F(LargeAnswerTest, AListOutlastsACompactionBeforeEachOfItsReads) {
   erase.set_prev_kv(true);
   const Running erased = begin_call("/etcdserverpb.KV/DeleteRange", erase);
   EXPECT_EQ(answer_of<pb::DeleteRangeResponse>(*erased.heard).prev_kvs_size(), 33);
+}
+
+TEST_F(LargeAnswerTest, AListOutlastsACompactionWhileTheMemberIsBusy) {
+  fill_store(30, 100'000, {.kept_bytes = node::Allowance(0)});
+  int reads = 0;
+  refuse_read_ = [&](const kv::RevisionQuery& query) {
+    const auto* hold = std::get_if<kv::Hold>(&query);
+    if (hold == nullptr || hold->step != kv::Hold::Step::read || ++reads % 3 == 0) return Error();
+    apply(kv::Compact{std::get<kv::TxnResult>(apply(etcd::only(kv::PutOperation{.key = "a"}))).revision});
+    return Error{Code::busy, "too many large answers"};
+  };
+  EXPECT_EQ(answer_of<pb::RangeResponse>(*begin_call("/etcdserverpb.KV/Range", list_).heard).kvs_size(), 30);
 }
 
 TEST_F(LargeAnswerTest, AClientThatStallsHoldsItsStateForTwoMinutes) {
@@ -212,6 +225,81 @@ TEST_F(LargeAnswerTest, TheLimitOfOperationsCanBeRaised) {
   *transaction.add_success()->mutable_request_range() = list_;
   EXPECT_EQ(begin_call("/etcdserverpb.KV/Txn", transaction).heard->end.value_or(Status{}).text,
             "etcdserver: too many operations in txn request");
+}
+
+TEST_F(LargeAnswerTest, TheAnswersOfTransactionsAndWritesWaitForRoom) {
+  fill_store(1, 100'000);
+  pb::TxnRequest read;
+  read.add_success()->mutable_request_range()->set_key("key100");
+  pb::TxnRequest write = read;
+  write.add_success()->mutable_request_put()->set_key("other");
+  pb::PutRequest put;
+  put.set_key("key100");
+  put.set_prev_kv(true);
+  const auto check = [this](const std::string& method, const auto& request) {
+    const Running running = begin_call("/etcdserverpb.KV/" + method, request);
+    running.heard->is_room_left = false;
+    settle(*running.heard);
+    EXPECT_LT(running.heard->answers.at(0).size(), 100U);
+    running.heard->is_room_left = true;
+    settle(*running.heard);
+    EXPECT_NEAR(static_cast<double>(running.heard->answers.at(0).size()), 100'050, 50);
+    return running.heard;
+  };
+  EXPECT_EQ(answer_of<pb::TxnResponse>(*check("Txn", read)).responses(0).response_range().kvs_size(), 1);
+  EXPECT_EQ(answer_of<pb::TxnResponse>(*check("Txn", write)).responses(0).response_range().kvs_size(), 1);
+  EXPECT_EQ(answer_of<pb::PutResponse>(*check("Put", put)).prev_kv().value().size(), 100'000U);
+}
+
+TEST_F(LargeAnswerTest, WhatTheHistoryCannotRebuildNeedsMemoryUntilThereIsRoom) {
+  fill_store(3, 100'000, {.sorted_bytes = node::Allowance(500'000), .page_bytes = 25'000, .has_room_for_bulk = false});
+  pb::TxnRequest between;
+  between.add_success()->mutable_request_put()->set_key("keya");
+  *between.add_success()->mutable_request_range() = list_;
+  between.add_success()->mutable_request_put()->set_key("keyb");
+  const Running first = begin_call("/etcdserverpb.KV/Txn", between);
+  first.heard->is_room_left = false;
+  settle(*first.heard);
+  EXPECT_TRUE(first.heard->answers.empty());
+  const Running second = begin_call("/etcdserverpb.KV/Txn", between);
+  settle(*second.heard);
+  EXPECT_TRUE(second.heard->end.value().text.starts_with("the request was applied at revision"));
+  first.heard->is_room_left = true;
+  EXPECT_EQ(answer_of<pb::TxnResponse>(*first.heard).responses(1).response_range().kvs_size(), 4);
+}
+
+TEST_F(LargeAnswerTest, TransactionsWaitForTheMemoryOfTheirOperations) {
+  fill_store(1, 1, {.transaction_bytes = 100 * operation_bytes, .operations_in_memory = 120});
+  const auto begin_with = [this](int ranges) {
+    pb::TxnRequest transaction;
+    pb::TxnRequest& inner = *transaction.add_success()->mutable_request_txn();
+    for (int count = 0; count < ranges; ++count) *inner.add_success()->mutable_request_range() = list_;
+    return begin_call("/etcdserverpb.KV/Txn", transaction);
+  };
+  EXPECT_EQ(begin_with(120).heard->end.value().code, Status::Code::resource_exhausted);
+  const Running first = begin_with(60);
+  first.heard->is_room_left = false;
+  for (int key = 0; key < 3; ++key)
+    apply(etcd::only(kv::PutOperation{.key = "key" + std::to_string(key), .value = Bytes(500, 'x')}));
+  const Running second = begin_with(110);
+  const Running small = begin_with(20);
+  settle(*second.heard);
+  EXPECT_FALSE(second.heard->end.has_value());
+  EXPECT_TRUE(small.heard->end.has_value());
+  first.heard->is_room_left = true;
+  settle(*second.heard);
+  EXPECT_EQ(second.heard->last<pb::TxnResponse>().responses(0).response_txn().responses_size(), 110);
+}
+
+// A search through all earlier operations for each of them would outlast the timeout of this test.
+TEST(Bulk, OfVeryManyOperationsIsFoundInTime) {
+  kv::Txn all;
+  for (int number = 0; number < 200'000; ++number) {
+    const Bytes key = std::to_string(number);
+    all.then.emplace_back().what.emplace<kv::PutOperation>().key = key;
+    all.then.emplace_back().what.emplace<kv::RangeOperation>().keys.key = key;
+  }
+  EXPECT_FALSE(may_have_much_bulk(without_bulk(all)));
 }
 
 kv::Txn random_transaction(Random& random, int depth, kv::Revision earlier) {

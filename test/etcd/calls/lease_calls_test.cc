@@ -47,6 +47,27 @@ TEST_F(LeaseCalls, TheListHasEachLeaseOnceInTheOrderOfTheRenewals) {
   EXPECT_EQ(answer.leases(0).id(), busy_lease);
 }
 
+TEST_F(LeaseCalls, ListsWaitForRoomAndThenEnd) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(busy_lease);
+  request.set_keys(true);
+  const auto begin_without_room = [&] {
+    Running running{.heard = std::make_shared<test::Told>(nullptr), .call = nullptr};
+    running.heard->is_room_left = false;
+    running.call = methods_.at("/etcdserverpb.Lease/LeaseTimeToLive").begin(running.heard);
+    running.call->on_message(request);
+    return running;
+  };
+  const Running served = begin_without_room();
+  const Running refused = begin_without_room();
+  serve_for(1'000);
+  EXPECT_TRUE(served.heard->answers.empty());
+  served.heard->is_room_left = true;
+  serve_for(20'000);
+  EXPECT_EQ(served.heard->last<etcdserverpb::LeaseTimeToLiveResponse>().grantedttl(), 100);
+  EXPECT_EQ(refused.heard->end.value().code, Status::Code::unavailable);
+}
+
 TEST_F(LeaseCalls, TheRenewalsThatWaitAreLimited) {
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(busy_lease);

@@ -144,6 +144,18 @@ TEST_F(RightsTest, TheKeysOfALeaseAreShownToThoseWhoMayReadThem) {
   EXPECT_EQ(call("/etcdserverpb.Lease/LeaseTimeToLive", request)->end->code, Status::Code::ok);
 }
 
+TEST_F(RightsTest, EachKeyOfALargeLeaseIsChecked) {
+  apply(kv::KeepHistory{});
+  own(7, "lock");
+  kv::Txn puts;
+  for (int key = 0; key < 10'001; ++key)
+    puts.then.push_back({kv::PutOperation{.key = "app/" + std::to_string(key), .lease = 7}});
+  apply(puts);
+  EXPECT_EQ(revoke(7), Status::Code::permission_denied);
+  apply(kv::Txn{.then = {{kv::DeleteOperation{.keys = {.key = "lock"}}}}});
+  EXPECT_EQ(revoke(7), Status::Code::ok);
+}
+
 TEST_F(RightsTest, ASnapshotIsForThoseWhoMayReadAllKeys) {
   apply(kv::KeepHistory{});
   own(7, "app/lock");

@@ -36,6 +36,7 @@ class Range final : public FakeCall {
     if (request.key() == "wait") return fake_.waiting.push_back(answers_);
     etcdserverpb::RangeResponse response;
     response.set_count(1);
+    response.set_more(request.key() == "room" && answers_->has_room());
     auto* const found = response.add_kvs();
     found->set_key(request.key());
     found->set_value(request.key() == "big" ? std::string(std::size_t{1} << 20, 'v') : request.range_end());

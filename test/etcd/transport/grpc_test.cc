@@ -179,6 +179,24 @@ TEST_F(GrpcTest, RefusesLargeRequestsAsEtcdDoes) {
   EXPECT_EQ(world_->session->memory(), 0U);
 }
 
+TEST_F(GrpcTest, RefusesAMessageWithTooManyFieldsBeforeItIsParsed) {
+  ServiceOptions options;
+  options.limits.message_fields = 100;
+  open(options);
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key("end");
+  request.mutable_create_request()->set_range_end(std::string(10'000, 'k'));
+  EXPECT_EQ(call(watch, framed(request)).field("grpc-status"), "0");
+  auto& unknown = *request.GetReflection()->MutableUnknownFields(&request);
+  for (int count = 0; count < 100; ++count) unknown.AddVarint(15, 0);
+  EXPECT_EQ(call(watch, framed(request)).field("grpc-status"), "8");
+
+  etcdserverpb::TxnRequest nested;
+  for (int count = 0; count < 60; ++count) nested.add_success()->mutable_request_txn()->add_compare()->set_key("a");
+  EXPECT_TRUE(has_more_fields(nested, nested.SerializeAsString(), 239));
+  EXPECT_FALSE(has_more_fields(nested, nested.SerializeAsString(), 240));
+}
+
 TEST_F(GrpcTest, AnswersEachMessageOfAStream) {
   const std::int32_t stream = client_->call(watch, watch_of("a") + watch_of("b"), false);
   run();

@@ -44,6 +44,14 @@ TEST(Http1, AnswersACall) {
   EXPECT_EQ(body_of(answer_to(post("/v3/kv/put?x=y", R"({"unknown":{"field":1}})"))), "{}");
 }
 
+TEST(Http1, RefusesAMessageWithTooManyFields) {
+  ServiceOptions options;
+  options.limits.message_fields = 3;
+  World world(options);
+  EXPECT_TRUE(world.receive(post("/v3/kv/put", R"({"a":[{},{}]})")));
+  EXPECT_TRUE(world.take_output().contains("too many parts"));
+}
+
 TEST(Http1, ALargeRequestWaitsForMemory) {
   ServiceOptions options;
   options.limits.admitted_bytes = 100'000;

@@ -242,6 +242,33 @@ TEST_F(ServerTest, ClosesOnlyTheConnectionThatDoesNotRead) {
   EXPECT_EQ(finish(client, socket, stream).field("grpc-status"), "0");
 }
 
+TEST_F(ServerTest, TheLastRoomIsForClientsThatHaveReadALargeAnswer) {
+  fake_.flood = 1'000;  // 62.5 MiB
+  Limits limits;
+  limits.unread_bytes = std::size_t{68} << 20;
+  limits.stall_time = Duration::seconds(600);
+  start(limits);
+  const auto get = [this](test::Http2Client& client, RawSocket& socket, const std::string& key) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    etcdserverpb::RangeResponse response;
+    EXPECT_TRUE(response.ParseFromString(
+        finish(client, socket, client.call("/etcdserverpb.KV/Range", test::framed(request))).messages().at(0)));
+    return response;
+  };
+  test::Http2Client reader;
+  RawSocket readers(address_);
+  get(reader, readers, "big");
+  test::Http2Client greedy;
+  RawSocket silent(address_);
+  greedy.call("/etcdserverpb.Watch/Watch", watch_of("push"), false);
+  silent.send(greedy.take_output());
+  test::Http2Client newcomer;
+  RawSocket newcomers(address_);
+  while (get(newcomer, newcomers, "room").more()) std::this_thread::yield();
+  EXPECT_TRUE(get(reader, readers, "room").more());
+}
+
 TEST_F(ServerTest, AClientThatReadsGetsAnswersAboveTheLimitOfMemory) {
   fake_.flood = 40;
   Limits limits;

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "zraft/base/base64.h"
+#include "zraft/base/fields.h"
 #include "zraft/etcd/auth/passwords.h"
 #include "zraft/etcd/calls/store_results.h"
 #include "zraft/etcd/calls/unary_call.h"
@@ -165,16 +166,17 @@ void user_get(const Desk& desk, const pb::AuthUserGetRequest& request, const Rep
 }
 
 void role_get(const Desk& desk, const pb::AuthRoleGetRequest& request, const Reply<pb::AuthRoleGetResponse>& reply) {
-  answer_from_accounts(desk, {AccountsPart::role, request.role()}, reply,
-                       [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
-                         if (found.roles.empty()) return kv::Denial::role_not_found;
-                         kv::Role role = found.roles.front();
-                         if (role.name == kv::root_name) {
-                           role.permissions = {{kv::Permission::Type::read_write, kv::KeyRange::of_prefix({})}};
-                         }
-                         for (const kv::Permission& one : role.permissions) fill(*answer.add_perm(), one);
-                         return std::nullopt;
-                       });
+  answer_from_accounts(
+      desk, {AccountsPart::role, request.role()}, reply,
+      [](const kv::Accounts& found, auto& answer) -> std::optional<kv::Denial> {
+        if (found.roles.empty()) return kv::Denial::role_not_found;
+        const kv::Role& role = found.roles.front();
+        const decltype(role.permissions) all = {{kv::Permission::Type::read_write, kv::KeyRange::of_prefix({})}};
+        for (const kv::Permission& one : role.name == kv::root_name ? all : role.permissions) {
+          fill(*answer.add_perm(), one);
+        }
+        return std::nullopt;
+      });
 }
 
 void user_list(const Desk& desk, const pb::AuthUserListRequest& /*request*/,
@@ -285,10 +287,14 @@ void add_auth_calls(Methods& methods, ServedGroups groups, HashQueue& hashes, Lo
   const auto shared = std::make_shared<std::pair<LogSink, LoginWarnings>>(std::move(log), LoginWarnings());
   const auto serve = [&]<class Request, class Answer>(const std::string& name,
                                                       void (*call)(const Desk&, const Request&, const Reply<Answer>&)) {
+    constexpr bool is_list = Is<Request, pb::AuthUserListRequest, pb::AuthRoleListRequest, pb::AuthRoleGetRequest>;
     add<Request, Answer>(
         methods, "/etcdserverpb.Auth/" + name, [groups, &hashes, shared, call](const auto& request, const auto& reply) {
           ServedGroup& group = groups.of(*reply.caller());
-          call({group.client, group.credentials, hashes, shared->first, shared->second}, request, reply);
+          const auto run = [&group, &hashes, &with = *shared, call](const Request& asked, const Reply<Answer>& to) {
+            call({group.client, group.credentials, hashes, with.first, with.second}, asked, to);
+          };
+          is_list ? group.whole_lists.run(1, request, reply, run) : run(request, reply);
         });
   };
   serve("AuthEnable", change_plainly<pb::AuthEnableRequest, pb::AuthEnableResponse>);

@@ -9,9 +9,11 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <span>
+#include <ranges>
 #include <utility>
 #include <variant>
+
+#include "zraft/etcd/messages/key_set.h"
 
 namespace zraft::etcd {
 namespace {
@@ -33,10 +35,9 @@ std::optional<kv::RangeOperation> bulk_of(const kv::Operation& operation) {
   return std::nullopt;
 }
 
-bool writes_into(const kv::Operation& operation, const kv::KeyRange& keys) {
-  if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) return keys.contains(put->key);
-  const auto* erase = std::get_if<kv::DeleteOperation>(&operation.what);
-  return erase != nullptr && (keys.contains(erase->keys.key) || erase->keys.contains(keys.key));
+void add_written(const kv::Operation& operation, KeySet& written) {
+  if (const auto* put = std::get_if<kv::PutOperation>(&operation.what)) written.add(kv::KeyRange{.key = put->key});
+  if (const auto* erase = std::get_if<kv::DeleteOperation>(&operation.what)) written.add(erase->keys);
 }
 
 void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Operation*>& all) {
@@ -50,23 +51,24 @@ void flatten(const std::vector<kv::Operation>& branch, std::vector<const kv::Ope
   }
 }
 
-// The result lists only the operations whose bulk can be read from the history.
+// The result lists only the operations whose bulk can be read from the history, each with its first possible source.
 Sources sources_of(const kv::Txn& request) {
   Sources sources;
   for (const auto* branch : {&request.then, &request.otherwise}) {
     std::vector<const kv::Operation*> all;
     flatten(*branch, all);
-    for (std::size_t at = 0; at < all.size(); ++at) {
-      const auto range = bulk_of(*all[at]);
-      if (!range) continue;
-      const auto changes_it = [&range](const kv::Operation* other) { return writes_into(*other, range->keys); };
-      if (range->revision > 0) {
-        sources.emplace(all[at], Source::own_revision);
-      } else if (std::ranges::none_of(std::span(all).first(at), changes_it)) {
-        sources.emplace(all[at], Source::before);
-      } else if (std::ranges::none_of(std::span(all).subspan(at), changes_it)) {
-        sources.emplace(all[at], Source::after);
-      }
+    KeySet earlier;
+    for (const kv::Operation* operation : all) {
+      const auto range = bulk_of(*operation);
+      if (range && range->revision > 0) sources.emplace(operation, Source::own_revision);
+      if (range && !earlier.overlaps(range->keys)) sources.emplace(operation, Source::before);
+      add_written(*operation, earlier);
+    }
+    KeySet later;
+    for (const kv::Operation* operation : all | std::views::reverse) {
+      add_written(*operation, later);
+      const auto range = bulk_of(*operation);
+      if (range && !later.overlaps(range->keys)) sources.emplace(operation, Source::after);
     }
   }
   return sources;
@@ -120,14 +122,14 @@ kv::Txn without_bulk(const kv::Txn& request) {
   return copy;
 }
 
-bool may_have_much_bulk(const kv::Txn& request) {
-  return std::ranges::any_of(std::array{&request.then, &request.otherwise}, [](const auto* branch) {
+bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys) {
+  return std::ranges::any_of(std::array{&request.then, &request.otherwise}, [=](const auto* branch) {
     std::vector<const kv::Operation*> all;
     flatten(*branch, all);
     std::int64_t keys = 0;
     for (const kv::Operation* operation : all) {
       const auto range = bulk_of(*operation);
-      if (!range) continue;
+      if (!range || (range->keys.end.empty() && !counts_single_keys)) continue;
       const bool has_low_limit = range->limit > 0 && range->limit <= few_keys;
       keys += range->keys.end.empty() ? 1 : has_low_limit ? range->limit : few_keys + 1;
     }
@@ -148,6 +150,29 @@ kv::Txn rights_for_previous(const kv::Txn& request) {
     reads.otherwise.emplace_back().what.emplace<kv::RangeOperation>(std::move(*range));
   }
   return reads;
+}
+
+std::size_t bulk_bytes(const kv::TxnResult& result) {
+  std::size_t bytes = 0;
+  const auto add = [&bytes](const kv::MvccKeyValue& item) {
+    bytes += sizeof item + item.key.size() + item.value.size();
+  };
+  for (const kv::OperationResult& one : result.results) {
+    if (const auto* range = std::get_if<kv::RangeResult>(&one.what)) std::ranges::for_each(range->items, add);
+    if (const auto* erased = std::get_if<kv::DeleteResult>(&one.what)) std::ranges::for_each(erased->previous, add);
+    if (const auto* put = std::get_if<kv::PutResult>(&one.what); put != nullptr && put->previous) add(*put->previous);
+    if (const auto* inner = std::get_if<kv::TxnResult>(&one.what)) bytes += bulk_bytes(*inner);
+  }
+  return bytes;
+}
+
+void drop_bulk(const kv::Txn& request, kv::TxnResult& result) {
+  for (const Bulk& bulk : missing_bulk(request, result)) {
+    auto& what = bulk.result->what;
+    if (auto* range = std::get_if<kv::RangeResult>(&what)) range->items = std::vector<kv::MvccKeyValue>();
+    if (auto* erased = std::get_if<kv::DeleteResult>(&what)) erased->previous = std::vector<kv::MvccKeyValue>();
+    if (auto* put = std::get_if<kv::PutResult>(&what)) put->previous.reset();
+  }
 }
 
 std::vector<Bulk> missing_bulk(const kv::Txn& request, kv::TxnResult& result) {

@@ -8,6 +8,7 @@
 // needs an intermediate state keeps its bulk.
 #pragma once
 
+#include <cstddef>
 #include <vector>
 
 #include "zraft/kv/revisions.h"
@@ -18,11 +19,16 @@ namespace zraft::etcd {
 [[nodiscard]] kv::Txn without_bulk(const kv::Txn& request);
 
 // True if the bulk of either branch may have more than a few keys.
-[[nodiscard]] bool may_have_much_bulk(const kv::Txn& request);
+[[nodiscard]] bool may_have_much_bulk(const kv::Txn& request, bool counts_single_keys = true);
 
 // Returns a transaction that needs the rights to read the previous keys that `request` asks for, and reads nothing.
 // It is empty if `request` asks for none.
 [[nodiscard]] kv::Txn rights_for_previous(const kv::Txn& request);
+
+// The memory of all bulk in a result.
+[[nodiscard]] std::size_t bulk_bytes(const kv::TxnResult& result);
+// Turns the result of `request` into that of without_bulk(request).
+void drop_bulk(const kv::Txn& request, kv::TxnResult& result);
 
 struct Bulk {
   kv::OperationResult* result = nullptr;  // the result that lacks its bulk

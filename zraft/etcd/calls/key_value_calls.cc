@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 #include <variant>
 
+#include "zraft/base/versions.h"
 #include "zraft/etcd/calls/bulk.h"
 #include "zraft/etcd/calls/large_answer.h"
 #include "zraft/etcd/calls/store_results.h"
@@ -16,6 +18,7 @@
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/group/statuses.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/etcd/port_limits.h"
 #include "zraft/kv/put_view.h"
 
 namespace zraft::etcd {
@@ -24,6 +27,7 @@ namespace {
 using Shape = LargeAnswers::Shape;
 
 constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
+constexpr std::size_t few_operations = 8;  // the memory of a call includes them
 
 // How a request reaches the store.
 enum class Way : std::uint8_t { write, read, read_here, read_newest };
@@ -71,17 +75,26 @@ void run_sparingly(const LargeAnswers& large, Way way, const std::shared_ptr<Ans
       });
 }
 
-std::size_t memory_of(const kv::RangeResult& page) {
-  std::size_t bytes = 0;
-  for (const kv::MvccKeyValue& item : page.items) bytes += sizeof item + item.key.size() + item.value.size();
-  return bytes;
+bool must_wait(const Answers& caller, const kv::TxnResult& result) {
+  return !caller.has_room() && bulk_bytes(result) > small_answer_bytes;
+}
+
+// For a result that the port has no room for. Its bulk is read again as the client takes it.
+void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
+                  kv::TxnResult result, Shape shape) {
+  if (way != Way::write) return run_without_bulk(large, way, answers, std::move(request), shape);
+  drop_bulk(request, result);
+  const auto held = std::make_shared<HeldState>(large.group);
+  held->freeze([&large, answers, held, request = std::move(request), result = std::move(result), shape]() mutable {
+    large.send(answers, held, request, std::move(result), shape);
+  });
 }
 
 // Most ranges fit into one page, so nothing is kept before the first. The range runs again if that was too late.
 void continue_range(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers,
                     const kv::RangeOperation& range, kv::TxnResult first) {
   auto& page = std::get<kv::RangeResult>(first.results.at(0).what);
-  node::Allowance::Share share = page.is_cut ? large.kept_bytes.take(memory_of(page)) : nullptr;
+  node::Allowance::Share share = page.is_cut ? large.kept_bytes.take(bulk_bytes(first)) : nullptr;
   if (share == nullptr) {
     page.items = std::vector<kv::MvccKeyValue>();  // the items are read again when there is room
     page.is_cut = false;
@@ -119,7 +132,12 @@ void write_one(const LargeAnswers& large, Operation operation, const Reply<Answe
         if (again != nullptr && is_too_large(outcome)) {
           return run_without_bulk(large, Way::write, reply.answers(), only(std::move(*again)), Shape::only_operation);
         }
-        answer_write<Result>(large.group, reply, outcome);
+        auto* const result = again != nullptr && outcome ? std::get_if<kv::TxnResult>(&*outcome) : nullptr;
+        if (result == nullptr || !must_wait(*reply.caller(), *result)) {
+          return answer_write<Result>(large.group, reply, outcome);
+        }
+        answer_later(large, Way::write, reply.answers(), only(std::move(*again)), std::move(*result),
+                     Shape::only_operation);
       });
 }
 
@@ -140,7 +158,7 @@ void range(const LargeAnswers& large, const pb::RangeRequest& request, const Rep
         auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
         if (result == nullptr) return;
         auto& page = std::get<kv::RangeResult>(result->results.at(0).what);
-        if (!page.is_cut && (reply.caller()->has_room() || memory_of(page) <= small_answer_bytes)) {
+        if (!page.is_cut && !must_wait(*reply.caller(), *result)) {
           return answer_with(large.group, reply, std::move(page));
         }
         continue_range(large, way, reply.answers(), range, std::move(*result));
@@ -176,7 +194,8 @@ bool is_serializable(const pb::TxnRequest& request) {
 template <class Message, class Send>
 void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, const Reply<pb::TxnResponse>& reply,
                      Send send) {
-  if (!large.has_room_for_bulk && may_have_much_bulk(operations)) {
+  // Single keys are mostly small, and slow to read one by one. Since version 12, the store knows what it has room for.
+  if (!large.has_room_for_bulk && may_have_much_bulk(operations, !large.group.status().store_has(versions::v12))) {
     return run_sparingly(large, way, reply.answers(), std::move(operations), Shape::transaction);
   }
   auto kept = std::make_unique<Message>(std::move(operations));
@@ -186,15 +205,14 @@ void run_transaction(const LargeAnswers& large, Way way, kv::Txn operations, con
       return run_without_bulk(large, way, reply.answers(), std::get<kv::Txn>(std::move(*kept)), Shape::transaction);
     }
     auto* const result = result_or_end<kv::TxnResult>(*reply.answers(), outcome);
-    if (result != nullptr) answer_with(large.group, reply, std::move(*result));
+    if (result == nullptr) return;
+    if (!must_wait(*reply.caller(), *result)) return answer_with(large.group, reply, std::move(*result));
+    answer_later(large, way, reply.answers(), std::get<kv::Txn>(std::move(*kept)), std::move(*result),
+                 Shape::transaction);
   });
 }
 
-void txn(const LargeAnswers& large, int operations_max, const pb::TxnRequest& request,
-         const Reply<pb::TxnResponse>& reply) {
-  if (Status status = check(request, operations_max); status.code != Status::Code::ok) {
-    return reply.refuse(std::move(status));
-  }
+void run_checked(const LargeAnswers& large, const pb::TxnRequest& request, const Reply<pb::TxnResponse>& reply) {
   kv::Txn operations = operation_of(request);
   if (!is_read_only(operations)) {
     run_transaction<kv::RevisionCommand>(large, Way::write, std::move(operations), reply, &GroupClient::write);
@@ -204,6 +222,21 @@ void txn(const LargeAnswers& large, int operations_max, const pb::TxnRequest& re
   } else {
     run_transaction<kv::RevisionQuery>(large, Way::read, std::move(operations), reply, &GroupClient::read);
   }
+}
+
+void txn(ServedGroup& group, int operations_max, const pb::TxnRequest& request, const Reply<pb::TxnResponse>& reply) {
+  if (Status status = check(request, operations_max); status.code != Status::Code::ok) {
+    return reply.refuse(std::move(status));
+  }
+  const std::size_t operations = operations_in(request);
+  if (operations > group.operations_in_memory) {
+    return reply.refuse({.code = Status::Code::resource_exhausted,
+                         .text = "the memory of this node allows " + std::to_string(group.operations_in_memory) +
+                                 " operations in a transaction: split it, or give the node more memory"});
+  }
+  const auto serve = [&large = group.large](const auto& checked, const auto& to) { run_checked(large, checked, to); };
+  if (operations <= few_operations) return serve(request, reply);
+  group.transactions.run(operations * operation_bytes, request, reply, serve);
 }
 
 void compact(GroupClient& group, const pb::CompactionRequest& request, const Reply<pb::CompactionResponse>& reply) {
@@ -226,7 +259,7 @@ void add_key_value_calls(Methods& methods, ServedGroups groups, int operations_m
   add<pb::DeleteRangeRequest, pb::DeleteRangeResponse>(methods, "/etcdserverpb.KV/DeleteRange", with(delete_range));
   add<pb::TxnRequest, pb::TxnResponse>(methods, "/etcdserverpb.KV/Txn",
                                        [groups, operations_max](const auto& request, const auto& reply) {
-                                         txn(groups.of(*reply.caller()).large, operations_max, request, reply);
+                                         txn(groups.of(*reply.caller()), operations_max, request, reply);
                                        });
   add<pb::CompactionRequest, pb::CompactionResponse>(methods, "/etcdserverpb.KV/Compact", groups.with_client(compact));
 }

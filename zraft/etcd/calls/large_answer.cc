@@ -140,9 +140,10 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
     for (Bulk& bulk : missing_bulk(request, result_)) lists_.push_back({.bulk = std::move(bulk)});
   }
 
-  void measure_next();
+  void begin();
 
  private:
+  void measure_next();
   void measure(kv::RangeResult page);
   void remember_keys(kv::RangeResult page);
   void begin_sending();
@@ -162,17 +163,30 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
   const LargeAnswers::Shape shape_;
   const bool has_written_;
   std::vector<List> lists_;
-  std::size_t at_ = 0;        // index of the current list in this pass
-  std::size_t measured_ = 0;  // total size of the lists before `at_`
-  Bytes rest_;                // the bytes of the answer after the last list
+  std::size_t at_ = 0;               // index of the current list in this pass
+  std::size_t measured_ = 0;         // total size of the lists before `at_`
+  Bytes rest_;                       // the bytes of the answer after the last list
+  node::Allowance::Share own_bulk_;  // of what a write has returned, because the history cannot rebuild it
   bool has_failed_ = false;
 };
 
 // --- the first pass ---
 
+void LargeAnswer::begin() {
+  if (const std::size_t bytes = has_written_ ? bulk_bytes(result_) : 0; bytes > shared_.reads.page_bytes()) {
+    own_bulk_ = shared_.sorted_bytes.take(bytes);
+    if (own_bulk_ == nullptr)
+      return fail({.code = Status::Code::unavailable, .text = "this node has no memory for it"});
+  }
+  measure_next();
+}
+
 void LargeAnswer::measure_next() {
   if (measured_ > answer_bytes_max) return fail(answer_too_large(measured_));
-  if (at_ == lists_.size()) return begin_sending();
+  if (at_ == lists_.size()) {
+    if (own_bulk_ == nullptr) return begin_sending();
+    return shared_.reads.await_client(answers_, [self = shared_from_this()] { self->begin_sending(); });
+  }
   const Bulk& bulk = lists_[at_].bulk;
   kv::RangeOperation range = bulk.range;
   if (!is_in_key_order(range)) {
@@ -396,8 +410,7 @@ void LargeAnswer::fail(Status why) {
 void LargeAnswers::send(std::shared_ptr<Answers> answers, std::shared_ptr<HeldState> held, const kv::Txn& request,
                         kv::TxnResult result, Shape shape) const {
   answers->set_drained([&paged = reads] { paged.resume(); });
-  std::make_shared<LargeAnswer>(*this, std::move(answers), std::move(held), request, std::move(result), shape)
-      ->measure_next();
+  std::make_shared<LargeAnswer>(*this, std::move(answers), std::move(held), request, std::move(result), shape)->begin();
 }
 
 }  // namespace zraft::etcd

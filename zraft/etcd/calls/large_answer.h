@@ -29,7 +29,7 @@ struct LargeAnswers {
   GroupClient& group;
   PagedReads& reads;
   node::Allowance kept_bytes;    // memory for cached pages; beyond this limit, pages are read again
-  node::Allowance sorted_bytes;  // memory for keys to sort; beyond this limit, the request is refused
+  node::Allowance sorted_bytes;  // for what must be held whole, such as keys to sort; beyond: the call fails
   // False if the node has no memory for the largest result of the store. Requests with much bulk then never try.
   bool has_room_for_bulk = true;
 };

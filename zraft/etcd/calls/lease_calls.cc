@@ -7,6 +7,8 @@
 #include <memory>
 #include <ranges>
 #include <set>
+#include <span>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -25,7 +27,7 @@ namespace {
 namespace pb = ::etcdserverpb;
 
 constexpr std::int64_t seconds_max = 9'000'000'000;
-constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals in one permission check
+constexpr std::ptrdiff_t checked_at_once = 10'000;  // renewals or keys in one permission check
 const Status reserved_id{Status::Code::invalid_argument,
                          "the lease ids from 0xda40000000000000 to 0xda5fffffffffffff are reserved: choose another "
                          "one, or 0 to let the server choose"};
@@ -44,12 +46,35 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
   });
 }
 
-// Builds a Txn with one Operation for each key of a lease, to check the client's rights to these keys.
-template <class Operation>
-kv::Txn all_of(const auto& keys) {
-  kv::Txn operations;
-  for (const Bytes& key : keys) operations.then.push_back({Operation{.keys = {.key = key}}});
-  return operations;
+// Checks the client's rights to the keys of a lease, some at a time, because an operation is much larger than its key.
+// NOLINTNEXTLINE(misc-no-recursion): once for each portion
+void check_keys(GroupClient& group, const std::shared_ptr<Answers>& caller, std::span<const Bytes> keys, bool deletes,
+                MoveOnlyFunction<void(Result<Audited>)> then) {
+  if (!group.callers().needs_check(caller.get())) return then(nullptr);
+  kv::Txn some;
+  for (const Bytes& key : keys | std::views::take(checked_at_once)) {
+    auto& what = some.then.emplace_back().what;
+    (deletes ? what.emplace<kv::DeleteOperation>().keys : what.emplace<kv::RangeOperation>().keys).key = key;
+  }
+  const std::span rest = keys.subspan(some.then.size());
+  const std::string& name = group.options().name;
+  net::RequestBody wanted = net::Propose{name, deletes ? encode(kv::RevisionCommand(some)) : Bytes()};
+  if (!deletes) wanted = net::Query{.group = name, .data = encode(kv::RevisionQuery(std::move(some)))};
+  group.callers().check(caller.get(), std::move(wanted),
+                        [&group, caller, rest, deletes, then = std::move(then)](Result<Audited> may) mutable {
+                          if (!may || rest.empty()) return then(std::move(may));
+                          check_keys(group, caller, rest, deletes, std::move(then));
+                        });
+}
+
+// Returns the keys in an answer to ReadLease. Null: the call has ended.
+std::shared_ptr<std::vector<Bytes>> keys_or_end(Answers& answers, std::expected<kv::RevisionAnswer, Status>& read) {
+  const auto* refusal = read ? std::get_if<kv::Refusal>(&*read) : nullptr;
+  if (refusal != nullptr && refusal->why == kv::Refusal::Why::lease_not_found) {
+    return std::make_shared<std::vector<Bytes>>();
+  }
+  auto* const found = result_or_end<kv::Leases>(answers, read);
+  return found == nullptr ? nullptr : std::make_shared<std::vector<Bytes>>(std::move(found->keys));
 }
 
 void revoke_allowed(GroupClient& group, std::int64_t lease, Audited audited,
@@ -64,50 +89,49 @@ void revoke_allowed(GroupClient& group, std::int64_t lease, Audited audited,
 // its writer has accepted that the owner of the lease may end it.
 void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
   const std::int64_t id = request.id();
-  if (reply.caller()->client() == nullptr) return revoke_allowed(group, id, nullptr, reply);
-  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply](const auto& read) {
-    if (!read) return reply.refuse(read.error());
-    const auto* found = std::get_if<kv::Leases>(&*read);
-    const kv::RevisionCommand wanted =
-        all_of<kv::DeleteOperation>(found == nullptr ? std::vector<Bytes>() : found->keys);
-    group.callers().check(reply.caller(), net::Propose{group.options().name, encode(wanted)},
-                          [&group, id, reply](Result<Audited> may) {
-                            if (!may) return reply.refuse(status_of(may.error()));
-                            revoke_allowed(group, id, std::move(*may), reply);
-                          });
+  if (!group.callers().needs_check(reply.caller())) return revoke_allowed(group, id, nullptr, reply);
+  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply](auto read) {
+    const auto keys = keys_or_end(*reply.answers(), read);
+    if (keys == nullptr) return;
+    check_keys(group, reply.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply](Result<Audited> may) {
+      may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
+    });
   });
 }
 
 // The client must be allowed to read the keys in the answer.
 void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
+                       const std::shared_ptr<std::vector<Bytes>>& keys,
                        const Reply<pb::LeaseTimeToLiveResponse>& reply) {
-  const kv::RevisionQuery wanted = all_of<kv::RangeOperation>(answer.keys());
-  group.callers().check(reply.caller(), net::Query{.group = group.options().name, .data = encode(wanted)},
-                        [answer = std::move(answer), reply](const Result<Audited>& may) {
-                          may ? reply(answer) : reply.refuse(status_of(may.error()));
-                        });
+  check_keys(group, reply.answers(), *keys, /*deletes=*/false,
+             [answer = std::move(answer), keys, reply](const Result<Audited>& may) mutable {
+               if (!may) return reply.refuse(status_of(may.error()));
+               for (Bytes& key : std::exchange(*keys, {})) answer.add_keys(std::move(key));
+               reply(answer);
+             });
 }
 
-void time_to_live(GroupClient& group, LeaseRenewals& leases, const pb::LeaseTimeToLiveRequest& request,
+void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
   const std::int64_t id = request.id();
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
-  group.read_allowed(reply.caller(), query, [&group, &leases, id, reply](auto read) {
-    if (!read) return reply.refuse(read.error());
-    pb::LeaseTimeToLiveResponse answer;
-    answer.set_id(id);
-    answer.set_ttl(-1);
-    group.complete(*answer.mutable_header());
-    answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision; }, *read).value);
-    auto* found = std::get_if<kv::Leases>(&*read);
-    if (found == nullptr) return tell_time_to_live(group, std::move(answer), reply);
-    for (Bytes& key : found->keys) answer.add_keys(std::move(key));
-    answer.set_grantedttl(found->leases.at(0).seconds);
-    leases.ask_left(found->leases.at(0), [&group, answer = std::move(answer), reply](std::int64_t seconds) mutable {
-      answer.set_ttl(seconds);
-      tell_time_to_live(group, std::move(answer), reply);
-    });
-  });
+  served.client.read_allowed(
+      reply.caller(), query, [&group = served.client, &leases = served.leases, id, reply](auto read) {
+        const auto keys = keys_or_end(*reply.answers(), read);
+        if (keys == nullptr) return;
+        auto answer = answer_at<pb::LeaseTimeToLiveResponse>(
+            group, std::visit([](const auto& any) { return any.revision; }, *read));
+        answer.set_id(id);
+        answer.set_ttl(-1);
+        const auto* found = std::get_if<kv::Leases>(&*read);
+        if (found == nullptr) return tell_time_to_live(group, std::move(answer), keys, reply);
+        answer.set_grantedttl(found->leases.at(0).seconds);
+        leases.ask_left(found->leases.at(0),
+                        [&group, answer = std::move(answer), keys, reply](std::int64_t seconds) mutable {
+                          answer.set_ttl(seconds);
+                          tell_time_to_live(group, std::move(answer), keys, reply);
+                        });
+      });
 }
 
 struct LeaseList {
@@ -221,11 +245,15 @@ void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowanc
   add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
       methods, "/etcdserverpb.Lease/LeaseTimeToLive", [groups](const auto& request, const auto& reply) {
         ServedGroup& group = groups.of(*reply.caller());
-        time_to_live(group.client, group.leases, request, reply);
+        const auto serve = [&group](const auto& asked, const auto& to) { time_to_live(group, asked, to); };
+        request.keys() ? group.whole_lists.run(1, request, reply, serve) : serve(request, reply);
       });
   add<pb::LeaseLeasesRequest, pb::LeaseLeasesResponse>(
-      methods, "/etcdserverpb.Lease/LeaseLeases", [groups](const auto&, const auto& reply) {
-        list(groups.of(*reply.caller()).client, std::make_shared<LeaseList>(), -1, reply);
+      methods, "/etcdserverpb.Lease/LeaseLeases", [groups](const auto& request, const auto& reply) {
+        ServedGroup& group = groups.of(*reply.caller());
+        group.whole_lists.run(1, request, reply, [&group](const auto& /*asked*/, const auto& to) {
+          list(group.client, std::make_shared<LeaseList>(), -1, to);
+        });
       });
   add_stream<pb::LeaseKeepAliveRequest, pb::LeaseKeepAliveResponse>(
       methods, "/etcdserverpb.Lease/LeaseKeepAlive", [groups, renewals](auto answers) {

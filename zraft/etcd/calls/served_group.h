@@ -11,6 +11,7 @@
 
 #include "zraft/etcd/auth/credentials.h"
 #include "zraft/etcd/calls/client_urls.h"
+#include "zraft/etcd/calls/costly_calls.h"
 #include "zraft/etcd/calls/large_answer.h"
 #include "zraft/etcd/calls/node_health.h"
 #include "zraft/etcd/group/lease_renewals.h"
@@ -29,6 +30,9 @@ struct ServedGroupOptions {
   node::Allowance sorted_bytes = node::Allowance(std::size_t{256} << 20);
   std::uint32_t page_bytes = range_page_bytes;
   bool has_room_for_bulk = true;
+  node::Allowance transaction_bytes = {};
+  std::size_t operations_in_memory = SIZE_MAX;  // of one transaction, with its inner ones
+  std::size_t whole_lists = 64;                 // at a time
 };
 
 struct ServedGroup {
@@ -38,6 +42,9 @@ struct ServedGroup {
         credentials(client, std::move(options.auth), std::move(options.jwt)),
         pages(client, options.page_bytes),
         large{client, pages, std::move(options.kept_bytes), std::move(options.sorted_bytes), options.has_room_for_bulk},
+        operations_in_memory(options.operations_in_memory),
+        transactions(loop, options.transaction_bytes, /*needs_room=*/false),
+        whole_lists(loop, options.whole_lists, /*needs_room=*/true),
         watches(client, std::move(options.watches)),
         urls(client, options.saved_urls, std::move(options.save_urls)) {}
 
@@ -45,6 +52,9 @@ struct ServedGroup {
   Credentials credentials;
   PagedReads pages;
   LargeAnswers large;
+  const std::size_t operations_in_memory;
+  CostlyCalls transactions;
+  CostlyCalls whole_lists;  // of leases, their keys, and accounts; each costs 1
   WatchHub watches;
   LeaseRenewals leases{client};
   ClientUrls urls;

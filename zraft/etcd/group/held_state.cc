@@ -9,6 +9,14 @@
 #include "zraft/etcd/group/operations.h"
 
 namespace zraft::etcd {
+namespace {
+
+bool is_compacted(const StoreAnswer& answer) {
+  const auto* refusal = answer ? std::get_if<kv::Refusal>(&*answer) : nullptr;
+  return refusal != nullptr && refusal->why == kv::Refusal::Why::compacted;
+}
+
+}  // namespace
 
 void HeldState::keep(node::Task then) {
   is_known_ = true;
@@ -38,16 +46,23 @@ void HeldState::freeze_for(const Answers& caller, Then<void> then) {
   });
 }
 
+// If the member does not answer, the history may. A member that was only busy still has what the history has lost.
+// NOLINTNEXTLINE(misc-no-recursion): from a callback
 void HeldState::read(kv::Txn ranges, Then<kv::RevisionAnswer> then) {
   if (!is_frozen_) return group_.read_here(nullptr, std::move(ranges), std::move(then));
   note_progress();
   const kv::Hold query{.id = id_, .step = kv::Hold::Step::read, .operations = ranges};
-  group_.ask_hold(query,
-                  [self = shared_from_this(), ranges = std::move(ranges), then = std::move(then)](auto answer) mutable {
-                    if (answer && std::holds_alternative<kv::TxnResult>(*answer)) return then(std::move(answer));
-                    if (answer) self->release();
-                    self->group_.read_here(nullptr, std::move(ranges), std::move(then));
-                  });
+  group_.ask_hold(
+      query, [self = shared_from_this(), ranges = std::move(ranges), then = std::move(then)](auto answer) mutable {
+        if (answer && std::holds_alternative<kv::TxnResult>(*answer)) return then(std::move(answer));
+        if (answer) self->release();
+        const kv::RevisionQuery again(ranges);
+        self->group_.read_here(
+            nullptr, again, [self, ranges = std::move(ranges), then = std::move(then)](auto other) mutable {
+              const bool may_ask_again = is_compacted(other) && self->is_frozen_ && self->group_.status().follows();
+              may_ask_again ? self->read(std::move(ranges), std::move(then)) : then(std::move(other));
+            });
+      });
 }
 
 void HeldState::watch_progress() {

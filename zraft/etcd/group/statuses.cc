@@ -53,8 +53,8 @@ Status status_of(const kv::Refusal& refusal) {
     case Why::too_many_leases: return statuses::too_many_requests;
     case Why::result_too_large:
       return {Status::Code::resource_exhausted,
-              "this result is larger than 32 MiB, and cannot be sent in parts: read fewer keys, in the order of the "
-              "keys, or outside of a transaction"};
+              "this result is larger than 32 MiB, or than the memory allows, and cannot be sent in parts: read fewer "
+              "keys, in the order of the keys, or outside of a transaction"};
     case Why::has_alarm:
     case Why::no_space: return statuses::no_space;
     case Why::no_revisions: break;

@@ -4,13 +4,12 @@
 #include "zraft/etcd/messages/messages.h"
 
 #include <algorithm>
-#include <iterator>
-#include <map>
 #include <set>
 #include <string_view>
 #include <variant>
 
 #include "zraft/etcd/group/statuses.h"
+#include "zraft/etcd/messages/key_set.h"
 
 namespace zraft::etcd {
 namespace {
@@ -50,30 +49,17 @@ Status check_sizes(const pb::TxnRequest& request, int operations_left) {
 // deletion and a put of the same key take effect in their order.
 struct WrittenKeys {
   std::set<std::string_view> puts;
-  std::map<Bytes, Bytes, std::less<>> deletions;  // disjoint ranges: first key to end
+  KeySet deletions;
 
-  void erase(Bytes first, Bytes end) {
-    if (end <= first) return;
-    auto next = deletions.upper_bound(first);
-    if (next != deletions.begin() && first <= std::prev(next)->second) first = (--next)->first;
-    for (; next != deletions.end() && next->first <= end; next = deletions.erase(next)) {
-      if (end < next->second) end = next->second;
-    }
-    deletions.emplace(std::move(first), std::move(end));
-  }
-  [[nodiscard]] bool deletes(std::string_view key) const {
-    const auto next = deletions.upper_bound(key);
-    return next != deletions.begin() && key < std::prev(next)->second;
-  }
   // Returns false if the key is written already.
-  bool put(std::string_view key) { return !deletes(key) && puts.insert(key).second; }
+  bool put(std::string_view key) { return !deletions.contains(key) && puts.insert(key).second; }
 };
 
 bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations, WrittenKeys& all) {
   for (const pb::RequestOp& operation : operations) {
     if (!operation.has_request_delete_range()) continue;
     const pb::DeleteRangeRequest& erase = operation.request_delete_range();
-    all.erase(erase.key(), erase.range_end().empty() ? erase.key() + '\0' : erase.range_end());
+    if (erase.range_end() != kv::no_end) all.deletions.add(range_of(erase.key(), erase.range_end()));
   }
   for (const pb::RequestOp& operation : operations) {
     if (!operation.has_request_txn()) continue;
@@ -89,9 +75,8 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
       const bool is_in_both = then.puts.contains(key);
       if (!is_in_both && !all.put(key)) return false;
     }
-    for (const WrittenKeys* branch : {&then, &otherwise}) {
-      for (const auto& [first, end] : branch->deletions) all.erase(first, end);
-    }
+    all.deletions.add(then.deletions);
+    all.deletions.add(otherwise.deletions);
   }
   return std::ranges::all_of(operations, [&all](const pb::RequestOp& operation) {
     return !operation.has_request_put() || all.put(operation.request_put().key());
@@ -180,6 +165,14 @@ Status check(const pb::TxnRequest& request, int operations_max) {
   WrittenKeys otherwise;
   const bool is_valid = collect(request.success(), then) && collect(request.failure(), otherwise);
   return is_valid ? Status{} : statuses::duplicate_key;
+}
+
+std::size_t operations_in(const pb::TxnRequest& request) {
+  auto count = static_cast<std::size_t>(request.compare_size());
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const pb::RequestOp& one : *branch) count += one.has_request_txn() ? 1 + operations_in(one.request_txn()) : 1;
+  }
+  return count;
 }
 
 // --- requests ---

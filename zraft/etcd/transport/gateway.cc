@@ -23,6 +23,12 @@ const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "con
 constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
 constexpr Duration json_room_pause = Duration::milliseconds(50);  // polling interval: the port does not signal room
 
+// Base64 has neither of these characters.
+bool has_more_json_fields(std::string_view text, std::size_t most) {
+  const auto begins_field = [](char one) { return one == ',' || one == '{'; };
+  return text.size() > most && std::cmp_greater(std::ranges::count_if(text, begins_field), most);
+}
+
 // A browser sends the request of a web page only if this answer allows its origin.
 http::Response options_page(const http::Request& request, bool is_allowed) {
   http::Response page = http::content_of("", "text/plain");
@@ -145,7 +151,9 @@ void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
   if (!is_stream_) presence_ = service_.presence();
   const auto give = [&](std::string_view text) {
     const std::unique_ptr<google::protobuf::Message> message(method.request->New());
-    if (const Result<> parsed = parse_json(text, *message); !parsed) {
+    if (has_more_json_fields(text, service_.limits().message_fields)) {
+      finish(too_many_fields());
+    } else if (const Result<> parsed = parse_json(text, *message); !parsed) {
       finish({.code = Status::Code::invalid_argument, .text = parsed.error().text});
     } else if (!is_stream_ && message->ByteSizeLong() > service_.limits().request_bytes) {
       finish({.code = Status::Code::invalid_argument, .text = "etcdserver: request is too large"});

@@ -129,6 +129,7 @@ void GrpcCall::take(BytesView message) {
     }
     if (ticket_ != nullptr) ticket_->on_complete();
   }
+  if (has_more_fields(*method_->request, message, service.limits().message_fields)) return finish(too_many_fields());
   const google::protobuf::Message* const request = parse_request(*method_, message);
   if (request == nullptr) {
     return finish({.code = Status::Code::internal,

@@ -3,6 +3,10 @@
 // See service.h.
 #include "zraft/etcd/transport/service.h"
 
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/wire_format_lite.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -22,6 +26,27 @@ constexpr std::size_t usual_header_bytes = 1'024;
 ServiceOptions with_body_limit(ServiceOptions options) {
   options.limits.body_bytes = options.limits.json_message_bytes();
   return options;
+}
+
+// Ends where the parser would fail.
+// NOLINTNEXTLINE(misc-no-recursion): the stream limits the depth
+std::size_t count_fields(const google::protobuf::Descriptor& type, google::protobuf::io::CodedInputStream& in) {
+  using Wire = google::protobuf::internal::WireFormatLite;
+  std::size_t count = 0;
+  for (std::uint32_t tag = in.ReadTag(); tag != 0; tag = in.ReadTag(), ++count) {
+    const google::protobuf::FieldDescriptor* field = type.FindFieldByNumber(Wire::GetTagFieldNumber(tag));
+    const google::protobuf::Descriptor* inner = field == nullptr ? nullptr : field->message_type();
+    if (inner == nullptr || Wire::GetTagWireType(tag) != Wire::WIRETYPE_LENGTH_DELIMITED) {
+      if (!Wire::SkipField(&in, tag)) break;
+    } else if (in.IncrementRecursionDepth()) {
+      const auto outer = in.ReadLengthAndPushLimit();
+      count += count_fields(*inner, in);
+      if (!in.DecrementRecursionDepthAndPopLimit(outer)) break;
+    } else {
+      break;
+    }
+  }
+  return count;
 }
 
 }  // namespace
@@ -113,6 +138,18 @@ Status too_many_calls() { return {.code = Status::Code::resource_exhausted, .tex
 Status too_much_unread() {
   return {.code = Status::Code::unavailable,
           .text = "the answer was dropped, because the clients of this node have left too many answers unread"};
+}
+
+Status too_many_fields() {
+  return {.code = Status::Code::resource_exhausted,
+          .text = "the request has too many parts for the memory of this node: split it, or give the node more memory"};
+}
+
+bool has_more_fields(const google::protobuf::Message& type, std::string_view bytes, std::size_t most) {
+  if (bytes.size() / 2 <= most) return false;
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                            static_cast<int>(bytes.size()));
+  return count_fields(*type.GetDescriptor(), in) > most;
 }
 
 const google::protobuf::Message* parse_request(Method& method, std::string_view bytes) {

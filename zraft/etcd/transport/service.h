@@ -34,6 +34,7 @@ struct Limits : http::Limits {
   std::size_t streams = 0;                              // see PortLimits
   std::size_t request_bytes = std::size_t{1536} << 10;  // unary request limit, as etcd's --max-request-bytes
   std::size_t message_bytes = std::size_t{2048} << 10;  // size limit of any message
+  std::size_t message_fields = SIZE_MAX;                // a parsed field takes up to 100 bytes, and a sent one only 2
   node::Allowance call_bytes = std::size_t{1} << 30;    // memory for all unary calls; beyond: refused
   // Memory for the requests of unary calls, until they are answered. Further ones wait. Requires: at least
   // `message_bytes`, or such a request waits in vain.
@@ -138,6 +139,11 @@ constexpr std::uint32_t stream_window = 1 << 20;
 
 // The status for a call whose answer does not fit into the memory for unread answers: see http::Outlet::can_hold().
 [[nodiscard]] Status too_much_unread();
+
+// The status for a message with more than Limits::message_fields.
+[[nodiscard]] Status too_many_fields();
+// True if an encoded message has more fields, with those of its inner messages.
+[[nodiscard]] bool has_more_fields(const google::protobuf::Message& type, std::string_view bytes, std::size_t most);
 
 // Parses a request into the method's message object, which is reused for each request to save allocations. Returns null
 // if the bytes are not valid.

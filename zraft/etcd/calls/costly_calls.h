@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Calls that need far more memory than their request has: transactions with many operations, and lists that cannot be
+// sent in pages. Such a call waits until its allowance has room, and keeps its share as long as a copy of its Reply
+// exists. A call of any size may run alone. One that fits passes those that wait.
+#pragma once
+
+#include <cstddef>
+#include <list>
+#include <memory>
+#include <utility>
+
+#include "zraft/etcd/calls/unary_call.h"
+#include "zraft/node/allowance.h"
+#include "zraft/node/loop.h"
+
+namespace zraft::etcd {
+
+class CostlyCalls {
+ public:
+  // `needs_room`: a call also waits for Answers::has_room(). Requires: the loop outlives this object.
+  CostlyCalls(node::Loop& loop, const node::Allowance& allowance, bool needs_room)
+      : loop_(loop), allowance_(allowance), needs_room_(needs_room) {}
+  ~CostlyCalls() { loop_.cancel(timer_); }
+  CostlyCalls(const CostlyCalls&) = delete;
+  CostlyCalls& operator=(const CostlyCalls&) = delete;
+
+  // Calls `serve` with the request and a reply, or refuses the call if it has waited too long.
+  template <class Request, class Answer, class Serve>
+  void run(std::size_t cost, const Request& request, const Reply<Answer>& reply, Serve serve) {
+    if (auto admitted = admit(reply.answers(), cost)) return serve(request, Reply<Answer>(std::move(admitted)));
+    wait(reply.answers(), cost, [encoded = request.SerializeAsString(), serve](std::shared_ptr<Answers> admitted) {
+      Request again;
+      static_cast<void>(again.ParseFromString(encoded));  // it was parsed before
+      serve(again, Reply<Answer>(std::move(admitted)));
+    });
+  }
+
+ private:
+  using Begin = MoveOnlyFunction<void(std::shared_ptr<Answers>)>;
+  struct Waiting {
+    std::shared_ptr<Answers> answers;
+    std::size_t cost = 0;
+    Instant until;
+    Begin begin;
+  };
+
+  // Returns a pointer to the same object that also owns the share, or null.
+  [[nodiscard]] std::shared_ptr<Answers> admit(const std::shared_ptr<Answers>& answers, std::size_t cost) const;
+  void wait(std::shared_ptr<Answers> answers, std::size_t cost, Begin begin);
+  void resume_later();
+  [[nodiscard]] bool resume(Waiting& call) const;
+
+  node::Loop& loop_;
+  const node::Allowance allowance_;
+  const bool needs_room_;
+  std::list<Waiting> waiting_;  // oldest first
+  node::TimerId timer_;
+};
+
+}  // namespace zraft::etcd
