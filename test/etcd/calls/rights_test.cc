@@ -20,10 +20,11 @@ class RightsTest : public test::OneNode {
     const auto authorise = [this](const node::Principal& client, const std::string& from,
                                   const net::RequestBody& request, auto then) {
       EXPECT_EQ(from, "192.0.2.1:5000");
+      ++checks_;
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
       loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
-    serve_group({.group = {.authorise = authorise}});
+    serve_group({.group = {.authorise = authorise}, .whole_lists = 1});
     add_watch_calls(methods_, *group_);
     add_lease_calls(methods_, *group_);
     add_snapshot_calls(methods_, *group_);
@@ -61,6 +62,7 @@ class RightsTest : public test::OneNode {
 
   const node::Principal alice_{.names = {"alice"}};
   roles::KnownRoles roles_;
+  int checks_ = 0;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
@@ -154,6 +156,30 @@ TEST_F(RightsTest, EachKeyOfALargeLeaseIsChecked) {
   EXPECT_EQ(revoke(7), Status::Code::permission_denied);
   apply(kv::Txn{.then = {{kv::DeleteOperation{.keys = {.key = "lock"}}}}});
   EXPECT_EQ(revoke(7), Status::Code::ok);
+}
+
+TEST_F(RightsTest, RevocationsTakeTurnsToListTheirKeys) {
+  apply(kv::KeepHistory{});
+  own(7, "app/a");
+  own(8, "app/b");
+  std::vector<std::shared_ptr<test::Told>> told;
+  for (const std::int64_t lease : {7, 8}) {
+    pb::LeaseRevokeRequest request;
+    request.set_id(lease);
+    calls_.push_back(
+        methods_.at("/etcdserverpb.Lease/LeaseRevoke").begin(told.emplace_back(std::make_shared<test::Told>(&alice_))));
+    calls_.back()->on_message(request);
+  }
+  int lists = 0;
+  refuse_read_ = [&](const kv::RevisionQuery& query) {
+    if (std::holds_alternative<kv::ReadLease>(query)) {
+      EXPECT_EQ(lists++, checks_);
+    }
+    return Error();
+  };
+  serve_for(1'000);
+  EXPECT_EQ(lists, 2);
+  for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
 }
 
 TEST_F(RightsTest, ASnapshotIsForThoseWhoMayReadAllKeys) {

@@ -47,6 +47,13 @@ bool is_too_large(const std::expected<Outcome, Status>& outcome) {
   return refusal != nullptr && refusal->why == kv::Refusal::Why::result_too_large;
 }
 
+void freeze_and_send(const LargeAnswers& large, const std::shared_ptr<Answers>& answers,
+                     const std::shared_ptr<HeldState>& held, kv::Txn request, kv::TxnResult result, Shape shape) {
+  held->freeze([&large, answers, held, request = std::move(request), result = std::move(result), shape]() mutable {
+    large.send(answers, held, request, std::move(result), shape);
+  });
+}
+
 // Retries a request that the store refused for its large result, and so did not apply. The roles are already checked.
 void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<Answers>& answers, kv::Txn request,
                       Shape shape) {
@@ -56,9 +63,7 @@ void run_without_bulk(const LargeAnswers& large, Way way, const std::shared_ptr<
     run(large.group, way, answers.get(), std::move(trimmed),
         [&large, answers, held, request = std::move(request), shape](auto outcome) mutable {
           auto* const result = result_or_end<kv::TxnResult>(*answers, outcome);
-          if (result == nullptr) return;
-          held->freeze([&large, answers, held, request = std::move(request), result = std::move(*result),
-                        shape]() mutable { large.send(answers, held, request, std::move(result), shape); });
+          if (result != nullptr) freeze_and_send(large, answers, held, std::move(request), std::move(*result), shape);
         });
   });
 }
@@ -85,9 +90,7 @@ void answer_later(const LargeAnswers& large, Way way, const std::shared_ptr<Answ
   if (way != Way::write) return run_without_bulk(large, way, answers, std::move(request), shape);
   drop_bulk(request, result);
   const auto held = std::make_shared<HeldState>(large.group);
-  held->freeze([&large, answers, held, request = std::move(request), result = std::move(result), shape]() mutable {
-    large.send(answers, held, request, std::move(result), shape);
-  });
+  freeze_and_send(large, answers, held, std::move(request), std::move(result), shape);
 }
 
 // Most ranges fit into one page, so nothing is kept before the first. The range runs again if that was too late.

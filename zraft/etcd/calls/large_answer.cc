@@ -175,8 +175,9 @@ class LargeAnswer : public std::enable_shared_from_this<LargeAnswer> {
 void LargeAnswer::begin() {
   if (const std::size_t bytes = has_written_ ? bulk_bytes(result_) : 0; bytes > shared_.reads.page_bytes()) {
     own_bulk_ = shared_.sorted_bytes.take(bytes);
-    if (own_bulk_ == nullptr)
+    if (own_bulk_ == nullptr) {
       return fail({.code = Status::Code::unavailable, .text = "this node has no memory for it"});
+    }
   }
   measure_next();
 }

@@ -46,21 +46,24 @@ void grant(GroupClient& group, const pb::LeaseGrantRequest& request, const Reply
   });
 }
 
+net::RequestBody request_for(const std::string& group, std::span<const Bytes> keys, bool deletes) {
+  kv::Txn all;
+  for (const Bytes& key : keys) {
+    auto& what = all.then.emplace_back().what;
+    (deletes ? what.emplace<kv::DeleteOperation>().keys : what.emplace<kv::RangeOperation>().keys).key = key;
+  }
+  if (deletes) return net::Propose{group, encode(kv::RevisionCommand(std::move(all)))};
+  return net::Query{.group = group, .data = encode(kv::RevisionQuery(std::move(all)))};
+}
+
 // Checks the client's rights to the keys of a lease, some at a time, because an operation is much larger than its key.
 // NOLINTNEXTLINE(misc-no-recursion): once for each portion
 void check_keys(GroupClient& group, const std::shared_ptr<Answers>& caller, std::span<const Bytes> keys, bool deletes,
                 MoveOnlyFunction<void(Result<Audited>)> then) {
   if (!group.callers().needs_check(caller.get())) return then(nullptr);
-  kv::Txn some;
-  for (const Bytes& key : keys | std::views::take(checked_at_once)) {
-    auto& what = some.then.emplace_back().what;
-    (deletes ? what.emplace<kv::DeleteOperation>().keys : what.emplace<kv::RangeOperation>().keys).key = key;
-  }
-  const std::span rest = keys.subspan(some.then.size());
-  const std::string& name = group.options().name;
-  net::RequestBody wanted = net::Propose{name, deletes ? encode(kv::RevisionCommand(some)) : Bytes()};
-  if (!deletes) wanted = net::Query{.group = name, .data = encode(kv::RevisionQuery(std::move(some)))};
-  group.callers().check(caller.get(), std::move(wanted),
+  const std::span some = keys.first(std::min<std::size_t>(keys.size(), checked_at_once));
+  const std::span rest = keys.subspan(some.size());
+  group.callers().check(caller.get(), request_for(group.options().name, some, deletes),
                         [&group, caller, rest, deletes, then = std::move(then)](Result<Audited> may) mutable {
                           if (!may || rest.empty()) return then(std::move(may));
                           check_keys(group, caller, rest, deletes, std::move(then));
@@ -87,14 +90,18 @@ void revoke_allowed(GroupClient& group, std::int64_t lease, Audited audited,
 
 // The client must be allowed to delete the keys of the lease. A key that is attached after the check is deleted too:
 // its writer has accepted that the owner of the lease may end it.
-void revoke(GroupClient& group, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
+void revoke(ServedGroup& served, const pb::LeaseRevokeRequest& request, const Reply<pb::LeaseRevokeResponse>& reply) {
+  GroupClient& group = served.client;
   const std::int64_t id = request.id();
   if (!group.callers().needs_check(reply.caller())) return revoke_allowed(group, id, nullptr, reply);
-  group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply](auto read) {
-    const auto keys = keys_or_end(*reply.answers(), read);
-    if (keys == nullptr) return;
-    check_keys(group, reply.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply](Result<Audited> may) {
-      may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
+  // Only the check takes its turn among the lists, and not the write.
+  served.whole_lists.run(1, request, reply, [&group, id, reply](const auto& /*asked*/, const auto& turn) {
+    group.read(nullptr, kv::ReadLease{.lease = id, .wants_keys = true}, [&group, id, reply, turn](auto read) {
+      const auto keys = keys_or_end(*reply.answers(), read);
+      if (keys == nullptr) return;
+      check_keys(group, turn.answers(), *keys, /*deletes=*/true, [&group, id, keys, reply](Result<Audited> may) {
+        may ? revoke_allowed(group, id, std::move(*may), reply) : reply.refuse(status_of(may.error()));
+      });
     });
   });
 }
@@ -240,8 +247,9 @@ class KeepAliveCall final : public Call {
 void add_lease_calls(Methods& methods, ServedGroups groups, const node::Allowance& renewals) {
   add<pb::LeaseGrantRequest, pb::LeaseGrantResponse>(methods, "/etcdserverpb.Lease/LeaseGrant",
                                                      groups.with_client(grant));
-  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(methods, "/etcdserverpb.Lease/LeaseRevoke",
-                                                       groups.with_client(revoke));
+  add<pb::LeaseRevokeRequest, pb::LeaseRevokeResponse>(
+      methods, "/etcdserverpb.Lease/LeaseRevoke",
+      [groups](const auto& request, const auto& reply) { revoke(groups.of(*reply.caller()), request, reply); });
   add<pb::LeaseTimeToLiveRequest, pb::LeaseTimeToLiveResponse>(
       methods, "/etcdserverpb.Lease/LeaseTimeToLive", [groups](const auto& request, const auto& reply) {
         ServedGroup& group = groups.of(*reply.caller());
