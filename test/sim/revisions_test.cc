@@ -67,6 +67,7 @@ TEST(UsersOfEtcd, AreAllowedAndDeniedUnderFaults) {
 
 // The front ends are healthy, but their hosts are not. A renewal is late only as long as the group does not answer.
 TEST(Leases, SurviveALeaderThatStallsOrChanges) {
+  std::uint64_t renewals = 0;  // 15 to 90 for each seed
   for (const std::uint64_t seed : {1, 2, 3}) {
     Scenario scenario = scenario_with_revisions(seed);
     scenario.faults = {};
@@ -85,9 +86,10 @@ TEST(Leases, SurviveALeaderThatStallsOrChanges) {
     users.lease = {.seconds_min = 6, .seconds_max = 10, .stop_ppm = 0};
     RunResult result = Cluster(scenario, {}).run();
     EXPECT_EQ(result.broken, std::vector<std::string>{}) << seed;
-    EXPECT_GT(result.counts["leases renewed"], 10U) << seed;
+    renewals += result.counts["leases renewed"];
     EXPECT_EQ(result.counts["leases lost"], 0U) << seed;
   }
+  EXPECT_GT(renewals, 60U);
 }
 
 // What the first member applies instead of a command.
