@@ -160,10 +160,12 @@ host::Backends built_in_backends(const server::Settings& settings, const std::sh
   const auto in_memory = [&](auto revisions) {
     return [=] { return std::make_unique<machines::MemoryKv>(limits, revisions, cache, long_reads); };
   };
+  const auto memory = static_cast<std::size_t>(settings.host.host.memory->account->limit());
+  const auto blocks = machines::make_rocks_cache(std::min(memory / 16, std::size_t{256} << 20));
   return {{"memory", in_memory(machines::Revisions::index)},
           {"memory-counted", in_memory(machines::Revisions::counted)},
-          {"rocksdb", [limits](const host::MachinePlace& place) -> Machine {
-             return machines::RocksKv::open(place.directory, limits);
+          {"rocksdb", [limits, blocks](const host::MachinePlace& place) -> Machine {
+             return machines::RocksKv::open_with(place.directory, limits, blocks);
            }}};
 }
 

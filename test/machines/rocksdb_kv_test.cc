@@ -5,6 +5,7 @@
 #include "zraft/machines/rocksdb_kv.h"
 
 #include <gtest/gtest.h>
+#include <malloc.h>
 
 #include <filesystem>
 #include <fstream>
@@ -60,6 +61,28 @@ std::map<std::string, std::uintmax_t> plain_files(const fs::path& directory) {
     found[entry.path().filename().string()] = entry.hard_link_count();
   }
   return found;
+}
+
+TEST(RocksKv, DatabasesShareACacheAndAlsoOpenWithoutIt) {
+  const TemporaryDirectory directory;
+  const auto cache = make_rocks_cache(std::size_t{1} << 20);
+  std::vector<std::unique_ptr<RocksKv>> all;
+  for (const char* name : {"a", "b", "c", "d"}) {
+    RocksKv& machine = *all.emplace_back(RocksKv::open_with((directory.path() / name).string(), {}, cache).value());
+    for (std::uint64_t index = 1; index <= 500; ++index) {
+      machine.apply({.index = {index}, .time = {}, .data = encode(Put{std::to_string(index), Bytes(4'000, 'v')})});
+      ASSERT_TRUE(machine.commit({index}, {}).has_value());
+    }
+    files_of(machine);
+  }
+  const std::size_t before = ::mallinfo2().uordblks;
+  for (const auto& machine : all) {
+    for (int key = 1; key <= 500; ++key) ASSERT_TRUE(machine->query(encode(kv::Get{std::to_string(key)})).has_value());
+  }
+  EXPECT_LT(::mallinfo2().uordblks, before + (std::size_t{2} << 20));
+  const std::uint64_t digest = all.front()->digest().value();
+  all.clear();
+  EXPECT_EQ(open(directory.path() / "a")->digest().value(), digest);
 }
 
 TEST(RocksKv, HasNothingDurableAtFirst) {

@@ -18,6 +18,7 @@
 //   0x04, the key of a session record -> its value
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -29,12 +30,19 @@
 
 namespace zraft::machines {
 
+// Memory for the blocks, indexes and filters of several databases. Thread-safe.
+struct RocksCache;
+[[nodiscard]] std::shared_ptr<const RocksCache> make_rocks_cache(std::size_t bytes);
+
 class RocksKv final : public node::StateMachine {
  public:
   // Opens the database in `directory`, a path of the operating system, or creates it. Requires: nothing else uses
   // this directory. Errors: corrupt; unsupported (not a database of zraft, or of another version); no_space; io, for
   // example if another process has opened it.
   [[nodiscard]] static Result<std::unique_ptr<RocksKv>> open(const std::string& directory, KvLimits limits = {});
+  // With a shared cache. Without, each database has a cache of its own, and all its indexes and filters in memory.
+  [[nodiscard]] static Result<std::unique_ptr<RocksKv>> open_with(const std::string& directory, KvLimits limits,
+                                                                  std::shared_ptr<const RocksCache> cache);
   ~RocksKv() override;  // flushes
 
   [[nodiscard]] Result<> admit(BytesView command) const override;

@@ -4,6 +4,7 @@
 // directories, checkpoints for snapshots, and the exchange during a restore. Only this folder uses RocksDB's types.
 #include "zraft/machines/rocksdb_kv.h"
 
+#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -26,6 +27,15 @@
 #include "zraft/machines/rules/kv_rules.h"
 
 namespace zraft::machines {
+
+struct RocksCache {
+  std::shared_ptr<rocksdb::Cache> blocks;
+};
+
+std::shared_ptr<const RocksCache> make_rocks_cache(std::size_t bytes) {
+  return std::make_shared<const RocksCache>(RocksCache{rocksdb::NewLRUCache(bytes)});
+}
+
 namespace {
 
 namespace fs = std::filesystem;
@@ -87,7 +97,7 @@ class NoMessages final : public rocksdb::Logger {
   void Logv(const char*, va_list) override {}
 };
 
-rocksdb::Options options(bool must_exist) {
+rocksdb::Options options(bool must_exist, const RocksCache* cache) {
   rocksdb::Options options;
   options.create_if_missing = !must_exist;
   // Limits how many entries must be applied again after a restart. Each group can use twice this memory.
@@ -100,6 +110,12 @@ rocksdb::Options options(bool must_exist) {
   rocksdb::BlockBasedTableOptions table;
   // Each write checks whether the key exists. For most new keys the filter avoids reading a block.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  if (cache != nullptr) {
+    table.block_cache = cache->blocks;
+    // Indexes and filters grow with the data. Only if they have partitions, these come and go like other blocks.
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+  }
   // Snapshots and backups consist of these tables, and go to nodes with other versions of RocksDB. Newer ones would
   // choose a format that Debian 12's cannot read, and a compression that not each build has.
   table.format_version = 5;
@@ -112,7 +128,7 @@ rocksdb::Options options(bool must_exist) {
 class Database final : public KvStore {
  public:
   // Errors: corrupt, unsupported, no_space, io.
-  static Result<std::unique_ptr<Database>> open(const std::string& path, bool must_exist);
+  static Result<std::unique_ptr<Database>> open(const std::string& path, bool must_exist, const RocksCache* cache);
 
   Result<> visit(Keys keys, kv::Revision, const Visit& visit) const override;
   [[nodiscard]] Result<std::int64_t> count(Keys keys, kv::Revision) const override;
@@ -147,9 +163,9 @@ class Database final : public KvStore {
   raft::Index applied_;
 };
 
-Result<std::unique_ptr<Database>> Database::open(const std::string& path, bool must_exist) {
+Result<std::unique_ptr<Database>> Database::open(const std::string& path, bool must_exist, const RocksCache* cache) {
   std::unique_ptr<Database> database(new Database(path));
-  const rocksdb::Status status = open_database(options(must_exist), path, database->db_);
+  const rocksdb::Status status = open_database(options(must_exist, cache), path, database->db_);
   if (!status.ok()) return fail_as(status, path);
   if (auto ok = database->read_applied(); !ok) return fail(ok);
   return database;
@@ -339,6 +355,7 @@ class Temporary {
 struct RocksKv::State {
   fs::path directory;
   KvLimits limits;
+  std::shared_ptr<const RocksCache> cache;  // may be null
   std::unique_ptr<Database> database;
   raft::Index durable;
   std::uint64_t checkpoints = 0;
@@ -363,7 +380,7 @@ Result<> RocksKv::State::prepare() {
 }
 
 Result<> RocksKv::State::open_database() {
-  Result<std::unique_ptr<Database>> opened = Database::open(path("db").string(), false);
+  Result<std::unique_ptr<Database>> opened = Database::open(path("db").string(), false, cache.get());
   if (!opened) return fail(opened);
   database = std::move(*opened);
   durable = database->applied();
@@ -390,7 +407,7 @@ Result<> RocksKv::State::fill_restoring(node::SnapshotReader& reader) {
   if (auto ok = remove_tree(to); !ok) return ok;
   const Result<raft::Index> applied = take_over(reader, to);
   if (!applied) return fail(applied);
-  const Result<std::unique_ptr<Database>> restored = Database::open(to.string(), true);
+  const Result<std::unique_ptr<Database>> restored = Database::open(to.string(), true, cache.get());
   if (!restored) return fail(restored);
   if ((*restored)->applied() != *applied) {
     return fail(Code::corrupt, "the database of the snapshot is incomplete: fetch or take another snapshot");
@@ -411,7 +428,13 @@ RocksKv::RocksKv(std::unique_ptr<State> state) : state_(std::move(state)) {}
 RocksKv::~RocksKv() = default;
 
 Result<std::unique_ptr<RocksKv>> RocksKv::open(const std::string& directory, KvLimits limits) {
+  return open_with(directory, limits, nullptr);
+}
+
+Result<std::unique_ptr<RocksKv>> RocksKv::open_with(const std::string& directory, KvLimits limits,
+                                                    std::shared_ptr<const RocksCache> cache) {
   auto state = std::make_unique<State>();
+  state->cache = std::move(cache);
   state->directory = fs::path(directory);
   state->limits = limits;
   if (auto ok = state->prepare(); !ok) return fail(ok);
