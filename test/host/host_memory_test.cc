@@ -78,6 +78,9 @@ class MemoryOfAHost : public ::testing::Test {
     const auto status = kv::decode_revision_answer(std::get<net::Data>(reply.body).data).value();
     world_.propose("kv", encode(kv::RevisionCommand(kv::Compact{std::get<kv::StoreStatus>(status).revision})));
   }
+  net::Reply open_session() {
+    return world_.told(net::OpenSession{.group = "kv", .nonce = {1, ++sessions_}, .session_timeout_ms = 3'600'000});
+  }
   bool run(kv::Txn all, const std::string& group) {
     const net::Reply reply = world_.propose(group, encode(kv::RevisionCommand(std::move(all))));
     EXPECT_EQ(reply.error.code, Code::ok) << reply.error.text;
@@ -104,6 +107,7 @@ class MemoryOfAHost : public ::testing::Test {
   HostWorld world_;
   std::shared_ptr<node::MemoryAccount> account_;
   std::uint64_t groups_ = 0;
+  std::uint64_t sessions_ = 0;
 };
 
 TEST_F(MemoryOfAHost, QuietGroupsGiveUpTheirLogs) {
@@ -119,6 +123,61 @@ TEST_F(MemoryOfAHost, QuietGroupsGiveUpTheirLogs) {
   const node::Allowance::Charge answers({account_, {.kind = Kind::answers}}, 14 * mebibyte);
   world_.run(Duration::seconds(2));
   EXPECT_LE(account_->held(Kind::logs), mebibyte / 4) << "without a further write";
+}
+
+TEST_F(MemoryOfAHost, GroupsEndBeforeTheMemoryDoes) {
+  start(8 * mebibyte);
+  const auto start_another = [this] {
+    ++groups_;
+    return world_.told(lone_peer("g" + std::to_string(groups_), groups_)).error;
+  };
+  Error refusal;
+  while (refusal.code == Code::ok && groups_ < 600) refusal = start_another();
+  EXPECT_EQ(refusal.code, Code::too_large) << refusal.text;
+  EXPECT_GT(groups_, 200U);
+  EXPECT_TRUE(put(0, 1, 10, 100));
+  account_->set_limit(16 * mebibyte);
+  EXPECT_EQ(start_another().code, Code::ok);
+  expect_true_account();
+}
+
+TEST_F(MemoryOfAHost, SessionsEndBeforeTheMemoryDoes) {
+  start(8 * mebibyte);
+  const node::SessionId first = std::get<net::SessionOpened>(open_session().body).session;
+  Caller caller(world_);
+  caller.greet();
+  for (std::uint64_t id = 1; id <= 4'000; ++id) {
+    caller.request(id, net::OpenSession{.group = "kv", .nonce = {2, id}, .session_timeout_ms = 3'600'000});
+    if (id % 100 == 0) caller.run(Duration::milliseconds(100));
+  }
+  EXPECT_EQ(caller.reply_to(2'000).error.code, Code::ok);
+  EXPECT_EQ(caller.reply_to(4'000).error.code, Code::busy);
+  const net::SessionWrite write{
+      .group = "kv", .session = first, .sequence = 1, .data = piece_of(kv::encode(kv::Command(kv::Put{"a", "1"})))};
+  EXPECT_EQ(world_.told(write).error.code, Code::ok);
+  EXPECT_NEAR(static_cast<double>(account_->held(Kind::stores)), mebibyte, mebibyte / 10.0);
+}
+
+TEST_F(MemoryOfAHost, ConflictsWithALargeValueWaitUntilEarlierOnesAreAcknowledged) {
+  start(128 * mebibyte);
+  ASSERT_EQ(world_.propose("kv", kv::encode(kv::Command(kv::Put{"a", Bytes(1'000'000, 'v')}))).error.code, Code::ok);
+  world_.run(Duration::seconds(1));
+  const auto write = [this](node::SessionId session, const kv::Command& command) {
+    const Piece data = piece_of(kv::encode(command));
+    return world_.told(net::SessionWrite{.group = "kv", .session = session, .sequence = 1, .data = data}).error.code;
+  };
+  const kv::Command conflict = kv::CompareAndPut{"a", std::nullopt, "1"};
+  std::vector<node::SessionId> all(7);
+  for (node::SessionId& one : all) one = std::get<net::SessionOpened>(open_session().body).session;
+  for (std::size_t number = 0; number < 5; ++number) EXPECT_EQ(write(all[number], conflict), Code::ok);
+  EXPECT_GT(account_->held(Kind::stores), 5'000'000);
+  EXPECT_EQ(write(all[5], conflict), Code::busy);
+  EXPECT_EQ(write(all[6], kv::Put{"b", "1"}), Code::ok);
+  EXPECT_EQ(write(all[0], conflict), Code::ok) << "a retry";
+  EXPECT_EQ(world_.told(net::KeepAlive{.group = "kv", .session = all[0], .acknowledged = 1}).error.code, Code::ok);
+  EXPECT_EQ(write(all[5], conflict), Code::ok);
+  for (const node::SessionId one : all) EXPECT_EQ(world_.told(net::CloseSession{"kv", one}).error.code, Code::ok);
+  EXPECT_LT(account_->held(Kind::stores), 100'000);
 }
 
 TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {

@@ -107,6 +107,11 @@ Result<> Shard::Creations::check_new(const directories::CatalogueEntry& entry) c
     return fail(Code::already_present, "node " + shard_.options_.name + " already has " + other->peer +
                                            ", a member of a group " + entry.group + advice);
   }
+  if (const auto& memory = shard_.options_.memory; memory != nullptr && !memory->has_room_for_member()) {
+    return fail(Code::too_large, "node " + shard_.options_.name + " has no memory for more than its " +
+                                     std::to_string(memory->members) +
+                                     " groups: destroy some, delete data, or give the node more memory");
+  }
   return {};
 }
 

@@ -196,7 +196,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
   const std::unique_ptr<MemberMemory> memory_ =
-      parts_.memory == nullptr ? nullptr : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, watches_);
+      parts_.memory == nullptr ? nullptr
+                               : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, watches_);
   StoreKeeper store_keeper_;
   LeaseKeeper lease_keeper_{loop_, node_, writes_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`

@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t log_entry_overhead = sizeof(raft::Record) + 32;  // with its offset, and its buffer's head
 constexpr std::int64_t logs_least_part = 32;                           // of the limit
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
+constexpr std::size_t member_bytes = std::size_t{12} << 10;  // while it is idle and empty
+constexpr std::size_t members_least = 64;                    // also in a node that is full
 
 }  // namespace
 
@@ -24,14 +26,21 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
   memory->events = {account, {.kind = node::MemoryKind::events, .eighths = 2}};
   memory->connections = {account,
                          {.kind = node::MemoryKind::connections, .eighths = 6, .least = client_links_least_bytes}};
+  // A snapshot copies the sessions.
+  memory->sessions = {account, {.kind = node::MemoryKind::stores, .eighths = 2}};
   memory->watches = {account, {.kind = node::MemoryKind::watches, .eighths = 6}};
   memory->requests = {account, {.kind = node::MemoryKind::requests, .eighths = 2}};
   return memory;
 }
 
+// Empty members must leave room for data and clients.
+bool HostMemory::has_room_for_member() const {
+  return account == nullptr || members < members_least || account->free_for_good() > account->limit() / 8;
+}
+
 MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
-                           session::Watches& watches)
-    : all_(std::move(all)), loop_(loop), node_(node), watches_(watches) {
+                           const session::SessionMachine& machine, session::Watches& watches)
+    : all_(std::move(all)), loop_(loop), node_(node), machine_(machine), watches_(watches) {
   ++all_->members;
   count();
 }
@@ -40,8 +49,9 @@ MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, no
 void MemberMemory::count() {
   const node::StateUsage& usage = node_.runner().usage();
   const raft::LogWindow& log = node_.core().log();
-  store_.set_roughly(usage.held_bytes);
+  store_.set_roughly(member_bytes + usage.held_bytes);
   reserve_.set_roughly(usage.deletion_bytes);
+  sessions_.set_roughly(machine_.table_memory());
   const std::size_t entries = log.last().index - log.base().last.index;
   log_.set_roughly(log.bytes() + entries * log_entry_overhead + node_.runner().copied_bytes() +
                    watches_.history_bytes());

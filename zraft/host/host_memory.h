@@ -13,6 +13,7 @@
 
 #include "zraft/node/allowance.h"
 #include "zraft/node/node.h"
+#include "zraft/session/session_machine.h"
 #include "zraft/session/watches.h"
 
 namespace zraft::host {
@@ -24,7 +25,8 @@ struct HostMemory {
   node::Allowance reserve = {};
   node::Allowance logs = {};
   node::Allowance events = {};       // only asked for its size: the connections count them
-  node::Allowance connections = {};  // of clients, like the next two
+  node::Allowance connections = {};  // of clients, like the next three
+  node::Allowance sessions = {};
   node::Allowance watches = {};
   node::Allowance requests = {};
   std::atomic<std::size_t> members = 0;
@@ -32,14 +34,16 @@ struct HostMemory {
   std::size_t command_bytes_of_peers = 0;
 
   [[nodiscard]] bool are_logs_long() const { return logs.used() > logs.size() / 2; }
+  [[nodiscard]] bool has_room_for_member() const;
 };
 [[nodiscard]] std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAccount>& account);
 
 // Runs on the loop of the member.
 class MemberMemory {
  public:
-  // Requires: the loop, the node and the watches outlive this object.
-  MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node, session::Watches& watches);
+  // Requires: the loop, the node, its machine and the watches outlive this object.
+  MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
+               const session::SessionMachine& machine, session::Watches& watches);
   ~MemberMemory() { --all_->members; }
   MemberMemory(const MemberMemory&) = delete;
   MemberMemory& operator=(const MemberMemory&) = delete;
@@ -63,9 +67,11 @@ class MemberMemory {
   const std::shared_ptr<HostMemory> all_;
   node::Loop& loop_;
   node::Node& node_;
+  const session::SessionMachine& machine_;
   session::Watches& watches_;
   node::Allowance::Charge store_{all_->stores};
   node::Allowance::Charge reserve_{all_->reserve};
+  node::Allowance::Charge sessions_{all_->sessions};
   node::Allowance::Charge log_{all_->logs};
   bool is_relief_posted_ = false;
   node::Lifetime lifetime_;

@@ -52,6 +52,10 @@ Result<std::shared_ptr<const void>> take_memory(const Options& options, const ne
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;
   if (memory == nullptr && options.memory == nullptr) return nullptr;
+  if (options.memory != nullptr && std::holds_alternative<net::OpenSession>(request)) {
+    if (auto share = options.memory->sessions.take(session::session_bytes)) return share;
+    return fail(Code::busy, "node " + options.name + " has no memory for more sessions; close some, or give it more");
+  }
   const bool is_watch = std::holds_alternative<net::Watch>(request);
   const std::size_t size = request_overhead_bytes + data_bytes_of(request);
   if (!is_watch && size <= small_message_bytes && in_flight < free_requests) return nullptr;

@@ -16,6 +16,8 @@
 namespace zraft::session {
 namespace {
 
+constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
+
 std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineHome& home) {
   node::DiskStateMachine* const on_disk = machine.disk_machine();
   if (on_disk != nullptr) return std::make_unique<Bookmarks>(*on_disk, std::move(home.disk));
@@ -78,6 +80,7 @@ Result<std::unique_ptr<SessionMachine>> SessionMachine::open(std::unique_ptr<nod
 Result<> SessionMachine::set_table(SessionTable table) {
   if (Result<> supported = check_versions(table.version(), table.program_version()); !supported) return supported;
   table_ = std::move(table);
+  table_memory_ = table_.memory();
   version_ = table_.version();
   program_version_ = table_.program_version();
   return {};
@@ -189,6 +192,7 @@ Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& o
                          .begins_term = record.type() == raft::EntryType::noop});
   if (large_state_ != nullptr) large_state_->begin_changes();
   if (Result<> applied = apply_by_type(record, outcome); !applied) return applied;
+  table_memory_.store(table_.memory(), std::memory_order_relaxed);
   if (large_state_ != nullptr) outcome.long_changes = large_state_->end_changes();
   if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return committed;
   if (digest_.add(record.index(), outcome)) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
@@ -275,6 +279,11 @@ Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Re
                                            .session = write.session,
                                            .is_ephemeral = write.is_ephemeral,
                                            .buffer = buffer_of(record)});
+  if (large_state_ != nullptr && applied.result.size() > small_reply_bytes &&
+      table_.reply_bytes() > large_state_->room_for_replies(write.command)) {
+    outcome.refusal = {Code::busy, Bytes(node::session_is_full) + " and the others of the group; retry the write"};
+    return {};
+  }
   const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
   if (!applied.failure) table_.told(write.session, write.sequence, applied.result, index);
   return take(std::move(applied), outcome);

@@ -76,6 +76,7 @@ class SessionMachine final : public node::Machine {
   // The version of the group at the last applied entry. May be called on any thread.
   [[nodiscard]] raft::Version version() const { return version_; }
   [[nodiscard]] std::uint32_t program_version() const { return program_version_; }  // the same of its program
+  [[nodiscard]] std::size_t table_memory() const { return table_memory_; }          // on any thread too
 
  private:
   SessionMachine(std::unique_ptr<node::StateMachine> machine, std::uint64_t digest_interval, raft::Version newest,
@@ -107,6 +108,7 @@ class SessionMachine final : public node::Machine {
   const std::uint32_t program_newest_;
   std::atomic<raft::Version> version_ = versions::v3;  // that of the table, like the next one
   std::atomic<std::uint32_t> program_version_ = 0;
+  std::atomic<std::size_t> table_memory_ = 0;
 };
 
 }  // namespace zraft::session

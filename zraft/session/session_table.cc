@@ -80,6 +80,8 @@ void SessionTable::begin_life(std::uint64_t random) {
 }
 
 void SessionTable::insert(SessionId session, SessionState state) {
+  replies_ += state.replies.size();
+  reply_bytes_ += state.reply_bytes;
   by_nonce_.emplace(state.nonce, session);
   by_deadline_.emplace(state.deadline, session);
   sessions_.emplace(session, std::move(state));
@@ -105,6 +107,8 @@ void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint
   if (acknowledged <= state.acknowledged) return;
   state.acknowledged = acknowledged;
   while (!state.replies.empty() && state.replies.first_number() <= acknowledged) {
+    --replies_;
+    reply_bytes_ -= size_of(state.replies.front());
     state.reply_bytes -= size_of(state.replies.front());
     changed(session, state.replies.first_number());
     state.replies.pop_front();
@@ -125,6 +129,8 @@ bool SessionTable::close(SessionId session) {
   const auto found = sessions_.find(session);
   if (found == sessions_.end()) return false;
   for (const auto& [sequence, reply] : found->second.replies) changed(session, sequence);
+  replies_ -= found->second.replies.size();
+  reply_bytes_ -= found->second.reply_bytes;
   by_nonce_.erase(found->second.nonce);
   by_deadline_.erase({found->second.deadline, session});
   sessions_.erase(found);
@@ -189,6 +195,8 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
 void SessionTable::told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index) {
   const auto found = sessions_.find(session);
   CHECK(found != sessions_.end(), "the session ended while its write was applied");
+  ++replies_;
+  reply_bytes_ += result.size();
   found->second.reply_bytes += result.size();
   StoredReply& reply = found->second.replies.insert(sequence);
   if (!result.empty()) reply.result = result;

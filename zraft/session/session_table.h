@@ -37,6 +37,8 @@ constexpr std::size_t replies_max_v11 = 8'192;  // the same since version 11 of 
 // accepted.
 constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
 
+constexpr std::size_t session_bytes = 384;  // in the table, without its replies
+
 // The answer to a write.
 struct StoredReply {
   Bytes result;
@@ -64,6 +66,10 @@ class SessionTable {
       : changes_(keeps_session_records ? std::make_unique<Changes>() : nullptr) {}
 
   [[nodiscard]] std::size_t size() const { return sessions_.size(); }
+  [[nodiscard]] std::size_t reply_bytes() const { return reply_bytes_; }  // of all sessions
+  [[nodiscard]] std::size_t memory() const {
+    return size() * session_bytes + replies_ * sizeof(StoredReply) + reply_bytes_;
+  }
   [[nodiscard]] const SessionState* find(SessionId session) const;
   [[nodiscard]] const std::map<SessionId, SessionState>& all() const { return sessions_; }
 
@@ -134,6 +140,8 @@ class SessionTable {
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;
   std::set<std::pair<ClusterTime, SessionId>> by_deadline_;
+  std::size_t replies_ = 0;
+  std::size_t reply_bytes_ = 0;
   std::unique_ptr<Changes> changes_;  // null if they are not needed
 };
 

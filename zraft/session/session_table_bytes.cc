@@ -216,6 +216,8 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
   StoredReply reply;
   list_record(reply, fields);
   if (!from.ok() || found == sessions_.end()) return damaged();
+  ++replies_;
+  reply_bytes_ += reply.result.size() + reply.refusal.text.size();
   add_reply(found->second, take_sorted(key), std::move(reply));
   return {};
 }
