@@ -20,7 +20,7 @@ class RightsTest : public test::OneNode {
     const auto authorise = [this](const node::Principal& client, const std::string& from,
                                   const net::RequestBody& request, auto then) {
       EXPECT_EQ(from, "192.0.2.1:5000");
-      ++checks_;
+      if (holds_checks_) return held_checks_.push_back(std::move(then));
       const Result<> may = roles::check_access(roles::rights_of(roles_, &client), &client, request);
       loop_.post([may, then = std::move(then)]() mutable { may ? then(nullptr) : then(fail(may)); });
     };
@@ -62,7 +62,8 @@ class RightsTest : public test::OneNode {
 
   const node::Principal alice_{.names = {"alice"}};
   roles::KnownRoles roles_;
-  int checks_ = 0;
+  bool holds_checks_ = false;
+  std::vector<MoveOnlyFunction<void(Result<Audited>)>> held_checks_;
   std::vector<std::unique_ptr<Call>> calls_;
 };
 
@@ -170,15 +171,13 @@ TEST_F(RightsTest, RevocationsTakeTurnsToListTheirKeys) {
         methods_.at("/etcdserverpb.Lease/LeaseRevoke").begin(told.emplace_back(std::make_shared<test::Told>(&alice_))));
     calls_.back()->on_message(request);
   }
-  int lists = 0;
-  refuse_read_ = [&](const kv::RevisionQuery& query) {
-    if (std::holds_alternative<kv::ReadLease>(query)) {
-      EXPECT_EQ(lists++, checks_);
-    }
-    return Error();
-  };
+  holds_checks_ = true;
+  for (std::size_t turn = 1; turn <= told.size(); ++turn) {
+    serve_for(1'000);
+    ASSERT_EQ(held_checks_.size(), turn);
+    std::exchange(held_checks_.back(), nullptr)(nullptr);
+  }
   serve_for(1'000);
-  EXPECT_EQ(lists, 2);
   for (const auto& one : told) EXPECT_EQ(one->end.value().code, Status::Code::ok);
 }
 
