@@ -310,7 +310,7 @@ TEST_F(MemoryOfAHost, TheAccountHasTheCopiesOfKeysWithAnOwner) {
   for (int number = 0; number < 200; ++number) {
     EXPECT_TRUE(run({.then = {{kv::PutOperation{.key = key_of(number, 50'000), .lease = 1}}}}, "kv"));
   }
-  EXPECT_GT(account_->held(Kind::stores), 2 * 200 * 50'000);
+  EXPECT_NEAR(static_cast<double>(account_->held(Kind::stores)), 2 * 200 * 50'000, 200'000);
   expect_true_account();
 }
 

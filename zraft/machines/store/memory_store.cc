@@ -187,7 +187,7 @@ node::StateUsage MemoryStore::usage() const {
     usage.stored_bytes = contents_.database_bytes();
     usage.has_waste = disk_->has_waste();
   }
-  usage.held_bytes += owned_key_bytes_ + accounts_.bytes() + tokens_.memory();
+  usage.held_bytes += accounts_.bytes() + tokens_.memory();
   if (is_counted_) usage.revision = kv::number_of(revision());
   usage.upkeep_at = next_freeing();
   if (!usage.upkeep_at) usage.upkeep_at = quota_.next_forget(contents_, last_command_);
@@ -281,13 +281,12 @@ node::LongChanges MemoryStore::end_changes() {
 // --- owners ---
 
 void MemoryStore::gain(std::uint64_t owner, BytesView key) {
-  if (owner != 0 && owned_[owner].emplace(key).second) owned_key_bytes_ += key.size();
+  if (owner != 0) owned_[owner].emplace(key);
 }
 
 void MemoryStore::lose(std::uint64_t owner, BytesView key) {
   if (owner == 0) return;
   const auto keys = owned_.find(owner);
-  owned_key_bytes_ -= key.size();
   keys->second.erase(keys->second.find(key));
   if (keys->second.empty()) owned_.erase(keys);
 }

@@ -144,7 +144,6 @@ class MemoryStore final : public KvStore {
   std::uint64_t deletions_ = 0;
   // Law: a key is here under its owner, if it has one, and nowhere else; no set is empty.
   std::map<std::uint64_t, std::set<Bytes, std::less<>>> owned_;
-  std::uint64_t owned_key_bytes_ = 0;  // the quota does not count these copies
   mutable LastDecoded<kv::RevisionCommand, kv::decode_revision_command> command_;
   mutable LastDecoded<kv::RevisionQuery, kv::decode_revision_query> query_;
 };
