@@ -27,7 +27,7 @@ class CostlyCalls {
 
   // Calls `serve` with the request and a reply, or refuses the call if it has waited too long.
   template <class Request, class Answer, class Serve>
-  void run(std::size_t cost, const Request& request, const Reply<Answer>& reply, Serve serve) {
+  void run(std::size_t cost, const Request& request, const Reply<Answer>& reply, const Serve& serve) {
     if (auto admitted = admit(reply.answers(), cost)) return serve(request, Reply<Answer>(std::move(admitted)));
     wait(reply.answers(), cost, [encoded = request.SerializeAsString(), serve](std::shared_ptr<Answers> admitted) {
       Request again;
