@@ -294,6 +294,11 @@ void draw_version(Dice dice, Scenario& s) {
   s.store.revisions = machines::Revisions::index;
   s.has_restored_groups = s.has_restored_groups && s.revisions.front_ends == 0;  // the checker expects a compaction
   if (s.version < versions::v5) s.revisions = {};
+  // If only some upgrades succeed, a group that has no quota yet takes the room of the others for good.
+  if (s.version < versions::v10 && s.groups > 1) {
+    s.host.host.quota_bytes = 0;
+    s.revisions.front_end.has_default_quota = false;
+  }
 }
 
 // In two thirds of the runs, values are so large that they leave the memory. The cache holds a few of them, or none.
