@@ -295,7 +295,7 @@ void draw_version(Dice dice, Scenario& s) {
   s.has_restored_groups = s.has_restored_groups && s.revisions.front_ends == 0;  // the checker expects a compaction
   if (s.version < versions::v5) s.revisions = {};
   // If only some upgrades succeed, a group that has no quota yet takes the room of the others for good.
-  if (s.version < versions::v10 && s.groups > 1) {
+  if (s.groups > 1) {
     s.host.host.quota_bytes = 0;
     s.revisions.front_end.has_default_quota = false;
   }

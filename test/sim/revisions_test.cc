@@ -86,6 +86,7 @@ TEST(Leases, SurviveALeaderThatStallsOrChanges) {
     users.lease = {.seconds_min = 6, .seconds_max = 10, .stop_ppm = 0};
     RunResult result = Cluster(scenario, {}).run();
     EXPECT_EQ(result.broken, std::vector<std::string>{}) << seed;
+    EXPECT_GT(result.counts["leases renewed"], 10U) << seed;
     renewals += result.counts["leases renewed"];
     EXPECT_EQ(result.counts["leases lost"], 0U) << seed;
   }

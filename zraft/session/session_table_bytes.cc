@@ -64,9 +64,12 @@ Bytes key_of(SessionId session, std::uint64_t sequence) {
   return key;
 }
 
-void add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
-  state.reply_bytes += reply.result.size() + reply.refusal.text.size();
+// Returns its bytes.
+std::size_t add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
+  const std::size_t bytes = reply.result.size() + reply.refusal.text.size();
+  state.reply_bytes += bytes;
   state.replies.insert(sequence, std::move(reply));
+  return bytes;
 }
 
 std::unexpected<Error> damaged() { return fail(Code::corrupt, "the session table is corrupt"); }
@@ -217,8 +220,7 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
   list_record(reply, fields);
   if (!from.ok() || found == sessions_.end()) return damaged();
   ++replies_;
-  reply_bytes_ += reply.result.size() + reply.refusal.text.size();
-  add_reply(found->second, take_sorted(key), std::move(reply));
+  reply_bytes_ += add_reply(found->second, take_sorted(key), std::move(reply));
   return {};
 }
 
