@@ -14,6 +14,7 @@ constexpr std::int64_t logs_least_part = 32;                           // of the
 constexpr std::size_t client_links_least_bytes = std::size_t{2} << 20;
 constexpr std::size_t member_bytes = std::size_t{12} << 10;  // while it is idle and empty
 constexpr std::size_t members_least = 64;                    // also in a node that is full
+constexpr int vacancies_max = 16;
 
 }  // namespace
 
@@ -35,14 +36,21 @@ std::shared_ptr<HostMemory> host_memory_of(const std::shared_ptr<node::MemoryAcc
 
 // Empty members must leave room for data and clients.
 bool HostMemory::has_room_for_member() const {
-  return account == nullptr || members < members_least || account->free_for_good() > account->limit() / 8;
+  return account == nullptr || members < members_least || vacancies > 0 ||
+         account->free_for_good() > account->limit() / 8;
 }
 
 MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
                            const session::SessionMachine& machine, session::Watches& watches)
     : all_(std::move(all)), loop_(loop), node_(node), machine_(machine), watches_(watches) {
   ++all_->members;
+  if (all_->vacancies > 0) --all_->vacancies;
   count();
+}
+
+MemberMemory::~MemberMemory() {
+  --all_->members;
+  if (all_->vacancies < vacancies_max) ++all_->vacancies;
 }
 
 // The relief is posted, because this function runs inside a callback of the node.

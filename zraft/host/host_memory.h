@@ -30,6 +30,7 @@ struct HostMemory {
   node::Allowance watches = {};
   node::Allowance requests = {};
   std::atomic<std::size_t> members = 0;
+  std::atomic<int> vacancies = 0;  // a few members that have ended, and may be replaced in a node that is full
   // A node with the same settings and more memory may send a command of this size, which this one would not admit.
   std::size_t command_bytes_of_peers = 0;
 
@@ -44,7 +45,7 @@ class MemberMemory {
   // Requires: the loop, the node, its machine and the watches outlive this object.
   MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
                const session::SessionMachine& machine, session::Watches& watches);
-  ~MemberMemory() { --all_->members; }
+  ~MemberMemory();
   MemberMemory(const MemberMemory&) = delete;
   MemberMemory& operator=(const MemberMemory&) = delete;
 
