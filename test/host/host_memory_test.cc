@@ -136,6 +136,11 @@ TEST_F(MemoryOfAHost, GroupsEndBeforeTheMemoryDoes) {
   EXPECT_EQ(refusal.code, Code::too_large) << refusal.text;
   EXPECT_GT(groups_, 200U);
   EXPECT_TRUE(put(0, 1, 10, 100));
+  account_->set_limit(7 * mebibyte);
+  const net::StartPeer replaced = lone_peer("g2", 2);
+  ASSERT_EQ(world_.told(net::DestroyPeer{"g2", replaced.group_id, replaced.self}).error.code, Code::ok);
+  EXPECT_EQ(world_.told(replaced).error.code, Code::ok) << "a member can be replaced";
+  EXPECT_EQ(start_another().code, Code::too_large);
   account_->set_limit(16 * mebibyte);
   EXPECT_EQ(start_another().code, Code::ok);
   expect_true_account();
@@ -158,26 +163,30 @@ TEST_F(MemoryOfAHost, SessionsEndBeforeTheMemoryDoes) {
   EXPECT_NEAR(static_cast<double>(account_->held(Kind::stores)), mebibyte, mebibyte / 10.0);
 }
 
-TEST_F(MemoryOfAHost, ConflictsWithALargeValueWaitUntilEarlierOnesAreAcknowledged) {
+TEST_F(MemoryOfAHost, IdleSessionsKeepNoCopiesOfALargeValue) {
   start(128 * mebibyte);
-  ASSERT_EQ(world_.propose("kv", kv::encode(kv::Command(kv::Put{"a", Bytes(1'000'000, 'v')}))).error.code, Code::ok);
-  world_.run(Duration::seconds(1));
   const auto write = [this](node::SessionId session, const kv::Command& command) {
     const Piece data = piece_of(kv::encode(command));
-    return world_.told(net::SessionWrite{.group = "kv", .session = session, .sequence = 1, .data = data}).error.code;
+    return world_.told(net::SessionWrite{.group = "kv", .session = session, .sequence = 1, .data = data});
+  };
+  const auto value_of = [](const net::Reply& reply) {
+    return std::get<kv::Conflict>(kv::decode_outcome(std::get<net::Data>(reply.body).data).value()).actual.value();
   };
   const kv::Command conflict = kv::CompareAndPut{"a", std::nullopt, "1"};
-  std::vector<node::SessionId> all(7);
-  for (node::SessionId& one : all) one = std::get<net::SessionOpened>(open_session().body).session;
-  for (std::size_t number = 0; number < 5; ++number) EXPECT_EQ(write(all[number], conflict), Code::ok);
-  EXPECT_GT(account_->held(Kind::stores), 5'000'000);
-  EXPECT_EQ(write(all[5], conflict), Code::busy);
-  EXPECT_EQ(write(all[6], kv::Put{"b", "1"}), Code::ok);
-  EXPECT_EQ(write(all[0], conflict), Code::ok) << "a retry";
-  EXPECT_EQ(world_.told(net::KeepAlive{.group = "kv", .session = all[0], .acknowledged = 1}).error.code, Code::ok);
-  EXPECT_EQ(write(all[5], conflict), Code::ok);
-  for (const node::SessionId one : all) EXPECT_EQ(world_.told(net::CloseSession{"kv", one}).error.code, Code::ok);
-  EXPECT_LT(account_->held(Kind::stores), 100'000);
+  const Bytes value(40'000, 'v');
+  ASSERT_EQ(world_.propose("kv", kv::encode(kv::Command(kv::Put{"a", value}))).error.code, Code::ok);
+  std::vector<node::SessionId> all(200);
+  for (node::SessionId& one : all) {
+    one = std::get<net::SessionOpened>(open_session().body).session;
+    EXPECT_EQ(value_of(write(one, conflict)), value);
+  }
+  EXPECT_LT(account_->held(Kind::stores), 300'000);
+  delete_all();  // the condition would now hold
+  EXPECT_EQ(value_of(write(all.front(), conflict)), value) << "there was room for the first";
+  EXPECT_EQ(write(all.back(), conflict).error.code, Code::too_large);
+  const kv::Command first = kv::CompareAndPut{"a", std::nullopt, "2"};
+  const net::Reply reply = world_.propose("kv", kv::encode(first));
+  EXPECT_TRUE(std::holds_alternative<kv::Done>(kv::decode_outcome(std::get<net::Data>(reply.body).data).value()));
 }
 
 TEST_F(MemoryOfAHost, AGroupThatOutrunsItsSnapshotsWaitsAndOthersDoNot) {

@@ -31,8 +31,8 @@ constexpr std::uint16_t v11 = 11;
 
 // Members tell their leader what they have applied, and for how long they elect no other. Ids of sessions have an
 // offset for each life of the group. A host answers the first writes of a request early, and says when it is busy.
-// The parity of a snapshot's part covers its keys too. The default quota limits results, and the conflicts that
-// sessions keep.
+// The parity of a snapshot's part covers its keys too. The default quota limits results. Sessions keep no large
+// conflicts.
 constexpr std::uint16_t v12 = 12;
 
 constexpr std::uint16_t newest = v12;

@@ -14,7 +14,6 @@ constexpr std::int64_t room_max = INT64_MAX / 16;
 constexpr std::uint64_t quota_steps = 16;
 constexpr std::uint64_t small_quota_bytes = std::uint64_t{512} << 20;  // from here on, results have their full 32 MiB
 constexpr std::uint64_t small_store_bytes = std::uint64_t{16} << 20;
-constexpr std::uint64_t tiny_store_bytes = std::uint64_t{4} << 10;  // sessions keep replies of this size in any case
 constexpr std::uint64_t nearly_full_tenths = 8;
 constexpr std::uint64_t relieved_tenths = 7;
 constexpr Duration time_to_hear_of_shrinking = Duration::seconds(5);
@@ -148,8 +147,8 @@ void StoreKeeper::tend() {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
     // The quota also limits results, which can be many times as large as the store.
-    const bool limits_results = room_ != nullptr && room_->account != nullptr && *wanted < small_quota_bytes &&
-                                (usage.has_history || bytes > tiny_store_bytes);
+    const bool limits_results =
+        room_ != nullptr && room_->account != nullptr && usage.has_history && *wanted < small_quota_bytes;
     const bool matters = named != 0 || limits_results || bytes > std::min(*wanted / quota_steps, small_store_bytes);
     const bool differs = std::max(*wanted, named) - std::min(*wanted, named) > named / quota_steps;
     if (matters && differs) return propose(kv::Configure{.default_quota = wanted});

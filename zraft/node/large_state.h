@@ -86,10 +86,6 @@ class LargeState {
   virtual void begin_changes() {}
   [[nodiscard]] virtual LongChanges end_changes() { return nullptr; }
 
-  // Called after a command with a large result. If the sessions keep more bytes of replies than this, it is refused
-  // instead. So a limit requires that the command has changed nothing, and must be equal at all members.
-  [[nodiscard]] virtual std::size_t room_for_replies(BytesView /*command*/) const { return SIZE_MAX; }
-
   [[nodiscard]] virtual StateUsage usage() const = 0;
   // The leader answers the entries from `first` on at `now`. Clients count a time to live from its answer.
   virtual void on_answered(raft::Index first, ClusterTime now) = 0;

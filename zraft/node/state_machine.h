@@ -74,6 +74,9 @@ struct Applied {
   // state machine. After any other code, it stays stopped until the node restarts. An invalid command is not a failure:
   // it has an ordinary result, which is the same at every member.
   std::optional<Error> failure = {};
+  // The command has changed nothing, and `result` says why. A session need not keep such a result if it is large. A
+  // retry whose first answer was lost then gets too_large. Must be the same at every member.
+  bool is_declined = false;
 };
 
 // The keys that a watch on a query observes: `key`, or with `is_prefix` all keys that start with it.

@@ -16,7 +16,12 @@
 namespace zraft::session {
 namespace {
 
+// A session keeps a declined result if it is small, or if all sessions of the group keep little. Otherwise idle
+// sessions could fill the memory with copies of one value. These limits must be the same at all members.
 constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
+constexpr std::size_t few_replies_bytes = std::size_t{64} << 10;
+constexpr const char* reply_was_not_kept =
+    "a condition did not hold, and nothing was changed. The answer was lost, and was too large to keep: write again";
 
 std::unique_ptr<MachineStorage> storage_of(node::StateMachine& machine, MachineHome& home) {
   node::DiskStateMachine* const on_disk = machine.disk_machine();
@@ -279,13 +284,17 @@ Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Re
                                            .session = write.session,
                                            .is_ephemeral = write.is_ephemeral,
                                            .buffer = buffer_of(record)});
-  if (large_state_ != nullptr && applied.result.size() > small_reply_bytes &&
-      table_.reply_bytes() > large_state_->room_for_replies(write.command)) {
-    outcome.refusal = {Code::busy, Bytes(node::session_is_full) + " and the others of the group; retry the write"};
-    return {};
+  if (applied.failure) return take(std::move(applied), outcome);
+  StoredReply reply;
+  if (write.is_ordered || table_.version() >= versions::v11) reply.index = record.index();
+  const std::size_t bytes = applied.result.size();
+  if (applied.is_declined && table_.version() >= versions::v12 && bytes > small_reply_bytes &&
+      table_.reply_bytes() + bytes > few_replies_bytes) {
+    reply.refusal = {Code::too_large, reply_was_not_kept};  // a late copy of the write must not succeed
+  } else if (bytes != 0) {
+    reply.result = applied.result;
   }
-  const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
-  if (!applied.failure) table_.told(write.session, write.sequence, applied.result, index);
+  table_.told(write.session, write.sequence, std::move(reply));
   return take(std::move(applied), outcome);
 }
 

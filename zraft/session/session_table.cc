@@ -192,15 +192,13 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
   return {.apply = true, .reply = std::nullopt};
 }
 
-void SessionTable::told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index) {
+void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&& reply) {
   const auto found = sessions_.find(session);
   CHECK(found != sessions_.end(), "the session ended while its write was applied");
   ++replies_;
-  reply_bytes_ += result.size();
-  found->second.reply_bytes += result.size();
-  StoredReply& reply = found->second.replies.insert(sequence);
-  if (!result.empty()) reply.result = result;
-  reply.index = index;
+  reply_bytes_ += size_of(reply);
+  found->second.reply_bytes += size_of(reply);
+  found->second.replies.insert(sequence, std::move(reply));
   changed(session, sequence);
 }
 

@@ -101,7 +101,10 @@ class SessionTable {
     std::optional<StoredReply> reply;
   };
   [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
-  void told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index = {});
+  void told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index = {}) {
+    told(session, sequence, StoredReply{.result = result, .index = index});
+  }
+  void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
 
   [[nodiscard]] node::Sessions look(ClusterTime now) const;
 

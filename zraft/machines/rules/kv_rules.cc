@@ -204,7 +204,9 @@ Result<node::Applied> apply_command(KvStore& store, ValueReader& values, const n
   Evaluator evaluator(store, values, command.index, command.is_ephemeral ? command.session.value : 0);
   const Result<Outcome> outcome = outcome_of(evaluator, store, command);
   if (!outcome) return fail(outcome);
-  return evaluator.finish(encode(*outcome));
+  Result<node::Applied> applied = evaluator.finish(encode(*outcome));
+  if (applied) applied->is_declined = std::holds_alternative<Conflict>(*outcome);
+  return applied;
 }
 
 Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::SessionId session) {

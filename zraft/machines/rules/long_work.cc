@@ -127,14 +127,6 @@ void LongWork::touch_values(Keys keys, kv::Revision revision) const {
   });
 }
 
-// The only large result of a native command is a conflict, with the present value. A derived class may have other
-// commands.
-std::size_t LongWork::room_for_replies(BytesView command) const {
-  command = kv::split_signed(command).message;
-  if (kv::is_revision_command(command) || !operations_of(command)) return SIZE_MAX;
-  return store_.result_room().value_or(SIZE_MAX);
-}
-
 // This function does not use the store's last decoding, because the store may run on a worker meanwhile.
 bool LongWork::adds_data(BytesView command) const {
   command = kv::split_signed(command).message;

@@ -44,7 +44,6 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] std::optional<Error> failure() const override { return disk_->failure(); }
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] MoveOnlyFunction<void()> take_chore() override;
-  [[nodiscard]] std::size_t room_for_replies(BytesView command) const override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
   [[nodiscard]] bool renews_leases(BytesView command) const override;
 
