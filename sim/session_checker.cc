@@ -140,6 +140,12 @@ void SessionChecker::check_versions(std::uint64_t index, const std::vector<node:
   }
 }
 
+// A session need not keep such an answer.
+static bool is_large_conflict(BytesView answer) {
+  const auto outcome = kv::decode_outcome(answer);
+  return answer.size() > 4'096 && outcome && std::holds_alternative<kv::Conflict>(*outcome);
+}
+
 void SessionChecker::check_sessions(const std::string& where, const session::SessionTable& table) {
   for (const auto& [session, state] : table.all()) {
     const auto known = alive_.find(session);
@@ -156,7 +162,9 @@ void SessionChecker::check_sessions(const std::string& where, const session::Ses
     bool is_same = state.acknowledged == model.acknowledged && state.replies.size() == model.answers.size();
     for (const auto& [sequence, reply] : state.replies) {
       const auto answer = model.answers.find(sequence);
-      is_same = is_same && answer != model.answers.end() && answer->second == reply.result;
+      is_same = is_same && answer != model.answers.end() &&
+                (answer->second == reply.result ||
+                 (reply.refusal.code == Code::too_large && is_large_conflict(answer->second)));
     }
     if (!is_same) broken("I27: " + where + " would answer differently in " + name_of(session) + " than before");
   }
