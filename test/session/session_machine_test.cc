@@ -110,7 +110,7 @@ TEST_F(Sessions, P79_W28_TheSizeOfTheAnswersIsLimited) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 1, Bytes(reply_bytes_max, 'x'));
+  table.told(*id, 1, {.result = Bytes(reply_bytes_max, 'x')});
   const Write more{*id, 2, 0, false, "b"};
   EXPECT_FALSE(table.begin_write(more, {}).apply);
   EXPECT_EQ(table.begin_write(more, {}).reply->refusal.code, Code::busy);
@@ -122,10 +122,10 @@ TEST_F(Sessions, TheOldestWriteIsAcceptedEvenIfLaterOnesWereAnswered) {
   SessionTable table(false);
   const auto id = table.open({.nonce = {1, 1}, .timeout_ms = 1'000}, {}, {9}, {});
   ASSERT_TRUE(id.has_value());
-  table.told(*id, 3, Bytes(reply_bytes_max, 'x'));
+  table.told(*id, 3, {.result = Bytes(reply_bytes_max, 'x')});
   EXPECT_FALSE(table.begin_write({*id, 2, 0, false, "b"}, {}).apply);
   EXPECT_TRUE(table.begin_write({*id, 1, 0, false, "a"}, {}).apply);
-  table.told(*id, 1, "done");
+  table.told(*id, 1, {.result = "done"});
   EXPECT_TRUE(table.begin_write({*id, 2, 1, false, "b"}, {}).apply) << "write 2 is now the oldest";
 }
 

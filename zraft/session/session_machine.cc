@@ -16,10 +16,6 @@
 namespace zraft::session {
 namespace {
 
-// A session keeps a declined result if it is small, or if all sessions of the group keep little. Otherwise idle
-// sessions could fill the memory with copies of one value. These limits must be the same at all members.
-constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
-constexpr std::size_t few_replies_bytes = std::size_t{64} << 10;
 constexpr const char* reply_was_not_kept =
     "a condition did not hold, and nothing was changed. The answer was lost, and was too large to keep: write again";
 
@@ -48,6 +44,15 @@ Result<> deny(SessionId session, BytesView client, node::Outcome& outcome) {
 
 std::shared_ptr<const void> buffer_of(const raft::Record& record) {
   return record.is_alone() && record.size() >= raft::record_large ? record.owner() : nullptr;
+}
+
+StoredReply reply_to_keep(const node::Applied& applied, raft::Index index, const SessionTable& table) {
+  const std::size_t bytes = applied.result.size();
+  const bool is_dropped = applied.is_declined && table.version() >= versions::v12 && bytes > small_reply_bytes &&
+                          table.reply_bytes() + bytes > few_replies_bytes;
+  // Something is kept in any case, because a late copy of the write must not succeed.
+  if (is_dropped) return {.result = {}, .refusal = {Code::too_large, reply_was_not_kept}, .index = index};
+  return {.result = applied.result, .index = index};
 }
 
 Result<> take(node::Applied&& applied, node::Outcome& outcome) {
@@ -284,17 +289,8 @@ Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Re
                                            .session = write.session,
                                            .is_ephemeral = write.is_ephemeral,
                                            .buffer = buffer_of(record)});
-  if (applied.failure) return take(std::move(applied), outcome);
-  StoredReply reply;
-  if (write.is_ordered || table_.version() >= versions::v11) reply.index = record.index();
-  const std::size_t bytes = applied.result.size();
-  if (applied.is_declined && table_.version() >= versions::v12 && bytes > small_reply_bytes &&
-      table_.reply_bytes() + bytes > few_replies_bytes) {
-    reply.refusal = {Code::too_large, reply_was_not_kept};  // a late copy of the write must not succeed
-  } else if (bytes != 0) {
-    reply.result = applied.result;
-  }
-  table_.told(write.session, write.sequence, std::move(reply));
+  const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
+  if (!applied.failure) table_.told(write.session, write.sequence, reply_to_keep(applied, index, table_));
   return take(std::move(applied), outcome);
 }
 

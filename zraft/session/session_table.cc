@@ -21,8 +21,6 @@ ClusterTime operator+(ClusterTime time, Duration duration) { return {time.ns + d
 
 StoredReply refuse(Code code, std::string text) { return {.result = {}, .refusal = {code, std::move(text)}}; }
 
-std::size_t size_of(const StoredReply& reply) { return reply.result.size() + reply.refusal.text.size(); }
-
 }  // namespace
 
 const SessionState* SessionTable::find(SessionId session) const {
@@ -108,8 +106,8 @@ void SessionTable::acknowledge(SessionId session, SessionState& state, std::uint
   state.acknowledged = acknowledged;
   while (!state.replies.empty() && state.replies.first_number() <= acknowledged) {
     --replies_;
-    reply_bytes_ -= size_of(state.replies.front());
-    state.reply_bytes -= size_of(state.replies.front());
+    reply_bytes_ -= state.replies.front().bytes();
+    state.reply_bytes -= state.replies.front().bytes();
     changed(session, state.replies.first_number());
     state.replies.pop_front();
   }
@@ -196,8 +194,8 @@ void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&&
   const auto found = sessions_.find(session);
   CHECK(found != sessions_.end(), "the session ended while its write was applied");
   ++replies_;
-  reply_bytes_ += size_of(reply);
-  found->second.reply_bytes += size_of(reply);
+  reply_bytes_ += reply.bytes();
+  found->second.reply_bytes += reply.bytes();
   found->second.replies.insert(sequence, std::move(reply));
   changed(session, sequence);
 }

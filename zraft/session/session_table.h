@@ -36,6 +36,10 @@ constexpr std::size_t replies_max_v11 = 8'192;  // the same since version 11 of 
 // A write is accepted while the session's replies are smaller than this. The oldest unacknowledged write is always
 // accepted.
 constexpr std::size_t reply_bytes_max = std::size_t{1} << 20;
+// A session keeps a declined result if it is small, or if all sessions of the group keep little. Otherwise idle
+// sessions could fill the memory with copies of one value.
+constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
+constexpr std::size_t few_replies_bytes = std::size_t{64} << 10;
 
 constexpr std::size_t session_bytes = 384;  // in the table, without its replies
 
@@ -44,6 +48,7 @@ struct StoredReply {
   Bytes result;
   Error refusal = {};
   raft::Index index = {};  // of the entry that has applied the write; 0 before version 11
+  [[nodiscard]] std::size_t bytes() const { return result.size() + refusal.text.size(); }
   friend bool operator==(const StoredReply&, const StoredReply&) = default;
 };
 
@@ -101,9 +106,6 @@ class SessionTable {
     std::optional<StoredReply> reply;
   };
   [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
-  void told(SessionId session, std::uint64_t sequence, const Bytes& result, raft::Index index = {}) {
-    told(session, sequence, StoredReply{.result = result, .index = index});
-  }
   void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
 
   [[nodiscard]] node::Sessions look(ClusterTime now) const;

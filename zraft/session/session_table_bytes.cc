@@ -66,7 +66,7 @@ Bytes key_of(SessionId session, std::uint64_t sequence) {
 
 // Returns its bytes.
 std::size_t add_reply(SessionState& state, std::uint64_t sequence, StoredReply reply) {
-  const std::size_t bytes = reply.result.size() + reply.refusal.text.size();
+  const std::size_t bytes = reply.bytes();
   state.reply_bytes += bytes;
   state.replies.insert(sequence, std::move(reply));
   return bytes;
