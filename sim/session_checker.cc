@@ -140,12 +140,6 @@ void SessionChecker::check_versions(std::uint64_t index, const std::vector<node:
   }
 }
 
-// A session need not keep such an answer.
-static bool is_large_conflict(BytesView answer) {
-  const auto outcome = kv::decode_outcome(answer);
-  return answer.size() > 4'096 && outcome && std::holds_alternative<kv::Conflict>(*outcome);
-}
-
 void SessionChecker::check_sessions(const std::string& where, const session::SessionTable& table) {
   for (const auto& [session, state] : table.all()) {
     const auto known = alive_.find(session);
@@ -162,9 +156,9 @@ void SessionChecker::check_sessions(const std::string& where, const session::Ses
     bool is_same = state.acknowledged == model.acknowledged && state.replies.size() == model.answers.size();
     for (const auto& [sequence, reply] : state.replies) {
       const auto answer = model.answers.find(sequence);
+      const bool is_dropped = reply.refusal.code == Code::too_large && table.version() >= versions::v12;
       is_same = is_same && answer != model.answers.end() &&
-                (answer->second == reply.result ||
-                 (reply.refusal.code == Code::too_large && is_large_conflict(answer->second)));
+                (is_dropped ? effect_of(session, sequence)->may_be_dropped : answer->second == reply.result);
     }
     if (!is_same) broken("I27: " + where + " would answer differently in " + name_of(session) + " than before");
   }
@@ -209,6 +203,17 @@ SessionChecker::Done SessionChecker::carry_out(const raft::Record& record) {
   const auto entry = session::decode_entry(record.payload());
   CHECK(entry.has_value(), "an entry of the session layer is invalid");
   return std::visit([&](const auto& any) { return on(any, record); }, *entry);
+}
+
+// The model keeps all answers, so its sum is at least that of a member.
+bool SessionChecker::may_drop(BytesView answer) const {
+  if (answer.size() <= session::small_reply_bytes) return false;
+  std::size_t bytes = answer.size();
+  for (const auto& [id, session] : alive_) {
+    for (const auto& [sequence, kept] : session.answers) bytes += kept.size();
+  }
+  const auto outcome = kv::decode_outcome(answer);
+  return bytes > session::few_replies_bytes && outcome && std::holds_alternative<kv::Conflict>(*outcome);
 }
 
 void SessionChecker::see(Session& session, ClusterTime now) {
@@ -296,10 +301,11 @@ SessionChecker::Done SessionChecker::on(const session::Write& write, const raft:
   if (write.is_ordered && write.sequence - 1 > write.acknowledged) ++counts_["ordered writes behind one in flight"];
   const std::uint64_t index = record.index().value;
   KvModel::Effect effect = keys_.apply(index, write.command, write.is_ephemeral ? write.session.value : 0);
+  const bool may_be_dropped = may_drop(effect.answer);
   session.answers[write.sequence] = effect.answer;
   ++counts_["session writes"];
-  const bool is_new =
-      effects_.try_emplace({write.session, write.sequence}, index, std::move(effect.answer), write.is_ordered).second;
+  Effect first{index, std::move(effect.answer), write.is_ordered, may_be_dropped};
+  const bool is_new = effects_.try_emplace({write.session, write.sequence}, std::move(first)).second;
   if (!is_new) broken("I27: a write of " + name_of(write.session) + " took effect twice");
   const auto later = effects_.upper_bound({write.session, write.sequence});
   if (expects_order_ && later != effects_.end() && later->first.first == write.session) {

@@ -65,6 +65,7 @@ class SessionChecker {
     std::uint64_t index = 0;
     Bytes answer;
     bool is_ordered = false;
+    bool may_be_dropped = false;  // a large conflict while the sessions keep much; a retry may get too_large
   };
   // The result of an entry, when the first member applies it.
   struct News {
@@ -125,6 +126,7 @@ class SessionChecker {
   Done on(const session::Write& write, const raft::Record& record);
   static Done on(const session::Compare&, const raft::Record&) { return {}; }
   Done end(node::SessionId session, std::uint64_t index);
+  [[nodiscard]] bool may_drop(BytesView answer) const;
   static void see(Session& session, ClusterTime now);
   static void acknowledge(Session& session, std::uint64_t acknowledged);
   void step(raft::NodeId member, const raft::Record& record, const node::Outcome& outcome);

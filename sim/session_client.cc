@@ -269,6 +269,11 @@ void SessionClient::on_written(std::uint64_t id, const client::Outcome& outcome)
       return end(id, *told);
     }
     case Code::timeout_unknown_outcome: return end(id, {});
+    case Code::too_large: {
+      const SessionChecker::Effect* effect = checker_.effect_of(life_->session->id(), sequence);
+      expect(effect != nullptr && effect->may_be_dropped, "I27: a write got too_large, but was no large conflict");
+      return end(id, {.outcome = Operation::Outcome::failed});
+    }
     case Code::session_expired:
     case Code::timeout:
     case Code::all_failed:
