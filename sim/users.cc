@@ -47,8 +47,12 @@ etcd::GroupClient& Users::any_node() {
     etcd::GroupClient& node = *nodes_[(first + tried) % nodes_.size()];
     if (node.status().leader_problem().empty()) return node;
   }
-  const auto joined = std::ranges::find_if(nodes_, [](const auto& node) { return node->status().has_member(); });
-  return nodes_[first]->status().has_member() || joined == nodes_.end() ? *nodes_[first] : **joined;
+  // A member whose addition has failed knows of no committed entry.
+  const auto has_joined = [](const auto& node) {
+    return node->status().has_member() && node->status().member().commit != raft::Index{};
+  };
+  const auto joined = std::ranges::find_if(nodes_, has_joined);
+  return has_joined(nodes_[first]) || joined == nodes_.end() ? *nodes_[first] : **joined;
 }
 
 void Users::later(node::Task task) {
