@@ -89,7 +89,7 @@ net::NewCertificate certificate_of(const std::string& node, const CreateCertific
   const std::string address = node.substr(at + 1);
   auto parsed = net::parse_address(address);
   if (!parsed) parsed = net::parse_address(address + ":0");
-  made.addresses.push_back(parsed ? parsed->host : address);
+  made.addresses.push_back(parsed ? net::without_zone(parsed->host) : address);
   return made;
 }
 

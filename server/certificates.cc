@@ -23,8 +23,8 @@ std::vector<std::string> hosts_in(const std::vector<std::string>& urls) {
   std::vector<std::string> hosts{"localhost"};
   for (const std::string& text : urls) {
     const auto address = net::parse_address(net::parse_url(text).value_or(net::Url()).address);
-    const bool is_valid = address && net::check_certificate_address(address->host);
-    if (is_valid && std::ranges::find(hosts, address->host) == hosts.end()) hosts.push_back(address->host);
+    const std::string host = address ? net::without_zone(address->host) : "";
+    if (net::check_certificate_address(host) && std::ranges::find(hosts, host) == hosts.end()) hosts.push_back(host);
   }
   return hosts;
 }

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "test/seeds.h"
+#include "zraft/net/url.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::net {
@@ -14,7 +15,7 @@ namespace {
 
 TEST(Address, IsAHostAndAPort) {
   for (const char* text :
-       {"localhost:7000", "10.0.0.1:1", "a-b_c.example.com:65535", "[::1]:80", "[fe80::1.2.3.4]:0"}) {
+       {"localhost:7000", "10.0.0.1:1", "a-b_c.example.com:65535", "[::1]:80", "[fe80::1%eth0.7]:0"}) {
     const auto address = parse_address(text);
     ASSERT_TRUE(address.has_value()) << text;
     EXPECT_EQ(to_text(*address), text);
@@ -37,6 +38,28 @@ TEST(Address, RejectsEverythingElse) {
 // Found by address_fuzz: the brackets gave "10.0.0.1:80" and "fe:80" a second form.
 TEST(Address, BracketsAreOnlyForColons) {
   for (const char* text : {"[10.0.0.1]:80", "[fe]:80"}) EXPECT_FALSE(parse_address(text).has_value()) << text;
+}
+
+TEST(Address, AllSpellingsOfIpv6AreParsedAlike) {
+  for (const std::string text : {"[2001:db8::0e5f]:1", "[2001:DB8:0:0:0:0:0:E5F]:1", "[2001:db8::0.0.14.95]:1"}) {
+    EXPECT_EQ(parse_address(text)->host, "2001:db8::e5f");
+    EXPECT_EQ(parse_peer("a@" + text)->address, "[2001:db8::e5f]:1");
+    EXPECT_EQ(parse_url("http://" + text), parse_url("http://[2001:db8::e5f]:1"));
+  }
+  EXPECT_EQ(parse_address("[0::0]:1")->host, "::");
+  EXPECT_EQ(parse_address("[::ffff:c000:201]:1")->host, "192.0.2.1");
+  EXPECT_EQ(parse_address("[:::]:1")->host, ":::") << "a stored membership may have it";
+}
+
+TEST(Address, AZoneIsEscapedOnlyInAUrl) {
+  EXPECT_EQ(parse_address("[FE80::01%Eth0]:1")->host, "fe80::1%Eth0");
+  const Url url = parse_url("https://[fe80::1%25eth0]:1").value();
+  EXPECT_EQ(url.address, "[fe80::1%eth0]:1");
+  EXPECT_EQ(to_text(url), "https://[fe80::1%25eth0]:1");
+  EXPECT_TRUE(parse_url("http://[fe80::1%eth0]:1").error().text.contains("write %25"));
+  for (const char* text : {"[fe80::1%]:1", "[fe80::1%a%b]:1", "[fe80::1%a/b]:1", "[%eth0]:1", "host%eth0:1"}) {
+    EXPECT_FALSE(parse_address(text).has_value()) << text;
+  }
 }
 
 TEST(PeerName, IsANameAtAnAddress) {

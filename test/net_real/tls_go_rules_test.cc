@@ -166,6 +166,13 @@ TEST_F(TlsGoRules, ARevokedSerialNumberHitsOnlyWhatIsSent) {
   EXPECT_TRUE(verdict(Order()).contains("is revoked")) << "the CA is sent too";
 }
 
+TEST(GoNames, AnAddressMatchesWhateverItsZone) {
+  GoNames names;
+  names.ips = {"\xfe\x80" + std::string(13, '\0') + '\1'};
+  EXPECT_TRUE(has_host(names, "fe80::1%eth0"));
+  EXPECT_FALSE(has_host(names, "fe80::2%eth0"));
+}
+
 TEST(GoNames, AStarStandsForOneLabel) {
   const GoNames names{.dns = {"*.Etcd", "a*.b", "*"}, .ips = {std::string("\x7f\0\0\1", 4)}, .emails = {}, .uris = {}};
   for (const char* host : {"a.etcd", "A.ETCD.", "127.0.0.1", "::ffff:127.0.0.1"}) EXPECT_TRUE(has_host(names, host));

@@ -4,7 +4,10 @@
 // small set of characters is allowed (W-62).
 #include "zraft/net/address.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 
 #include "zraft/net/wire.h"
 
@@ -40,7 +43,21 @@ bool is_host(BytesView host, bool is_bracketed) {
   if (host.empty() || host.size() > host_max) return false;
   if (!is_bracketed) return std::ranges::all_of(host, is_of_name);
   // An IPv6 address contains a colon. Without one, this would be a second spelling of a host that needs no brackets.
-  return std::ranges::all_of(host, is_ipv6) && host.find(':') != BytesView::npos;
+  const std::string ip = without_zone(host);
+  const bool has_valid_zone = ip.size() == host.size() || is_name(host.substr(ip.size() + 1));
+  return std::ranges::all_of(ip, is_ipv6) && ip.contains(':') && has_valid_zone;
+}
+
+// Returns the spelling of RFC 5952, or the IPv4 address for a mapped one. An invalid address stays as it is, because a
+// stored membership may have one.
+std::string usual_ipv6(BytesView host) {
+  const std::string ip = without_zone(host);
+  const BytesView zone = host.substr(ip.size());
+  in6_addr bytes{};
+  if (::inet_pton(AF_INET6, ip.c_str(), &bytes) != 1) return std::string(host);
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  const std::string usual = ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  return IN6_IS_ADDR_V4MAPPED(&bytes) ? usual.substr(usual.rfind(':') + 1) : usual + std::string(zone);
 }
 
 // Returns 65536 for an invalid port.
@@ -67,7 +84,7 @@ Result<Address> parse_address(BytesView text) {
   }
   const unsigned port = parse_port(text.substr(colon + 1));
   if (port > port_max) return bad(text, "invalid port: use a number up to 65535");
-  return Address{std::string(host), static_cast<std::uint16_t>(port)};
+  return Address{is_bracketed ? usual_ipv6(host) : std::string(host), static_cast<std::uint16_t>(port)};
 }
 
 bool is_plain_host(BytesView text) { return is_host(text, false); }
@@ -76,6 +93,8 @@ std::string to_text(const Address& address) {
   const bool is_ipv6_host = address.host.find(':') != std::string::npos;
   return (is_ipv6_host ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
 }
+
+std::string without_zone(BytesView host) { return std::string(host.substr(0, host.find('%'))); }
 
 bool is_name(BytesView text) {
   return !text.empty() && text.size() <= name_max && std::ranges::all_of(text, is_of_name);
@@ -91,7 +110,7 @@ Result<PeerName> parse_peer(BytesView text) {
   auto address = parse_address(text.substr(at + 1));
   if (!address) return bad(text, "invalid address after the @: use host:port");
   if (address->port == 0) return bad(text, "invalid port of a peer: use 1 to 65535");
-  return PeerName{.name = std::string(name), .address = std::string(text.substr(at + 1))};
+  return PeerName{.name = std::string(name), .address = to_text(*address)};
 }
 
 }  // namespace zraft::net

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Parses addresses of the form "host:port". A host is a name, an IPv4 address, or an IPv6 address in brackets. A
-// port has no leading zeros. Each address has only one spelling, so addresses can be compared as text.
+// Parses addresses of the form "host:port". A host is a name, an IPv4 address, or an IPv6 address in brackets, which
+// may have a zone: "[fe80::1%eth0]:7101". A port has no leading zeros. An IPv6 address has many spellings, and parsing
+// picks the same one for all. So compare what was parsed, and never the text that a user has written.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +27,10 @@ struct Address {
 // Errors: bad_request; the text says what is wrong.
 [[nodiscard]] Result<Address> parse_address(BytesView text);
 
-// The inverse of parse_address. Adds brackets to an IPv6 host.
+// Adds brackets to an IPv6 host.
 [[nodiscard]] std::string to_text(const Address& address);
+
+// A zone names an interface of this machine, so certificates have none.
+[[nodiscard]] std::string without_zone(BytesView host);
 
 }  // namespace zraft::net

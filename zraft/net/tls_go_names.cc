@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "zraft/net/address.h"
 #include "zraft/net/tls_go_certificate.h"
 
 namespace zraft::net {
@@ -25,6 +26,7 @@ std::string as_ipv6(const std::string& ip) { return ip.size() == 4 ? std::string
 // Returns nothing if the host is no IP address.
 std::optional<std::string> bytes_of_ip(std::string host) {
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  host = without_zone(host);
   std::array<char, 16> bytes{};
   if (::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1) return std::string(bytes.data(), 4);
   if (::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1) return std::string(bytes.data(), bytes.size());

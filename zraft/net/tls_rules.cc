@@ -68,7 +68,7 @@ Result<> set_versions_and_ciphers(SSL_CTX* context, const TlsRules& rules) {
 }
 
 bool is_certificate_for(X509* certificate, const std::string& host) {
-  return X509_check_ip_asc(certificate, host.c_str(), 0) == 1 ||
+  return X509_check_ip_asc(certificate, without_zone(host).c_str(), 0) == 1 ||
          X509_check_host(certificate, host.data(), host.size(), host_flags, nullptr) == 1;
 }
 
@@ -92,7 +92,7 @@ std::string common_name_of(const X509* certificate) {
 
 void name_server(SSL* ssl, std::string host) {
   if (host.ends_with('.')) host.pop_back();
-  if (host.empty() || numeric_endpoint({.host = host})) return;
+  if (host.empty() || numeric_endpoint({.host = without_zone(host)})) return;
   SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
 }
 

@@ -30,7 +30,13 @@ Result<Url> parse_url(std::string_view text) {
     return invalid("begin it with http://, https://, unix:// or unixs://");
   }
   if (rest.contains('/')) return invalid("remove the path after the port");
-  if (const auto address = parse_address(rest); !address) return invalid(address.error().text);
+  if (const std::size_t zone = rest.find('%'); zone != std::string_view::npos && rest.starts_with('[')) {
+    if (!rest.substr(zone).starts_with("%25")) return invalid("write %25 before the zone, as in [fe80::1%25eth0]");
+    url.address.erase(zone + 1, 2);
+  }
+  const auto address = parse_address(url.address);
+  if (!address) return invalid(address.error().text);
+  url.address = to_text(*address);
   return url;
 }
 
@@ -45,7 +51,11 @@ Result<std::vector<Url>> parse_urls(std::string_view text) {
 }
 
 std::string to_text(const Url& url) {
-  return std::string(url.is_unix ? "unix" : "http") + (url.has_tls ? "s://" : "://") + url.address;
+  std::string address = url.address;
+  if (const std::size_t zone = address.find('%'); zone != std::string::npos && !url.is_unix) {
+    address.insert(zone + 1, "25");
+  }
+  return std::string(url.is_unix ? "unix" : "http") + (url.has_tls ? "s://" : "://") + address;
 }
 
 std::vector<std::string> split_list(std::string_view text) {

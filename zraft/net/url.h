@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Parses the URLs with which operators of etcd name a socket: http://HOST:PORT and https://HOST:PORT, and unix://PATH
-// and unixs://PATH for Unix sockets. The schemes that end with an s have TLS.
+// and unixs://PATH for Unix sockets. The schemes that end with an s have TLS. In a URL, "%25" precedes the zone of an
+// IPv6 address: http://[fe80::1%25eth0]:2380.
 #pragma once
 
 #include <string>
@@ -13,7 +14,7 @@
 namespace zraft::net {
 
 struct Url {
-  std::string address = {};  // "host:port", or the path of a Unix socket
+  std::string address = {};  // "host:port" as to_text(Address) writes it, or the path of a Unix socket
   bool is_unix = false;
   bool has_tls = false;
   friend bool operator==(const Url&, const Url&) = default;

@@ -198,5 +198,13 @@ TEST(Forming, ARestoredDirectoryJoinsOnlyAGroupThatBeganWithTheSameSnapshot) {
   }
 }
 
+TEST(InitialCluster, ComparesAddressesAndNotTheirSpellings) {
+  ClusterSettings settings{.initial_cluster = "a=http://[2001:db8::0e5f]:1,b=http://[fe80::1%25eth0]:1",
+                           .peer_urls = {"http://[2001:DB8::e5f]:1"}};
+  EXPECT_EQ(candidacy_of(settings, "a").value().self.peer_urls.front(), "http://[2001:db8::0e5f]:1");
+  settings.initial_cluster += ",c=http://[2001:db8:0::e5f]:1";
+  EXPECT_TRUE(candidacy_of(settings, "a").error().text.contains("twice"));
+}
+
 }  // namespace
 }  // namespace zraft::etcd

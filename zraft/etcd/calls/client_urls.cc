@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "zraft/net/address.h"
+#include "zraft/net/url.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
@@ -117,7 +118,7 @@ std::string ClientUrls::url_of(const raft::Member& member) const {
   if (!address || !peer) return {};
   if (address->host == "0.0.0.0" || address->host == "::") address->host = peer->host;
   if (is_loopback(address->host) && !is_loopback(peer->host)) return {};
-  return (group_.options().tls != nullptr ? "https://" : "http://") + net::to_text(*address);
+  return net::to_text(net::Url{.address = net::to_text(*address), .has_tls = group_.options().tls != nullptr});
 }
 
 }  // namespace zraft::etcd

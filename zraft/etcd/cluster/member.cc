@@ -30,13 +30,17 @@ Result<std::string> address_of_urls(const std::vector<std::string>& urls) {
   return address_of_url(urls.empty() ? "" : urls.front());
 }
 
-std::string address_of(const raft::Member& member) { return member.peer.substr(member.peer.find('@') + 1); }
+std::string address_of(const raft::Member& member) {
+  const std::string text = member.peer.substr(member.peer.find('@') + 1);
+  const auto address = net::parse_address(text);
+  return address ? net::to_text(*address) : text;
+}
 
 Member member_of(const raft::Membership& membership, const raft::Member& member, std::string_view scheme) {
   MemberNote note = member_note_of(membership, member);
   // The note's URLs may be outdated, because `zraft replace` changes a member's address but not its note.
   if (address_of_urls(note.peer_urls).value_or("") != address_of(member)) {
-    note.peer_urls = {std::string(scheme) + address_of(member)};
+    note.peer_urls = {net::to_text(net::Url{.address = address_of(member), .has_tls = scheme == "https://"})};
   }
   const bool will_vote = note.awaits_vote || std::ranges::binary_search(membership.promoting, member.id);
   return {.id = member.id.value,
