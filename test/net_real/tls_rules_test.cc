@@ -13,6 +13,7 @@
 #include "test/net_real/tls_files.h"
 #include "zraft/net/tcp_socket.h"
 #include "zraft/net/tls.h"
+#include "zraft/net/tls_loading.h"
 
 namespace zraft::net {
 namespace {
@@ -142,6 +143,41 @@ TEST_F(TlsRulesTest, OnlyACaDemandsCertificates) {
   expect_begins(outcome(server, stranger), "refused our certificate");
   stranger.rules.trusts_any_server = true;
   EXPECT_EQ(outcome(server, stranger), "accepted");
+}
+
+// NOLINTBEGIN(concurrency-mt-unsafe): the loop is idle meanwhile
+TEST_F(TlsRulesTest, TheCasOfTheMachineAreAllFilesOfItsFolders) {
+  TlsParty server = party("a");
+  const std::filesystem::path folder = std::filesystem::path(server.files.ca).parent_path();
+  server.files.ca = "system";
+  ca_.write("damaged.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+  expect_begins(outcome(server, party("b")), "has a certificate issued by an unknown CA");
+  ::setenv("SSL_CERT_DIR", ("/nonexistent::" + folder.string()).c_str(), 1);
+  EXPECT_EQ(outcome(server, party("b")), "accepted");
+  ::unsetenv("SSL_CERT_DIR");
+  ::setenv("SSL_CERT_FILE", (folder / "ca.crt").c_str(), 1);
+  EXPECT_EQ(outcome(server, party("b")), "accepted");
+  ::unsetenv("SSL_CERT_FILE");
+}
+// NOLINTEND(concurrency-mt-unsafe)
+
+TEST_F(TlsRulesTest, AServerNamesItsCasUnlessTheyAreTooMany) {
+  TlsParty server = party("a");
+  const auto names_at_client = [&server] {
+    const LoadedFiles loaded = load_all(server.files, "", server.rules).value();
+    Handshake of_client{.is_connecting = true, .server = "a"};
+    Handshake of_server;
+    const Owned<SSL> client = new_connection(loaded, server.files, server.rules, of_client);
+    const Owned<SSL> accepting = new_connection(loaded, server.files, server.rules, of_server);
+    EXPECT_EQ(shake_hands_in_memory(client.get(), accepting.get()).value(), nullptr);
+    return std::max(sk_X509_NAME_num(SSL_get0_peer_CA_list(client.get())), 0);
+  };
+  EXPECT_EQ(names_at_client(), 1);
+  const test::Authority other(std::string(60, 'n'));
+  std::string many = ca_.own().certificate;
+  for (int count = 0; count < 1'000; ++count) many += other.own().certificate;
+  server.files.ca = ca_.write("many.crt", many);
+  EXPECT_EQ(names_at_client(), 0);
 }
 
 TEST_F(TlsRulesTest, AllowedNamesApplyToTheCertificateForConnecting) {

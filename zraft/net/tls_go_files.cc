@@ -3,12 +3,17 @@
 // See tls_go_files.h.
 #include "zraft/net/tls_go_files.h"
 
+#include <openssl/err.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <optional>
+#include <ranges>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -77,6 +82,45 @@ bool use_first_key(SSL_CTX* context, const std::string& path) {
   return false;
 }
 
+// A handshake has room for 64 KiB of names. A client must not get only some of them, and takes none to mean any.
+void name_authorities(SSL_CTX* context, const std::vector<OwnedCertificate>& authorities) {
+  constexpr int names_bytes_max = 60'000;
+  int bytes = 0;
+  for (const OwnedCertificate& one : authorities) {
+    bytes += 2 + i2d_X509_NAME(X509_get_subject_name(one.get()), nullptr);
+    if (bytes > names_bytes_max) return;
+  }
+  for (const OwnedCertificate& one : authorities) SSL_CTX_add_client_CA(context, one.get());
+}
+
+std::vector<std::string> places_in(const char* variable, std::vector<std::string> otherwise) {
+  const char* const value = std::getenv(variable);  // NOLINT(concurrency-mt-unsafe): no thread changes variables
+  if (value == nullptr || *value == '\0') return otherwise;
+  return {value};
+}
+
+std::vector<std::string> files_of_system_authorities() {
+  namespace fs = std::filesystem;
+  const std::vector<std::string> bundles =
+      places_in("SSL_CERT_FILE",
+                {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
+                 "/etc/pki/tls/cacert.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem"});
+  std::error_code error;
+  const auto is_readable = [&error](const std::string& path) {
+    return fs::is_regular_file(path, error) && std::ifstream(path).good();
+  };
+  std::vector<std::string> files;
+  if (const auto first = std::ranges::find_if(bundles, is_readable); first != bundles.end()) files.push_back(*first);
+  const std::string folders = places_in("SSL_CERT_DIR", {"/etc/ssl/certs:/etc/pki/tls/certs"}).front();
+  for (const auto folder : std::views::split(folders, ':')) {
+    fs::directory_iterator entry(std::string(folder.begin(), folder.end()), error);
+    for (; entry != fs::directory_iterator(); entry.increment(error)) {
+      if (is_readable(entry->path())) files.push_back(entry->path());
+    }
+  }
+  return files;
+}
+
 }  // namespace
 
 void use_algorithms_of_go(SSL_CTX* context) {
@@ -111,15 +155,30 @@ Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const s
 }
 
 Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file) {
-  bool has_any = false;
+  std::vector<OwnedCertificate> trusted;
   for (const PemBlock& block : pem_blocks_in(file)) {
-    const OwnedCertificate authority = decode_certificate(block);
+    OwnedCertificate authority = decode_certificate(block);
     if (authority == nullptr && block.type != "CERTIFICATE") continue;
     if (Result<> good = check_as_go(authority.get(), "tls_ca: a certificate in " + file); !good) return good;
-    has_any = X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) == 1 || has_any;
+    if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) != 1) continue;
+    trusted.push_back(std::move(authority));
   }
-  if (has_any) return {};
-  return fail(Code::bad_request, "tls_ca: " + file + " has no certificate in PEM format");
+  if (trusted.empty()) return fail(Code::bad_request, "tls_ca: " + file + " has no certificate in PEM format");
+  name_authorities(context, trusted);
+  return {};
+}
+
+// Most CAs are in three files, and decoding is slow. As in Go, a damaged one is skipped.
+void load_system_authorities_as_go(SSL_CTX* context) {
+  std::set<std::vector<unsigned char>> seen;
+  for (const std::string& file : files_of_system_authorities()) {
+    for (const PemBlock& block : pem_blocks_in(file)) {
+      if (block.type != "CERTIFICATE" || !seen.insert(block.der).second) continue;
+      const OwnedCertificate authority = decode_certificate(block);
+      if (authority != nullptr) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get());
+    }
+  }
+  ERR_clear_error();
 }
 
 }  // namespace zraft::net

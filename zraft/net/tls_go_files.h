@@ -17,6 +17,11 @@ void use_algorithms_of_go(SSL_CTX* context);
 
 // Both require that the files are readable. Errors: bad_request; the text begins with the setting.
 [[nodiscard]] Result<> load_pair_as_go(SSL_CTX* context, const std::string& cert_file, const std::string& key_file);
+// As a server, the context then names these CAs, so that a client with several certificates can choose.
 [[nodiscard]] Result<> load_authorities_as_go(SSL_CTX* context, const std::string& file);
+
+// Trusts the CAs of this machine: the first bundle that exists, and all files in the usual folders. SSL_CERT_FILE and
+// SSL_CERT_DIR replace these places. OpenSSL would look only where the system that built it keeps its links.
+void load_system_authorities_as_go(SSL_CTX* context);
 
 }  // namespace zraft::net

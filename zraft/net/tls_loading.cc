@@ -85,7 +85,7 @@ bool can_verify(SSL_CTX* context) {
 
 Result<> load_authorities(SSL_CTX* context, const TlsFiles& files, const TlsRules& rules) {
   if (!has_file_of_ca(files, rules)) {
-    SSL_CTX_set_default_verify_paths(context);
+    load_system_authorities_as_go(context);
     return {};
   }
   if (Result<> readable = check_readable("tls_ca", files.ca); !readable) return readable;
