@@ -60,6 +60,7 @@ class Answers {
   // Starts an encoded answer of `size` bytes; send_part() copies each part. If the call ends before the last part, the
   // client gets an incomplete answer and treats that as an error.
   virtual void begin_parts(std::size_t /*size*/) {}
+  virtual void begin_parts_of(const Pieces& whole) { begin_parts(size_of(whole)); }  // JSON streams need the contents
   virtual void send_part(BytesView /*part*/) {}
   // Ends the call. Nothing may follow.
   virtual void finish(Status status) = 0;
