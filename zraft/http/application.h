@@ -83,6 +83,8 @@ class HttpAnswer {
   virtual void respond(int status, HttpContent content) = 0;
   // Instead of respond(), sends an answer in parts, with the status 200.
   virtual void write_part(Bytes part) = 0;
+  // Sends the next `size` bytes of parts as one chunk of HTTP/1.1. If fewer follow, end_parts() ends the connection.
+  virtual void join_parts(std::size_t /*size*/) {}
   virtual void end_parts() = 0;
   [[nodiscard]] virtual std::size_t unsent_bytes() const = 0;
   [[nodiscard]] virtual bool has_room() const { return true; }  // see Outlet

@@ -223,21 +223,34 @@ void Http1Session::begin_parts() {
 void Http1Session::write_part(Bytes part) {
   if (is_head_) return end_parts();
   begin_parts();
+  outlet_.want_flush();
   if (reader_.is_http_1_0()) {
     output_.tail() += part;
-  } else {
-    std::array<char, 24> size{};
-    std::snprintf(size.data(), size.size(), "%zx\r\n", part.size());
-    output_.tail() += size.data();
-    output_.tail() += part;
-    output_.tail() += "\r\n";
+    return;
   }
-  outlet_.want_flush();
+  for (BytesView rest = part; !rest.empty();) {
+    if (chunk_left_ == 0) {
+      chunk_left_ = std::max(rest.size(), std::exchange(joined_bytes_, 0));
+      std::array<char, 24> size{};
+      std::snprintf(size.data(), size.size(), "%zx\r\n", chunk_left_);
+      output_.tail() += size.data();
+    }
+    const BytesView fitting = rest.substr(0, chunk_left_);
+    output_.tail() += fitting;
+    rest.remove_prefix(fitting.size());
+    chunk_left_ -= fitting.size();
+    if (chunk_left_ == 0) output_.tail() += "\r\n";
+  }
 }
 
 void Http1Session::end_parts() {
   begin_parts();
-  if (!reader_.is_http_1_0() && !is_head_) output_.tail() += "0\r\n\r\n";
+  joined_bytes_ = 0;
+  if (chunk_left_ != 0) {
+    is_last_ = true;
+  } else if (!reader_.is_http_1_0() && !is_head_) {
+    output_.tail() += "0\r\n\r\n";
+  }
   is_answered_ = true;
   outlet_.want_flush();
 }

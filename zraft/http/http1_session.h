@@ -44,6 +44,7 @@ class Http1Session final : public Protocol, public HttpAnswer {
  private:
   void respond(int status, HttpContent content) override;
   void write_part(Bytes part) override;
+  void join_parts(std::size_t size) override { joined_bytes_ = size; }
   void end_parts() override;
   [[nodiscard]] std::size_t unsent_bytes() const override { return output_.size(); }
   [[nodiscard]] bool has_room() const override { return outlet_.has_room(); }
@@ -69,8 +70,10 @@ class Http1Session final : public Protocol, public HttpAnswer {
   bool is_head_ = false;                // the request is HEAD, so the answer has no body
   std::size_t body_size_ = 0;           // of the request that is being answered, if it has no admission
   bool has_parts_ = false;
-  bool is_last_ = false;     // the connection ends after this answer
-  bool is_leaving_ = false;  // the next answer is the last one
+  std::size_t joined_bytes_ = 0;  // the least size of the next chunk
+  std::size_t chunk_left_ = 0;    // bytes that the current chunk still lacks
+  bool is_last_ = false;          // the connection ends after this answer
+  bool is_leaving_ = false;       // the next answer is the last one
   bool is_input_over_ = false;
   Backlog output_;
   Bytes waiting_;          // input that arrived while a request was being answered

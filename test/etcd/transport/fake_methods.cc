@@ -61,6 +61,7 @@ class Watch final : public FakeCall {
   void on_message(const Message& message) override {
     const auto& request = static_cast<const etcdserverpb::WatchRequest&>(message).create_request();
     if (request.key() == "end") return answers_->finish({});
+    if (request.key() == "wait") return fake_.waiting.push_back(answers_);
     if (request.key() == "flood") return send_next();
     if (request.key() == "push") {
       while (left_-- > 0) send_value();

@@ -9,6 +9,7 @@
 //   Put    counts the call in `puts`
 //   Watch  "flood"  answers with `flood` values of 64 KiB, each when the one before has left
 //          "push"   answers with `flood` such values at once
+//          "wait"   leaves the answers to the test, in `waiting`
 //          "end"    ends the stream
 //          else     answers with the watch id, which counts the requests of the stream
 //   Snapshot        answers three times

@@ -131,6 +131,64 @@ TEST(Http1, WritesStreamsLineByLine) {
   EXPECT_TRUE(old.session->is_over()) << "the end of the connection is the end of the body";
 }
 
+// A watch stream whose answers the test sends.
+struct OpenWatch {
+  OpenWatch() {
+    EXPECT_TRUE(world.receive(post("/v3/watch", R"({"create_request":{"key":"d2FpdA=="}})")));
+    large.mutable_header()->set_member_id(UINT64_MAX);
+    for (std::size_t size = 0; size < 500; ++size) {
+      mvccpb::Event& event = *large.add_events();
+      event.set_type(size % 2 == 0 ? mvccpb::Event::PUT : mvccpb::Event::DELETE);
+      event.mutable_kv()->set_value(std::string(size, 'v'));
+      event.mutable_prev_kv()->set_lease(-1);
+    }
+  }
+  Answers& answers() { return *world.fake.waiting.at(0); }
+
+  World world;
+  etcdserverpb::WatchResponse large;
+};
+
+// Removes the first chunk from the body, and returns what it contains.
+std::string take_chunk(std::string& body) {
+  const std::size_t size = std::stoul(body, nullptr, 16);
+  const std::size_t begin = body.find("\r\n") + 2;
+  std::string chunk = body.substr(begin, size);
+  EXPECT_EQ(body.substr(begin + size, 2), "\r\n");
+  body.erase(0, begin + size + 2);
+  return chunk;
+}
+
+TEST(Http1, EachAnswerOfAStreamIsOneChunk) {
+  OpenWatch watch;
+  const Bytes encoded = watch.large.SerializeAsString();
+  etcdserverpb::WatchResponse with_text = watch.large;
+  with_text.set_cancel_reason("<\"why\">");
+  watch.answers().begin_parts_of({piece_of(Bytes(encoded))});
+  for (std::size_t at = 0; at < encoded.size(); at += 4'099) watch.answers().send_part(encoded.substr(at, 4'099));
+  watch.answers().send_encoded({piece_of(Bytes(encoded))});
+  watch.answers().send(with_text);
+  watch.answers().finish({});
+  std::string body = body_of(watch.world.take_output());
+  for (int count = 0; count < 2; ++count) {
+    ASSERT_TRUE(take_chunk(body) == R"({"result":)" + to_json(watch.large) + "}\n");
+  }
+  std::string padded = take_chunk(body);
+  std::erase(padded, ' ');
+  EXPECT_TRUE(padded == R"({"result":)" + to_json(with_text) + "}\n");
+  EXPECT_EQ(body, "0\r\n\r\n");
+}
+
+TEST(Http1, AStreamThatEndsWithinAChunkEndsItsConnection) {
+  OpenWatch watch;
+  const Bytes encoded = watch.large.SerializeAsString();
+  watch.answers().begin_parts_of({piece_of(Bytes(encoded))});
+  watch.answers().send_part(encoded.substr(0, 1'000));
+  watch.answers().finish({.code = Status::Code::unavailable, .text = "why"});
+  EXPECT_TRUE(watch.world.take_output().ends_with("\"code\":14}}\n"));
+  EXPECT_TRUE(watch.world.session->is_over());
+}
+
 TEST(Http1, ReportsErrorsAsEtcdDoes) {
   const Bytes missing = answer_to(post("/v3/kv/range", R"({"key":"ZXJyb3I="})"));
   EXPECT_TRUE(missing.starts_with("HTTP/1.1 404 Not Found\r\n"));

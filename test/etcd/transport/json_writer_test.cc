@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "zraft/etcd/messages/json_format.h"
+#include "zraft/etcd/messages/json_size.h"
 #include "zraft/etcd/messages/rpc.pb.h"
 
 namespace zraft::etcd {
@@ -35,6 +36,9 @@ TEST(JsonWriterTest, WritesWhatProtobufWritesHoweverTheBytesAreSplit) {
     }
     EXPECT_TRUE(writer.is_complete());
     EXPECT_TRUE(json == to_json(answer)) << step;
+    Pieces pieces;
+    for (std::size_t at = 0; at < encoded.size(); at += step) pieces.push_back(piece_of(encoded.substr(at, step)));
+    EXPECT_EQ(json_size_of(answer, pieces), json.size());
   }
 }
 
@@ -48,6 +52,7 @@ TEST(JsonWriterTest, RefusesInvalidBytes) {
   for (const BytesView bytes : {"\x0a\x05x", "\x78\x01", "\x0b\x01", "\x0a\x01\x08", "\x80"}) {
     Bytes json;
     EXPECT_FALSE(JsonWriter(etcdserverpb::PutResponse(), bytes.size()).take(bytes, json));
+    EXPECT_LT(json_size_of(etcdserverpb::PutResponse(), {piece_of(Bytes(bytes))}), 100U);
   }
 }
 

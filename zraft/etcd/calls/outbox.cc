@@ -63,7 +63,7 @@ void Outbox::pass_on() {
 
 void Outbox::pass_part(std::size_t size_max) {
   Pieces& answer = waiting_.front();
-  if (!std::exchange(is_in_parts_, true)) answers_.begin_parts(size_of(answer));
+  if (!std::exchange(is_in_parts_, true)) answers_.begin_parts_of(answer);
   Piece& piece = answer[piece_];
   const BytesView part = piece.bytes.substr(0, size_max);
   answers_.send_part(part);

@@ -8,6 +8,7 @@
 
 #include "zraft/etcd/messages/json_format.h"
 #include "zraft/etcd/messages/json_request.h"
+#include "zraft/etcd/messages/json_size.h"
 #include "zraft/etcd/transport/gateway_routes.h"
 #include "zraft/etcd/transport/grpc_format.h"
 #include "zraft/http/metrics_text.h"
@@ -22,6 +23,8 @@ const Status json_no_leader{.code = Status::Code::unavailable, .text = "etcdserv
 const Status json_too_late{.code = Status::Code::deadline_exceeded, .text = "context deadline exceeded"};
 constexpr std::size_t json_step_bytes = std::size_t{64} << 10;    // encoded bytes that one step converts to JSON
 constexpr Duration json_room_pause = Duration::milliseconds(50);  // polling interval: the port does not signal room
+constexpr std::string_view line_begin = R"({"result":)";
+constexpr std::string_view line_end = "}\n";
 
 // Base64 has neither of these characters.
 bool has_more_json_fields(std::string_view text, std::size_t most) {
@@ -202,7 +205,7 @@ void GatewayCall::send(const google::protobuf::Message& answer) {
   if (!answer_->can_hold(json.size())) return finish(too_much_unread());
   if (is_stream_) {
     has_parts_ = true;
-    answer_->write_part(R"({"result":)" + json + "}\n");
+    answer_->write_part(Bytes(line_begin).append(json).append(line_end));
   } else {
     unary_answer_ = std::move(json);
   }
@@ -211,8 +214,8 @@ void GatewayCall::send(const google::protobuf::Message& answer) {
 void GatewayCall::send_encoded(Pieces answer) {
   if (is_finished()) return;
   waiting_bytes_ += size_of(answer);
-  waiting_.emplace_back();
-  for (Piece& piece : answer) waiting_.back().add(std::move(piece));
+  waiting_.emplace_back().line_bytes = size_of(answer) > json_step_bytes ? line_bytes_of(answer) : 0;
+  for (Piece& piece : answer) waiting_.back().encoded.add(std::move(piece));
   write_waiting();
 }
 
@@ -230,8 +233,8 @@ void GatewayCall::write_waiting() {
     return;
   }
   for (bool has_written = false; !has_written && answer_ != nullptr;) {
-    http::Backlog& first = waiting_.front();
-    if (!writer_) writer_.emplace(*method_->answer, first.size());
+    http::Backlog& first = waiting_.front().encoded;
+    if (!writer_) begin_json(first.size(), waiting_.front().line_bytes);
     Bytes encoded;
     first.move_to(encoded, std::min(first.size(), json_step_bytes));
     waiting_bytes_ -= encoded.size();
@@ -242,7 +245,22 @@ void GatewayCall::write_waiting() {
 }
 
 void GatewayCall::begin_parts(std::size_t size) {
-  if (!is_finished()) writer_.emplace(*method_->answer, size);
+  if (!is_finished()) begin_json(size, 0);
+}
+
+void GatewayCall::begin_parts_of(const Pieces& whole) {
+  if (!is_finished()) begin_json(size_of(whole), line_bytes_of(whole));
+}
+
+// The size of the chunk for an answer that is written in several steps. 0: each step is a chunk.
+std::size_t GatewayCall::line_bytes_of(const Pieces& answer) const {
+  return is_stream_ ? line_begin.size() + json_size_of(*method_->answer, answer) + line_end.size() : 0;
+}
+
+void GatewayCall::begin_json(std::size_t encoded_bytes, std::size_t line_bytes) {
+  writer_.emplace(*method_->answer, encoded_bytes);
+  line_left_ = line_bytes;
+  answer_->join_parts(line_bytes);
 }
 
 void GatewayCall::send_part(BytesView part) {
@@ -251,7 +269,7 @@ void GatewayCall::send_part(BytesView part) {
 
 // Returns false if the bytes complete no field.
 bool GatewayCall::write_json(BytesView encoded) {
-  Bytes json = is_stream_ && !is_answer_open_ ? R"({"result":)" : "";
+  Bytes json(is_stream_ && !is_answer_open_ ? line_begin : "");
   if (!writer_ || !writer_->take(encoded, json)) {
     end({.code = Status::Code::internal,
          .text = "the answer is not a valid " + std::string(method_->answer->GetTypeName())});
@@ -259,7 +277,11 @@ bool GatewayCall::write_json(BytesView encoded) {
   }
   is_answer_open_ = !writer_->is_complete();
   if (!is_answer_open_) writer_.reset();
-  if (!is_answer_open_ && is_stream_) json += "}\n";
+  line_left_ -= std::min(line_left_, json.size());
+  if (!is_answer_open_ && is_stream_) {
+    json.append(line_left_ - std::min(line_left_, line_end.size()), ' ');  // the measure may be too large
+    json += line_end;
+  }
   if (json.empty()) return false;
   has_parts_ = true;
   answer_->write_part(std::move(json));
@@ -284,6 +306,7 @@ void GatewayCall::end(Status status) {
   service_.destroy_later(std::exchange(call_, nullptr));
   const bool is_good = status.code == Status::Code::ok;
   if (has_parts_ || (is_stream_ && is_good)) {
+    answer->join_parts(0);
     if (!is_good) answer->write_part((is_answer_open_ ? "\n" : "") + stream_error_json(status) + "\n");
     return answer->end_parts();
   }

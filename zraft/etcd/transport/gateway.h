@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The JSON API: one GatewayCall answers one HTTP/1.1 or HTTP/2 request. The call turns the body into messages for a
-// method, and the method's answers into JSON. For a stream, each answer is one line {"result":{...}}.
+// method, and the method's answers into JSON. For a stream, each answer is one line {"result":{...}}. In
+// HTTP/1.1 it is also one chunk, because clients such as OpenStack's etcd3gw parse each chunk alone.
 //
 // Requests of a stream are read when the body is complete. Encoded answers wait as they are, and become JSON as the
 // client reads.
@@ -37,6 +38,7 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void send(const google::protobuf::Message& answer) override;
   void send_encoded(Pieces answer) override;
   void begin_parts(std::size_t size) override;
+  void begin_parts_of(const Pieces& whole) override;
   void send_part(BytesView part) override;
   void finish(Status status) override;  // takes effect after the waiting answers are sent
   [[nodiscard]] std::size_t queued_bytes() const override {
@@ -51,6 +53,11 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   [[nodiscard]] Instant deadline() const override { return deadline_; }
 
  private:
+  struct Waiting {
+    http::Backlog encoded;
+    std::size_t line_bytes = 0;  // see line_bytes_of()
+  };
+
   void show_page(const http::Request& request);
   void show_health(const http::Request& request);
   void show_probe(const http::Request& request, const Health& health);
@@ -59,6 +66,8 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   void begin(Method& method, const http::HttpRequest& request);
   [[nodiscard]] bool is_finished() const { return answer_ == nullptr || last_status_.has_value(); }
   void write_waiting();
+  [[nodiscard]] std::size_t line_bytes_of(const Pieces& answer) const;
+  void begin_json(std::size_t encoded_bytes, std::size_t line_bytes);
   bool write_json(BytesView encoded);
   void end(Status status);
 
@@ -77,11 +86,12 @@ class GatewayCall final : public http::Exchange, public Answers, public std::ena
   bool is_stream_ = false;
   bool has_parts_ = false;  // the HTTP answer has begun
   Bytes unary_answer_;
-  std::list<http::Backlog> waiting_;  // encoded answers
+  std::list<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
   bool is_waiting_for_room_ = false;
   std::optional<JsonWriter> writer_;   // writes the answer that is in progress
   bool is_answer_open_ = false;        // a part of that answer's JSON is written
+  std::size_t line_left_ = 0;          // bytes that its chunk still lacks
   std::optional<Status> last_status_;  // the final status, sent after the waiting answers
 };
 
