@@ -49,6 +49,9 @@ class NetworkTest : public ::testing::Test {
       address_ = listener_->address();
     });
   }
+  void set_page() {
+    loop_.on_loop([this] { network_->set_page({.path = "/page", .answer = [](auto send) { send("the page"); }}); });
+  }
   void stop() {
     client_link_.reset();
     accepted_.clear();
@@ -99,6 +102,23 @@ TEST_F(NetworkTest, SendsFramesInBothDirections) {
   send(*accepted().link, "answer", FrameKind::reply);
   EXPECT_EQ(*client_.wait_frames(1)[0].second, "answer");
   EXPECT_EQ(loop_.on_loop([&] { return network_->inbound(); }), 1u);
+}
+
+TEST_F(NetworkTest, AnswersARequestOfHttpOnlyForItsPage) {
+  set_page();
+  RawSocket visitor(address_);
+  for (const char byte : BytesView("GET /page?a=b HTTP/1.1\r\nHost: h\r\n\r\n")) visitor.send({&byte, 1});
+  EXPECT_EQ(visitor.receive(100), "the page");
+  EXPECT_EQ(accepted(1).recorder->wait_closed().code, Code::io);
+  RawSocket other(address_);
+  other.send("GET /page/below HTTP/1.1\r\n\r\n");
+  EXPECT_EQ(accepted(2).recorder->wait_closed().code, Code::corrupt);
+  RawSocket endless(address_);
+  endless.send("GET /page HTTP/1.1\r\n" + Bytes(10'000, 'x'));
+  EXPECT_EQ(accepted(3).recorder->wait_closed().code, Code::too_large);
+  RawSocket node(address_);
+  node.send(frame_of("frame"));
+  EXPECT_EQ(*accepted(4).recorder->wait_frames(1)[0].second, "frame");
 }
 
 TEST_F(NetworkTest, FramesWaitUntilTheLinkIsOpen) {

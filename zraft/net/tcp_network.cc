@@ -29,6 +29,7 @@ class FrameConnection final : public TcpConnection {
   void set_handler(node::LinkHandler* handler) { handler_ = handler; }
   [[nodiscard]] bool has_handler() const { return handler_ != nullptr; }
   void set_frame_bytes_max(std::size_t size) { reader_.set_body_max(std::min(size, size_max_)); }
+  void offer(PlainPage page, EventLoop& loop) { visit_.reset(new Visit{std::move(page), loop}); }
   void send(node::FrameKind kind, Pieces body);
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part);
   void release() {  // the Link was destroyed
@@ -45,10 +46,26 @@ class FrameConnection final : public TcpConnection {
   void resume(Suspended& from);
 
  private:
+  // The beginning of a connection that may ask for the page.
+  struct Visit {
+    PlainPage page;
+    EventLoop& loop;
+    Bytes head = {};
+    bool has_asked = false;
+    bool has_answer = false;
+  };
+
   void on_open() override {
     if (handler_ != nullptr) handler_->on_open();
   }
   [[nodiscard]] Result<> take(BytesView input) override;
+  [[nodiscard]] Result<> take_frames(BytesView input);
+  [[nodiscard]] Result<> take_request(BytesView input);
+  void send_page(Bytes answer);
+  [[nodiscard]] bool end_input() override { return visit_ != nullptr && visit_->has_asked; }
+  void on_all_sent() override {
+    if (visit_ != nullptr && visit_->has_answer) close({Code::io, remote() + " has got " + visit_->page.path});
+  }
   [[nodiscard]] std::size_t memory() const override { return reader_.memory(); }
   [[nodiscard]] std::string end_text() const override {
     return reader_.is_tls() ? " requires TLS; set tls_cert, tls_key and tls_ca" : TcpConnection::end_text();
@@ -62,6 +79,7 @@ class FrameConnection final : public TcpConnection {
   const std::size_t size_max_;            // of the body of a frame
   node::LinkHandler* handler_ = nullptr;  // null: the Link was destroyed, or on_closed was called
   FrameReader reader_;
+  std::unique_ptr<Visit> visit_;  // null: the connection carries frames
 };
 
 void FrameConnection::send(node::FrameKind kind, Pieces body) {
@@ -105,7 +123,38 @@ bool FrameConnection::may_send(std::size_t size) {
   return false;
 }
 
-Result<> FrameConnection::take(BytesView input) {
+Result<> FrameConnection::take(BytesView input) { return visit_ == nullptr ? take_frames(input) : take_request(input); }
+
+// The page is sent only after the whole head has arrived: a socket that is closed with unread input drops its output.
+Result<> FrameConnection::take_request(BytesView input) {
+  constexpr std::size_t head_bytes_max = std::size_t{8} << 10;
+  if (visit_->has_asked) return {};
+  Bytes& head = visit_->head += input;
+  const Bytes line = "GET " + visit_->page.path;
+  if (line.starts_with(head)) return {};
+  if (!head.starts_with(line + " ") && !head.starts_with(line + "?")) {
+    return take_frames(std::exchange(visit_, nullptr)->head);
+  }
+  if (head.size() > head_bytes_max) return fail(Code::too_large, remote() + " sent more than 8 KiB of HTTP headers");
+  if (!head.contains("\n\r\n") && !head.contains("\n\n")) return {};
+  visit_->has_asked = true;
+  visit_->page.answer([weak = weak_from_this(), &loop = visit_->loop](Bytes answer) {
+    loop.post([weak, answer = std::move(answer)]() mutable {
+      if (const auto self = weak.lock()) static_cast<FrameConnection&>(*self).send_page(std::move(answer));
+    });
+  });
+  return {};
+}
+
+void FrameConnection::send_page(Bytes answer) {
+  if (!is_open()) return;
+  visit_->has_answer = true;
+  queue().push(std::move(answer));
+  count_memory();
+  flush_soon();
+}
+
+Result<> FrameConnection::take_frames(BytesView input) {
   while (!input.empty() && is_open()) {
     auto frame = reader_.take(input);
     if (!frame) return fail(frame.error().code, remote() + " sent " + frame.error().text);
@@ -173,13 +222,15 @@ TcpNetwork::~TcpNetwork() = default;
 
 Result<std::unique_ptr<node::Listener>> TcpNetwork::listen(const std::string& address,
                                                            std::function<void(std::unique_ptr<node::Link>)> accept) {
-  auto take = [all = connections_, settings = settings_, accept = std::move(accept)](int socket, const Endpoint& from) {
+  auto take = [all = connections_, settings = settings_, page = page_, accept = std::move(accept)](
+                  int socket, const Endpoint& from) {
     if (all->inbound >= settings.inbound_max || is_one_too_many(socket)) {
       ::close(socket);
       return;
     }
     const auto connection =
         std::make_shared<FrameConnection>(all, to_text(from.to_address()), true, settings.frame_bytes_max);
+    if (!page->path.empty()) connection->offer(*page, all->loop);
     accept(std::make_unique<TcpLink>(connection));
     if (connection->has_handler()) {
       connection->open(socket);

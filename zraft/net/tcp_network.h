@@ -9,8 +9,11 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <string>
 
+#include "zraft/base/move_only_function.h"
 #include "zraft/base/time.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/frame.h"
@@ -37,6 +40,14 @@ struct NetworkSettings {
   bool is_unix = false;  // each address is the name of a Unix socket in the working directory
 };
 
+// A page that HTTP clients can get from a port for frames.
+struct PlainPage {
+  std::string path = {};  // empty: there is no page
+  // Called on the loop for each request. Any thread may call `send`, with the whole answer of HTTP. The connection then
+  // ends. The loop must outlive `send`.
+  std::function<void(MoveOnlyFunction<void(Bytes)> send)> answer = nullptr;
+};
+
 struct TcpConnections;
 
 class TcpNetwork final : public node::Network {
@@ -49,6 +60,8 @@ class TcpNetwork final : public node::Network {
                                                  std::function<void(std::unique_ptr<node::Link>)> accept) override;
   std::unique_ptr<node::Link> connect(const std::string& address, node::LinkHandler* handler) override;
 
+  void set_page(PlainPage page) { *page_ = std::move(page); }  // for connections that are accepted from now on
+
   [[nodiscard]] std::size_t inbound() const;  // number of open inbound links
 
  private:
@@ -56,6 +69,7 @@ class TcpNetwork final : public node::Network {
 
   const NetworkSettings settings_;
   const std::shared_ptr<TcpConnections> connections_;
+  const std::shared_ptr<PlainPage> page_ = std::make_shared<PlainPage>();
 };
 
 }  // namespace zraft::net
