@@ -533,6 +533,10 @@ void EmbeddedHost::post(MoveOnlyFunction<void(Host&)> task) {
   });
 }
 
+void EmbeddedHost::set_page(net::PlainPage page) {
+  post([world = world_.get(), page = std::move(page)](Host&) { world->shards.front().network->set_page(page); });
+}
+
 void EmbeddedHost::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
   world_->submit({.request = {.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)},
                   .answer = std::move(done)});

@@ -28,6 +28,7 @@
 
 namespace zraft::net {
 class TlsContext;
+struct PlainPage;
 struct Reply;
 struct RequestBody;
 }  // namespace zraft::net
@@ -114,6 +115,7 @@ class EmbeddedHost {
   [[nodiscard]] bool uses_unix_sockets() const;
   // Runs `task` on the loop of the first shard. Discards it if the host stops first.
   void post(MoveOnlyFunction<void(Host&)> task);
+  void set_page(net::PlainPage page);  // on the port of this host; see net/tcp_network.h
   // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
   // stops first. Requests may overtake each other. Requires: this is not a child of fork().
   void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
