@@ -17,6 +17,7 @@
 #include "server/rehearsal.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/etcd/cluster/initial_cluster.h"
+#include "zraft/etcd/cluster/members_page.h"
 #include "zraft/etcd/files/old_files.h"
 #include "zraft/host/host.h"
 #include "zraft/machines/store/large_value.h"
@@ -231,6 +232,7 @@ void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host) {
   host.post([forming = etcd::status_of(own, etcd_group, /*is_founding=*/false)](host::Host& running) {
     running.set_forming(forming);
   });
+  etcd::serve_members_page(host, etcd_group);
 }
 
 Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& settings, etcd::Candidacy own,

@@ -38,7 +38,8 @@ namespace zraft::server {
 // into the memory.
 [[nodiscard]] Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink& log);
 
-// Makes client requests wait until the node has its member. Call this before the client ports open.
+// Makes client requests wait until the node has its member, and lets the port for peers list the members. Call this
+// before the client ports open.
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host);
 
 class ClusterThread {

@@ -63,8 +63,17 @@ class Member(Node):
             connection.request("GET", f"/{path}")
             return connection.getresponse().status
 
-    def rehearse(self):
-        command = [BIN / "zraftd", "rehearse", str(self.process.pid)]
+    def get(self, url):
+        with contextlib.closing(http.client.HTTPConnection(url.split("/")[2], timeout=wait.PATIENCE)) as connection:
+            connection.request("GET", "/" + url.split("/")[3])
+            return connection.getresponse().read().decode()
+
+    def hashes_made(self):
+        metrics = self.get(f"{self.url}/metrics")
+        return int(re.search(r"^etcd_mvcc_hash_rev_duration_seconds_count (\d+)", metrics, re.MULTILINE)[1])
+
+    def rehearse(self, *flags):
+        command = [BIN / "zraftd", "rehearse", *flags, str(self.process.pid)]
         return subprocess.run(command, capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
 
     def run(self, *words):
@@ -123,6 +132,9 @@ class EtcdClusterTest(SystemTest):
         self.assertIn("promoted", wait.until("the learner is in step", promote))
         listed = {"ID": added, "name": "second", "peerURLs": [second.peer_url], "clientURLs": [second.url]}
         self.assertIn(listed, first.members())
+        listed_for_peers = {"id": added} | {name: value for name, value in listed.items() if name != "ID"}
+        self.assertIn(listed_for_peers, json.loads(first.get(f"{first.peer_url}/members")))
+        self.assertNotIn("still runs etcd", first.log())
 
         first.kill()
         second.stop()
