@@ -331,7 +331,7 @@ class EtcdClusterTest(SystemTest):
             member.start()
             self.assertNotEqual(member.ended(), 0)
             member.says(".touch")
-            shutil.rmtree(member.data / "member/snap")
+            shutil.rmtree(member.data / "member/snap", ignore_errors=True)  # not every etcd makes it again
         member.program = ZRAFT
         self.start_all([member])
 

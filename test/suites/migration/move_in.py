@@ -58,11 +58,13 @@ def random_request(draw: random.Random, revision: int) -> tuple[str, dict[str, A
     return draw.choices(requests, [weight for weight, *_ in requests])[0][1:]
 
 
-def write_until_killed(endpoint: str, etcd: subprocess.Popen[bytes]) -> None:
+def write_until_killed(endpoint: str, etcd: subprocess.Popen[bytes], version: str) -> None:
     revision = 1
     draw = random.Random()
     while etcd.poll() is None:
         path, request = random_request(draw, revision)
+        if path == "kv/txn" and version < "3.7":  # at a restart, these carry out what they refused for its range
+            request["failure"] = request["failure"][1:]
         with contextlib.suppress(OSError, http.client.HTTPException):
             revision = int(call(endpoint, path, **request).get("header", {}).get("revision", revision))
         if revision > REVISIONS:
@@ -142,7 +144,8 @@ def check_version(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None
     # The database gets few of the last writes.
     flags = ["--snapshot-count", "700", "--backend-batch-interval", "2s"]
     with member.running([etcd, *flags], "killed") as process:
-        writers = [threading.Thread(target=write_until_killed, args=(member.etcd, process)) for _ in range(WRITERS)]
+        load = (member.etcd, process, version)
+        writers = [threading.Thread(target=write_until_killed, args=load) for _ in range(WRITERS)]
         for writer in writers:
             writer.start()
         for writer in writers:
