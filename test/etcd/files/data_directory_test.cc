@@ -299,11 +299,9 @@ TEST_F(EtcdDirectory, AWriteInTheWalCountsOnlyIfItsUserHadTheRight) {
   };
   as("alice", 7, "put { key: 'a' }");
   as("alice", 7, "grant_role { user: 'alice' role: 'app' }");
-  as("root", 7, "grant_role { user: 'alice' role: 'app' }");
-  as("alice", 7, "put { key: 'a' }");  // her rights have changed since
-  as("alice", 8, "put { key: 'a' }");
-  as("alice", 8, "put { key: 'b' }");
   request("put { key: 'c' }");
+  as("root", 7, "grant_role { user: 'alice' role: 'app' }");
+  as("alice", 8, "put { key: 'a' }");
   as("root", 8, "user_add { name: 'old' password: 'in clear' }");
   as("root", 9, "auth_disable {}");
   request("put { key: 'd' }");
@@ -346,6 +344,29 @@ TEST_F(EtcdDirectory, RefusesToGuessWhichRightsAnEarlierEtcdChecked) {
   const std::string revocation = "header { user: 'root' rights_revision: 6 } lease_revoke { ID: 5 }";
   EXPECT_EQ(replay_of("3.5.0", {revocation}), Code::unsupported);
   EXPECT_EQ(replay_of("3.6.0", {revocation}), Code::ok);
+}
+
+TEST_F(EtcdDirectory, TrustsOnlyTheRightsThatEtcdHasStored) {
+  turn_on_users();
+  const auto as = [](const std::string& user, int revision, const std::string& text) {
+    return "header { user: '" + user + "' rights_revision: " + std::to_string(revision) + " } " + text;
+  };
+  const auto grant = [&as](const std::string& permission) {
+    return as("root", 7, "grant_permission { name: 'app' perm { " + permission + " } }");
+  };
+  const std::string prefix = grant("permType: READWRITE key: 'a' range_end: 'b'");
+  EXPECT_EQ(replay_of("3.7.0", {prefix, prefix, as("alice", 9, "put { key: 'a1' }")}), Code::ok);
+  EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 8, "put { key: 'b' }")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 7, "put { key: 'a' }")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 8, "delete_range { key: 'absent' }")}), Code::ok);
+  EXPECT_EQ(replay_of("3.7.0", {prefix, grant("permType: READ key: 'a' range_end: 'b'")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {grant("permType: READ key: 'a'")}), Code::ok);
+  const std::vector<std::string> under_alarm{"alarm { action: ACTIVATE alarm: NOSPACE }",
+                                             as("alice", 7, "role_add { name: 'new' }")};
+  for (const auto& requests : {under_alarm, {grant("permType: READ range_end: 'b'")}}) {
+    EXPECT_EQ(replay_of("3.4.0", requests), Code::unsupported);
+    EXPECT_EQ(replay_of("3.6.0", requests), Code::ok);
+  }
 }
 
 TEST_F(EtcdDirectory, AMemberThatEtcdHasFoundCorruptIsNoSource) {

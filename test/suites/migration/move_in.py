@@ -176,13 +176,11 @@ def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
             ctl("", *words.split())
         for words in ("user add alice:a", "user add nopass --no-password", "role add app", "user grant-role alice app"):
             ctl("root:r", *words.split())
-        ctl("alice:a", "put", "app/0", "too early")
         ctl("root:r", "role", "grant-permission", "app", "readwrite", "app/", "--prefix")
         ctl("root:r", "user", "delete", "alice")
         ctl("root:r", "user", "add", "alice:ä")
         ctl("root:r", "user", "grant-role", "alice", "app")
-        for key in ("app/1", "other"):
-            ctl("alice:ä", "put", key, "1")
+        ctl("alice:ä", "put", "app/1", "1")
         expected = state()
     if expected[-3:] != ["app/1\n1\n", "app/1\n1\n", "refused"]:
         sys.exit(f"move_in: etcd has {expected}")
@@ -226,7 +224,8 @@ class Users:
 
     def keys(self) -> dict[str, Any]:
         answer = self.call("root", "kv/range", **ALL)
-        return {"compacted": 0, "revision": answer["header"]["revision"], "keys": answer.get("kvs")}
+        return {"compacted": 0, "revision": answer["header"]["revision"], "keys": answer.get("kvs"),
+                "rights": set(map(str, self.call("root", "auth/role/get", role="alice").get("perm", [])))}
 
 
 def write_as_users(users: Users, draw: random.Random, has_disputed: bool) -> None:
@@ -239,7 +238,11 @@ def write_as_users(users: Users, draw: random.Random, has_disputed: bool) -> Non
         if has_disputed and path == "kv/put" and draw.random() < 0.3:
             put = {"success": [{"request_put": request | {"prev_kv": True}}]}
             path, request = "kv/txn", draw.choice((put, {"success": [{"request_txn": put}]}))
-        is_of_alice = path in ("kv/put", "kv/txn") and draw.random() < 0.5
+        if has_disputed and draw.random() < 0.1:
+            end = draw.choice(("key1", f"key{KEYS // 2}", "key9", "a"))
+            permission = {"permType": draw.choice(("READ", "WRITE")), "key": encoded("key"), "range_end": encoded(end)}
+            path, request = "auth/role/grant", {"name": "alice", "perm": permission}
+        is_of_alice = path in ("kv/put", "kv/txn", "auth/role/grant") and draw.random() < 0.5
         users.call("alice" if is_of_alice and (has_disputed or path == "kv/put") else "root", path, **request)
 
 

@@ -53,6 +53,7 @@ class Database {
   [[nodiscard]] const Guards& guards() const { return guards_; }
   [[nodiscard]] const MemberList& members() const { return members_; }
   [[nodiscard]] bool has_true_members() const { return has_storage_version_; }  // see member_list.h
+  [[nodiscard]] bool has_logins() const { return accounts_.accounts().is_on; }
   // The etcd that wrote the file had at least this minor version, for example 5 for 3.5. 0: unknown.
   [[nodiscard]] int minor_version() const { return minor_version_; }
 

@@ -91,10 +91,33 @@ kv::Txn always_checked(kv::Txn operations) {
 }
 
 // What the releases that may have written the files do with a write: see the table in replay.h.
-enum class Outcome : std::uint8_t { carried_out, refused, in_doubt };
+enum class Outcome : std::uint8_t {
+  carried_out,
+  refused,
+  in_doubt,  // one of the two, which matters only if the write changes the store
+  disputed,  // etcd may have done something else than the store would
+};
 
-Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand& command, bool lacks_space,
+// True if etcd may store other permissions than the store would.
+bool is_disputed(const kv::RevisionCommand& command, const kv::AccountTable& table, bool is_early) {
+  const auto* change = std::get_if<kv::ChangeAccounts>(&command);
+  const auto* grant = change == nullptr ? nullptr : std::get_if<kv::GrantPermission>(&change->what);
+  const kv::Role* role = grant == nullptr ? nullptr : table.find_role(grant->role);
+  if (role == nullptr) return false;
+  const kv::Permission& wanted = grant->permission;
+  const kv::KeyRange& keys = wanted.keys;
+  if (keys.key.empty() || (!keys.end.empty() && keys.end != kv::no_end && keys.end <= keys.key)) return is_early;
+  const auto has_same_key = [&](const kv::Permission& one) { return one.keys.key == keys.key; };
+  const auto is_narrowed = [&](const kv::Permission& one) {
+    return one.keys == keys && one.type != wanted.type && wanted.type != kv::Permission::Type::read_write;
+  };
+  return std::ranges::count_if(role->permissions, has_same_key) > 1 &&
+         std::ranges::any_of(role->permissions, is_narrowed);
+}
+
+Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand& command, const Replayed& now,
                    const machines::MemoryStore& store, int minor_version) {
+  const bool lacks_space = now.guards.has(pb::NOSPACE);
   const kv::Caller caller = caller_of(request);
   const kv::Accounts& accounts = store.accounts().accounts();
   const auto is_allowed = [&](const kv::RevisionCommand& part) {
@@ -104,8 +127,10 @@ Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand&
   if (!is_allowed(command)) {
     const bool is_checked_less =
         request.has_txn() && minor_version <= 6 && is_allowed(always_checked(std::get<kv::Txn>(command)));
-    return is_checked_less || (is_early && lacks_space) ? Outcome::in_doubt : Outcome::refused;
+    const bool is_sure = !is_checked_less && !(is_early && lacks_space) && !now.has_changed_rights;
+    return is_sure ? Outcome::refused : Outcome::in_doubt;
   }
+  if (is_disputed(command, store.accounts(), is_early)) return Outcome::disputed;
   if (lacks_space && growth_of(command) != 0) return Outcome::in_doubt;
   const bool is_outdated = accounts.is_on && caller.revision && *caller.revision < accounts.revision;
   return is_early && is_outdated && request.has_lease_revoke() ? Outcome::in_doubt : Outcome::carried_out;
@@ -114,24 +139,26 @@ Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand&
 Result<> apply_request(const etcdfiles::Request& request, const Database& database, Replayed& now,
                        machines::StoreImport* store) {
   change_guards(now.guards, request);
-  if (store != nullptr) {
-    std::optional<kv::ChangeAccounts> change = account_change_in(request);
-    if (change) return store->apply(std::move(*change), caller_of(request));
-  }
+  now.may_have_logins = now.may_have_logins || request.has_auth_enable();
   std::optional<kv::RevisionCommand> command = command_in(request);
-  const bool lacks_space = now.guards.has(pb::NOSPACE);
-  if (!command || now.guards.has(pb::CORRUPT) || (lacks_space && needs_space(request))) return {};
-  now.growth += growth_of(*command);
+  if (now.guards.has(pb::CORRUPT) || (now.guards.has(pb::NOSPACE) && needs_space(request))) command.reset();
+  if (command) now.growth += growth_of(*command);
   if (store == nullptr) return {};
-  const Outcome outcome = outcome_of(request, *command, lacks_space, store->store(), database.minor_version());
+  if (auto change = account_change_in(request)) command = std::move(*change);
+  if (!command) return {};
+  const Outcome outcome = outcome_of(request, *command, now, store->store(), database.minor_version());
   if (outcome == Outcome::refused) return {};
-  const kv::Revision before = store->store().revision();
-  Result<> applied = store->apply(std::move(*command));
-  if (!applied || outcome == Outcome::carried_out || store->store().revision() == before) return applied;
+  const kv::Revision revision = store->store().revision();
+  const std::uint64_t rights = store->store().account_changes();
+  if (Result<> applied = store->apply(std::move(*command)); !applied) return applied;
+  const bool changes_rights = store->store().account_changes() != rights;
+  now.has_changed_rights = now.has_changed_rights || changes_rights;
+  const bool has_effect = changes_rights || store->store().revision() != revision;
+  if (outcome == Outcome::carried_out || (outcome == Outcome::in_doubt && !has_effect)) return {};
   return fail(
       Code::unsupported,
-      "etcd was stopped before its database had the last requests of its WAL. Some releases of etcd refuse one "
-      "of them and others carry it out, and the files do not say which one ran here. Nothing was changed. Start "
+      "etcd was stopped before its database had the last requests of its WAL. The effect of one of them depends on "
+      "the release of etcd, and the files do not say which one ran here. Nothing was changed. Start "
       "etcd again on all members, put or delete any key, stop etcd with SIGTERM, and swap again");
 }
 
@@ -139,7 +166,8 @@ Result<> apply_request(const etcdfiles::Request& request, const Database& databa
 
 Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied, MembersAt members,
                         machines::StoreImport* store) {
-  Replayed now{.members = std::move(members.list), .guards = database.guards()};
+  Replayed now{
+      .members = std::move(members.list), .guards = database.guards(), .may_have_logins = database.has_logins()};
   const Result<> read =
       wal.visit_after(std::min(applied, members.index), [&](const etcdfiles::Entry& entry) -> Result<> {
         const bool changes_members = entry.index() > members.index.value;

@@ -9,11 +9,17 @@
 //   under the alarm NOSPACE, a put in a nested transaction         the first of 3.4 to 3.7  later ones
 //   a transaction whose user lacks a right only for a nested       up to 3.4.43, 3.5.29     later ones
 //     transaction, or for the lease or `prev_kv` of a put            and 3.6.10
-//   under the alarm NOSPACE, a deletion without the right          the first of 3.4, 3.5    later ones
+//   under the alarm NOSPACE, a deletion or a change of users and   the first of 3.4, 3.5    later ones
+//     roles without the right
 //   a revocation by root, whose rights have just changed           later ones               the first of 3.4, 3.5
+//   a permission for a range without keys                          the first of 3.4, 3.5    later ones
 //
-// etcd's files name at most a minor version. If that leaves a doubt, and the request would change a key, the replay
-// fails: either choice could lose an acknowledged write.
+// etcd's files name at most a minor version. If that leaves a doubt, and the request would change a key or a right, the
+// replay fails: either choice could lose an acknowledged write.
+//
+// The replay trusts only the rights that etcd has stored. Releases count and apply changes of rights in their own ways,
+// so after such a change in the WAL, each refusal for a lack of rights is in doubt. So is a permission that is granted
+// again beside another with the same first key: etcd may keep the earlier one too.
 #pragma once
 
 #include <functional>
@@ -35,6 +41,8 @@ struct Replayed {
   Guards guards = {};
   // An upper bound for the bytes that the writes add, without values that a put keeps. An import holds all in memory.
   std::uint64_t growth = 0;
+  bool may_have_logins = false;     // authentication is on, or a request has asked for that
+  bool has_changed_rights = false;  // known only with a store
 };
 
 // Applies the writes after the entry `applied` to `store`, which may be null. Errors: corrupt, unsupported, and those
