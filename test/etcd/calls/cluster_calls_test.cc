@@ -130,6 +130,16 @@ TEST_F(TwoMembersTest, AFullDiskIsAnAlarmUntilThereIsRoom) {
   EXPECT_EQ(health.now().problem(), "");
 }
 
+TEST_F(TwoMembersTest, AnswersWithNothingToTellHaveTheFieldsOfEtcd) {
+  EXPECT_TRUE(call("Maintenance/Status")->last<pb::StatusResponse>().has_downgradeinfo());
+  pb::AlarmRequest disarm;
+  disarm.set_action(pb::AlarmRequest::DEACTIVATE);
+  disarm.set_alarm(pb::NOSPACE);
+  const Running running = begin_call("/etcdserverpb.Maintenance/Alarm", disarm);
+  serve_for(300);
+  EXPECT_GT(running.heard->last<pb::AlarmResponse>().header().revision(), 0);
+}
+
 TEST_F(TwoMembersTest, AGroupThatRefusesClientsOfEtcdIsNotHealthy) {
   NodeHealth& health = group_->health;
   here_.version = 4;

@@ -55,6 +55,7 @@ void tell_status(const GroupClient& group, kv::Revision revision, const Reply<pb
   answer.mutable_header()->set_revision(revision.value);
   answer.set_version(etcd_version);
   answer.set_storageversion("3.6.0");
+  answer.mutable_downgradeinfo();  // etcd always sends it
   for (const raft::Member& one : member.membership.members) {
     if (one.peer == member.leader) answer.set_leader(one.id.value);
   }
@@ -110,6 +111,7 @@ void set_alarm(GroupClient& group, const kv::SetAlarm& wanted, const Reply<pb::A
   group.read(nullptr, group.query_of_alarms(), [&group, wanted, reply](auto&& read) {
     if (!read) return reply.refuse(read.error());
     pb::AlarmResponse answer;
+    answer.mutable_header()->set_revision(std::visit([](const auto& any) { return any.revision.value; }, *read));
     group.complete(*answer.mutable_header());
     if (!wanted.is_raised && !std::ranges::binary_search(group.reads().alarms(), wanted.member)) return reply(answer);
     answer.add_alarms()->set_memberid(wanted.member);
