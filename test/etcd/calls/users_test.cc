@@ -10,6 +10,8 @@
 #include "zraft/etcd/calls/key_value_calls.h"
 #include "zraft/etcd/calls/lease_calls.h"
 #include "zraft/etcd/calls/lock_calls.h"
+#include "zraft/etcd/calls/member_calls.h"
+#include "zraft/etcd/calls/open_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/election.pb.h"
@@ -37,6 +39,7 @@ class UsersTest : public test::OneNode {
     add_lease_calls(methods_, *group_);
     add_key_value_calls(methods_, *group_);
     add_cluster_calls(methods_, *group_);
+    add_member_calls(methods_, *group_, {});
     add_lock_calls(methods_, *group_);
     add_auth_calls(methods_, *group_, hashes_, nullptr);
     add_gates(methods_, *group_);
@@ -89,6 +92,34 @@ TEST_F(UsersTest, ANodeThatHasNotHeardOfAuthenticationServesItsUsersOnly) {
   EXPECT_EQ(put("Bearer " + token_of_alice()), "");
   EXPECT_EQ(put(""), "etcdserver: user name is empty");
   EXPECT_EQ(put("guessed"), "etcdserver: invalid auth token");
+}
+
+TEST_F(UsersTest, OpenCallsNeedNoLoginAndShowNoKey) {
+  change(kv::SetAuthentication{true});
+  const auto refusal_of = [this](const std::string& method, const google::protobuf::Message& request) {
+    return call("expired", method, request)->end.value().text;
+  };
+  const std::string denied = "etcdserver: invalid auth token";
+  pb::LeaseGrantRequest grant;
+  grant.set_id(5);
+  grant.set_ttl(60);
+  EXPECT_EQ(refusal_of("Maintenance/Status", pb::StatusRequest()), denied);
+  open_calls(methods_, {.has_open_status = true});
+  EXPECT_EQ(refusal_of("Maintenance/Status", pb::StatusRequest()), "");
+  pb::AlarmRequest alarm;
+  EXPECT_EQ(refusal_of("Maintenance/Alarm", alarm), "");
+  alarm.set_action(pb::AlarmRequest::ACTIVATE);
+  EXPECT_EQ(refusal_of("Maintenance/Alarm", alarm), denied);
+  EXPECT_EQ(refusal_of("Lease/LeaseGrant", grant), denied);
+  open_calls(methods_, {.has_open_leases = true});
+  EXPECT_EQ(refusal_of("Lease/LeaseGrant", grant), "");
+  pb::LeaseTimeToLiveRequest lease;
+  lease.set_id(5);
+  EXPECT_EQ(refusal_of("Lease/LeaseTimeToLive", lease), "");
+  lease.set_keys(true);
+  EXPECT_EQ(refusal_of("Lease/LeaseTimeToLive", lease), denied);
+  EXPECT_EQ(refusal_of("KV/Compact", pb::CompactionRequest()), denied);
+  EXPECT_EQ(put("expired"), denied);
 }
 
 TEST_F(UsersTest, APasswordGivesATokenOnlyWhileAuthenticationIsOn) {
