@@ -23,6 +23,7 @@
 #include "zraft/etcd/calls/lock_calls.h"
 #include "zraft/etcd/calls/member_calls.h"
 #include "zraft/etcd/calls/node_metrics.h"
+#include "zraft/etcd/calls/open_calls.h"
 #include "zraft/etcd/calls/range_stream.h"
 #include "zraft/etcd/calls/snapshot_calls.h"
 #include "zraft/etcd/calls/watch_calls.h"
@@ -217,6 +218,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   add_snapshot_calls(methods, group, memory.snapshots());
   add_auth_calls(methods, group, *world->hashes, options.log);
   add_gates(methods, group);
+  open_calls(methods, options.auth);
   add_health_calls(methods, group);
   ServiceOptions service{.limits = memory.limits_of_transport(options.limits),
                          .version = etcd_version,
