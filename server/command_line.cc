@@ -72,13 +72,17 @@ std::vector<std::string> environment() {
   return variables;
 }
 
-// etcd has no flag for it, and ignores this variable.
-void take_memory_variable(CommandLine& asked) {
-  const std::string start = "ZRAFT_MEMORY_BYTES_MAX=";
+// etcd has no flags for these settings, and ignores these variables.
+void take_own_variables(CommandLine& asked) {
+  constexpr std::array<std::pair<const char*, const char*>, 2> known{
+      {{"ZRAFT_MEMORY_BYTES_MAX", "memory_bytes_max"}, {"ZRAFT_ETCD_OPEN_CALLS", "etcd_open_calls"}}};
   for (const std::string& variable : environment()) {
-    if (!variable.starts_with(start) || variable == start) continue;
-    const Result<> taken = find_setting("memory_bytes_max")->set(asked.settings, variable.substr(start.size()));
-    if (!taken) asked.problems.push_back("ZRAFT_MEMORY_BYTES_MAX: " + taken.error().text);
+    for (const auto& [name, setting] : known) {
+      const std::string start = std::string(name) + "=";
+      if (!variable.starts_with(start) || variable == start) continue;
+      const Result<> taken = find_setting(setting)->set(asked.settings, variable.substr(start.size()));
+      if (!taken) asked.problems.push_back(name + (": " + taken.error().text));
+    }
   }
 }
 
@@ -146,7 +150,7 @@ CommandLine parse_command_line(std::vector<std::string> arguments) {
   const bool is_etcd = !arguments.empty() && arguments.front() == "etcd";
   CommandLine asked = is_etcd ? etcd_flags::translate({arguments.begin() + 1, arguments.end()}, environment())
                               : parse_own_flags(std::move(arguments));
-  if (is_etcd) take_memory_variable(asked);
+  if (is_etcd) take_own_variables(asked);
   if (asked.action == CommandLine::Action::check_config && (asked.problems.empty() || !is_etcd)) {
     std::ranges::move(check_own_certificates(asked.settings), std::back_inserter(asked.problems));
   }

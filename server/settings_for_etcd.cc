@@ -32,6 +32,29 @@ Result<std::optional<kv::Retention>> parse_retention(std::string_view value) {
   return kv::Retention{.by = has_unit ? By::age : By::revisions, .amount = static_cast<std::uint64_t>(*amount)};
 }
 
+constexpr std::pair<std::string_view, bool etcd::AuthSettings::*> open_call_names[] = {
+    {"status", &etcd::AuthSettings::has_open_status},
+    {"leases", &etcd::AuthSettings::has_open_leases},
+    {"compaction", &etcd::AuthSettings::has_open_compaction}};
+
+Setting open_calls(const Words& words) {
+  Setting made = setting(words, Setting::Kind::text);
+  made.set = [](Settings& settings, std::string_view value) -> Result<> {
+    std::vector<std::string> names = net::split_list(value);
+    for (const auto& [name, is_open] : open_call_names) settings.auth.*is_open = std::erase(names, name) != 0;
+    if (names.empty()) return {};
+    return fail(Code::bad_request, "invalid value \"" + names.front() + "\": use status, leases or compaction");
+  };
+  made.show = [](const Settings& settings) {
+    std::vector<std::string> names;
+    for (const auto& [name, is_open] : open_call_names) {
+      if (settings.auth.*is_open) names.emplace_back(name);
+    }
+    return toml_string(net::join_list(names));
+  };
+  return made;
+}
+
 Setting retention(const Words& words) {
   Setting made = setting(words, Setting::Kind::text);
   made.set = [](Settings& settings, std::string_view value) -> Result<> {
@@ -143,6 +166,8 @@ std::vector<Setting> settings_for_etcd() {
       boolean(
           {"etcd_certificate_users", "", "Take a client of etcd without a token for the user in its common name.", ""},
           [](Settings& s) -> auto& { return s.auth.has_certificate_users; }),
+      open_calls({"etcd_open_calls", "KIND,...", "Calls of etcd that need no login: status, leases, compaction.",
+                  "Clients of etcd 3.4 to 3.6 may rely on these. Empty: all need one, as in etcd 3.7."}),
   };
 }
 
