@@ -116,10 +116,11 @@ ifeq ($(SUITE)$(value RUN),)
 	@$(WITH_GO) go -C tools/harness/load test .
 	@$(WITH_GO) test/suites/comparisons/certificates.py --rounds 300
 	@$(WITH_GO) test/suites/comparisons/beside.py
+	@$(WITH_GO) test/suites/comparisons/versions.py --requests 3000 --seed 1
 	@$(WITH_GO) test/suites/migration/restore.py
 	@$(WITH_GO) test/suites/migration/move_in.py
 	@$(WITH_GO) test/suites/runbooks/runbooks.py --seed 1 --rounds 6
-	@REAL_ETCD=$$(echo build/etcd/programs-*/etcd) python3 test/system/etcd_cluster_test.py
+	@REAL_ETCD=$$(echo build/etcd/programs-v3.7*/etcd) python3 test/system/etcd_cluster_test.py
 endif
 	@$(WITH_GO) test/suites/run.py $(if $(LEADER_KILLS),--kill $(LEADER_KILLS)) \
 		$(if $(value RUN),--run "$$TEST_PATTERN") $(SUITE)

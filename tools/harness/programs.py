@@ -15,6 +15,7 @@ RELEASE = ROOT / "build/release/bin"
 BIN = pathlib.Path(os.environ.get("ZRAFT_BIN", RELEASE)).resolve()
 BUILT = ROOT / "build/etcd"
 ETCD = "v3.7.4"
+EARLIER = ("v3.5.21", "v3.6.4")
 ETCD_MODULES = {"etcd": "server", "etcdctl": "etcdctl", "etcdutl": "etcdutl"}
 # Runs the command that follows in a network of its own. All its processes end with it.
 ALONE = [
@@ -70,6 +71,16 @@ def etcd_tools(*programs: str, version: str = ETCD) -> pathlib.Path:
             need(["go", "get", f"{module}@{version}"], cwd=place)
             need(["go", "build", "-mod=mod", "-o", program, module], cwd=place)
     return place
+
+
+def earlier_etcds() -> list[str]:
+    """The servers of 3.4, 3.5 and 3.6. Debian's is only unpacked, so that no service starts."""
+    debian = BUILT / "debian"
+    if not (debian / "usr").exists():
+        debian.mkdir(parents=True, exist_ok=True)
+        need(["sh", "-c", "apt-get -qq download etcd-server && dpkg -x ./*.deb ."], cwd=debian)
+    built = [etcd_tools("etcd", version=version) / "etcd" for version in EARLIER]
+    return [str(program) for program in (debian / "usr/bin/etcd", *built)]
 
 
 def link_etcd(directory: pathlib.Path, system: str) -> pathlib.Path:

@@ -26,14 +26,13 @@ from harness import wait
 from harness.etcd_json import ALL, call, count, encoded, watch
 from harness.nodes import Node
 from harness.ports import free_address, free_port
-from harness.programs import BIN, BUILT, etcd_tools, need
+from harness.programs import BIN, earlier_etcds, etcd_tools, need
 from member import Member
 
 WRITERS = 4
 REVISIONS = 1500
 LEASES = (1, 2, 3, -4)
 KEYS = 40
-EARLIER = ("v3.5.21", "v3.6.4")
 REPLAYS = 6  # for each version; every second has requests on which the releases of etcd disagree
 
 
@@ -272,16 +271,6 @@ def check_replay(etcd: str, place: pathlib.Path, seed: int) -> None:
         sys.exit(f"move_in: replay {seed} has no request in doubt, but: {said}")
     with member.running([str(BIN / "zraftd"), "etcd"], data):
         expect_same(f"replay {seed}{', after the advice' * is_refused}", expected, Users(member.etcd).keys())
-
-
-def earlier_etcds() -> list[str]:
-    """Debian's is only unpacked, so that no service starts."""
-    debian = BUILT / "debian"
-    if not (debian / "usr").exists():
-        debian.mkdir(parents=True, exist_ok=True)
-        need(["sh", "-c", "apt-get -qq download etcd-server && dpkg -x ./*.deb ."], cwd=debian)
-    built = [etcd_tools("etcd", version=version) / "etcd" for version in EARLIER]
-    return [str(program) for program in (debian / "usr/bin/etcd", *built)]
 
 
 def main() -> None:
