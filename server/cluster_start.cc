@@ -304,7 +304,7 @@ void ClusterThread::rehearse_while_waiting(const Settings& settings, const LogSi
       const LogLevel level = finding.kind == Finding::Kind::good ? LogLevel::info : LogLevel::warning;
       log(finding.kind == Finding::Kind::problem ? LogLevel::error : level, "rehearsal: " + finding.text);
     };
-    rehearse(settings, tell, is_stopped);
+    rehearse(settings, tell, {.is_beside_etcd = false, .is_stopped = is_stopped});
   });
 }
 

@@ -17,6 +17,7 @@ struct CommandLine {
     check_config,
     print_config,
     rehearse,  // only with the flags of etcd
+    rehearse_with_hashes,
     show_help,
     show_version,
     show_etcd_version,

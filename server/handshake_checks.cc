@@ -18,7 +18,7 @@ namespace zraft::server {
 namespace {
 
 constexpr Duration probe_timeout = Duration::seconds(5);
-constexpr Duration answer_timeout = Duration::seconds(30);  // etcd may have to read its whole database
+constexpr Duration answer_timeout = Duration::seconds(30);  // etcd may wait for its disk, or read its database
 
 Result<> check_peer_certificate(const host::EmbedOptions& host, bool has_peers) {
   if (!host.tls.is_on() || is_automatic(host.tls, host.tls_rules)) return {};
@@ -52,6 +52,26 @@ net::PeerProbe probe_of(const host::EmbedOptions& host, const net::Url& url, Byt
   return probe;
 }
 
+// With HTTP/1.0, the answer has no chunks, and ends with the connection. With a whole URL, a node of zraft does not
+// take the request for one of etcd.
+Bytes get_request(const std::string& path, const std::string& body) {
+  return "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+
+// `answer`: to question_for_any_peer(). Most proxies have a refusal of their own. Those that are written in Go have
+// etcd's, but they sort the headers that they pass on, while Go adds the length to those of etcd after the date.
+PeerKind kind_of_answer(const host::EmbedOptions& host, const net::Url& url, BytesView answer) {
+  constexpr BytesView refusal_of_go =
+      "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n";
+  if (answer.starts_with("ZF")) return PeerKind::zraft;
+  if (!answer.starts_with(refusal_of_go)) return PeerKind::proxy;
+  const auto version = net::ask_peer(probe_of(host, url, get_request("/version", ""), answer_timeout));
+  if (!version) return PeerKind::unreachable;
+  const bool is_direct =
+      version->contains("etcdserver") && version->find("\nDate:") < version->find("\nContent-Length:");
+  return is_direct ? PeerKind::etcd : PeerKind::proxy;
+}
+
 }  // namespace
 
 std::vector<std::string> check_own_certificates(const Settings& settings, bool has_peers) {
@@ -76,20 +96,34 @@ std::vector<std::string> check_handshake_with(const Settings& settings, const st
             ", but zraft uses one scheme between all members; give all the same one, in --listen-peer-urls and with "
             "etcdctl member update"};
   }
-  const Result<> good = net::check_with_peer(probe_of(host, *url, question_for_any_peer(), probe_timeout));
-  if (good) return {};
-  return {in_terms_of(settings, good.error().text)};
+  const auto answer = net::check_with_peer(probe_of(host, *url, question_for_any_peer(), probe_timeout));
+  if (!answer) return {in_terms_of(settings, answer.error().text)};
+  const PeerKind kind = kind_of_answer(host, *url, *answer);
+  if (kind == PeerKind::unreachable)
+    return {peer_url + " does not tell its version; check this member, and the network"};
+  if (kind == PeerKind::proxy) return {problem_of_proxy(peer_url)};
+  return {};
 }
 
-// With HTTP/1.0, the answer has no chunks, and ends with the connection. With a whole URL, a node of zraft does not
-// take the request for one of etcd.
+PeerKind kind_of_peer(const Settings& settings, const std::string& peer_url) {
+  const auto url = net::parse_url(peer_url);
+  if (!url) return PeerKind::unreachable;
+  const auto answer = net::check_with_peer(probe_of(settings.host, *url, question_for_any_peer(), probe_timeout));
+  return answer ? kind_of_answer(settings.host, *url, *answer) : PeerKind::unreachable;
+}
+
+std::string problem_of_proxy(const std::string& peer_url) {
+  return peer_url +
+         " leads to a proxy for HTTP, and the members of zraft do not speak HTTP to each other. Let the proxy pass TCP "
+         "on as it is, or give the member its own address with etcdctl member update";
+}
+
 std::optional<std::string> get_from_peer(const Settings& settings, const std::string& peer_url, const std::string& path,
                                          const std::string& body) {
   const auto url = net::parse_url(peer_url);
   if (!url) return std::nullopt;
-  const Bytes request =
-      "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
-  const Bytes answer = net::ask_peer(probe_of(settings.host, *url, request, answer_timeout)).value_or("");
+  const Bytes answer =
+      net::ask_peer(probe_of(settings.host, *url, get_request(path, body), answer_timeout)).value_or("");
   const std::size_t end_of_head = answer.find("\r\n\r\n");
   if (!answer.starts_with("HTTP/1.0 200") || end_of_head == Bytes::npos) return std::nullopt;
   return answer.substr(end_of_head + 4);

@@ -293,7 +293,8 @@ int rehearse(const CommandLine& asked, std::uint64_t memory) {
     std::fflush(stdout);
   };
   for (const std::string& note : notes) tell({server::Finding::Kind::warning, note});
-  return server::rehearse(*settings, tell) ? 0 : exit_failed;
+  const bool asks_for_hashes = asked.action == CommandLine::Action::rehearse_with_hashes;
+  return server::rehearse(*settings, tell, {.asks_for_hashes = asks_for_hashes}) ? 0 : exit_failed;
 }
 
 }  // namespace
@@ -302,15 +303,18 @@ int main(int argc, char** argv) {
   net::reserve_standard_descriptors();
   server::refuse_huge_pages();
   std::vector<std::string> arguments(argv + 1, argv + argc);
-  std::optional<std::uint64_t> memory_of_etcd;
+  std::optional<server::RunningEtcd> running;
   if (!arguments.empty() && arguments.front() == "rehearse") {
-    if (arguments.size() != 2) return refuse({"rehearse takes the id of one running etcd: zraftd rehearse PID"});
+    const bool asks_for_hashes = std::erase(arguments, "--hashes") != 0;
+    if (arguments.size() != 2) {
+      return refuse({"rehearse takes the id of one running etcd: zraftd rehearse [--hashes] PID"});
+    }
     server::yield_memory_to_etcd();
-    auto running = server::imitate_process(arguments.back());
-    if (!running) return refuse({running.error().text});
-    arguments = {"etcd", "--rehearse"};
+    auto imitated = server::imitate_process(arguments.back());
+    if (!imitated) return refuse({imitated.error().text});
+    running = std::move(*imitated);
+    arguments = {"etcd", asks_for_hashes ? "--rehearse-with-hashes" : "--rehearse"};
     arguments.insert(arguments.end(), running->flags.begin(), running->flags.end());
-    memory_of_etcd = running->memory;
   } else if (std::filesystem::path(argv[0]).filename() == "etcd") {
     arguments.insert(arguments.begin(), "etcd");
   }
@@ -328,13 +332,16 @@ int main(int argc, char** argv) {
           "\nThis is zraft " ZRAFT_VERSION ", with the settings and the API of etcd.\n");
     return 0;
   }
+  const Result<> has_same_files = running ? server::check_same_files(*running, asked.settings) : Result<>();
+  if (!has_same_files) return refuse({has_same_files.error().text});
   if (!asked.problems.empty()) return refuse(asked.problems);
   switch (asked.action) {
     case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;
     case CommandLine::Action::rehearse:
+    case CommandLine::Action::rehearse_with_hashes:
       server::yield_memory_to_etcd();
-      return rehearse(asked, memory_of_etcd.value_or(server::usable_memory()));
+      return rehearse(asked, running ? running->memory : server::usable_memory());
     default: return run(arguments, asked);
   }
 }

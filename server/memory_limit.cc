@@ -47,31 +47,61 @@ std::optional<std::uint64_t> bytes_in_meminfo(const ReadFile& read, std::string_
   });
 }
 
-}  // namespace
-
+// Calls `visit` with the folder of each cgroup of this process, and whether it has version 1.
+//
 // A line of /proc/self/cgroup is "0::/path" in version 2, and "7:memory:/path" in version 1. The parent cgroups are
-// read too: in a container, the path may be the machine's, while the root cgroup has the limit. A cgroup above
-// the root of the container cannot be read. Version 1 tells its limit in memory.stat, and LXC in /proc/meminfo.
-std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
-  std::optional<std::uint64_t> least = bytes_in_meminfo(read, "MemTotal:");
-  const auto take = [&least](const std::string& text) {
-    if (const auto limit = number_in(text)) least = std::min(least.value_or(*limit), *limit);  // or it is "max"
-  };
+// visited too: in a container, the path may be the machine's, while the root cgroup has the limit.
+void visit_cgroups(const ReadFile& read, const std::function<void(const std::string& folder, bool is_old)>& visit) {
   std::istringstream lines(read(own_cgroups));
   for (std::string number, kinds, path;
        std::getline(std::getline(std::getline(lines, number, ':'), kinds, ':'), path);) {
     if (!kinds.empty() && !("," + kinds + ",").contains(",memory,")) continue;
     for (path += '/'; !path.empty();) {
       path.resize(std::min(path.rfind('/'), path.size() - 1));
-      if (kinds.empty()) {
-        take(read("/sys/fs/cgroup" + path + "/memory.max"));
-        take(read("/sys/fs/cgroup" + path + "/memory.high"));
-      } else {
-        take(read("/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes"));
-        take(word_after(read("/sys/fs/cgroup/memory" + path + "/memory.stat"), "hierarchical_memory_limit"));
-      }
+      visit((kinds.empty() ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory") + path, !kinds.empty());
     }
   }
+}
+
+// UINT64_MAX: none. A cgroup above the root of a container cannot be read, but version 1 tells its limit in
+// memory.stat.
+std::uint64_t limit_in(const ReadFile& read, const std::string& folder, bool is_old) {
+  const std::string first = read(folder + (is_old ? "/memory.limit_in_bytes" : "/memory.max"));
+  const std::string second =
+      is_old ? word_after(read(folder + "/memory.stat"), "hierarchical_memory_limit") : read(folder + "/memory.high");
+  return std::min(number_in(first).value_or(UINT64_MAX), number_in(second).value_or(UINT64_MAX));
+}
+
+// Leaves out the page cache that no process has mapped.
+std::uint64_t use_in(const ReadFile& read, const std::string& folder, bool is_old) {
+  const std::string stat = read(folder + "/memory.stat");
+  const auto count = [&](const char* name, const char* old_name) {
+    return number_in(word_after(stat, is_old ? old_name : name)).value_or(0);
+  };
+  const std::uint64_t cached =
+      count("active_file", "total_active_file") + count("inactive_file", "total_inactive_file");
+  const std::uint64_t unmapped = cached - std::min(cached, count("file_mapped", "total_mapped_file"));
+  const std::uint64_t all =
+      number_in(read(folder + (is_old ? "/memory.usage_in_bytes" : "/memory.current"))).value_or(0);
+  return all - std::min(all, unmapped);
+}
+
+}  // namespace
+
+// LXC tells the limit of a container in /proc/meminfo.
+std::optional<std::uint64_t> limit_of_cgroups(const ReadFile& read) {
+  std::uint64_t least = bytes_in_meminfo(read, "MemTotal:").value_or(UINT64_MAX);
+  visit_cgroups(
+      read, [&](const std::string& folder, bool is_old) { least = std::min(least, limit_in(read, folder, is_old)); });
+  return least == UINT64_MAX ? std::nullopt : std::optional(least);
+}
+
+std::uint64_t spare_memory(const ReadFile& read) {
+  std::uint64_t least = bytes_in_meminfo(read, "MemAvailable:").value_or(UINT64_MAX);
+  visit_cgroups(read, [&](const std::string& folder, bool is_old) {
+    const std::uint64_t allowed = limit_in(read, folder, is_old) / 10 * 9;
+    least = std::min(least, allowed - std::min(allowed, use_in(read, folder, is_old)));
+  });
   return least;
 }
 
@@ -108,10 +138,7 @@ std::optional<std::uint64_t> usable_memory_if_readable() {
   return has_missed ? std::nullopt : std::optional(memory);
 }
 
-std::uint64_t available_memory() {
-  const std::optional<std::uint64_t> bytes = bytes_in_meminfo(contents_of_file, "MemAvailable:");
-  return bytes ? *bytes : usable_memory();
-}
+std::uint64_t spare_memory() { return std::min(spare_memory(contents_of_file), usable_memory()); }
 
 std::string mebibytes_of(std::uint64_t bytes) { return std::to_string((bytes + (1U << 20) - 1) >> 20) + " MiB"; }
 

@@ -21,8 +21,10 @@ using ReadFile = std::function<std::string(const std::string& path)>;
 [[nodiscard]] std::uint64_t usable_memory(int pid = 0);
 // The same for this process. Empty: it has no free descriptor, so that a limit could be missed.
 [[nodiscard]] std::optional<std::uint64_t> usable_memory_if_readable();
-// What the machine could give a process now, without swapping.
-[[nodiscard]] std::uint64_t available_memory();
+// What this process could still take without harm to others: the least of what the machine has available, and of what
+// is left in each of its cgroups. A tenth of a cgroup stays free for its other processes, and so do mapped files.
+[[nodiscard]] std::uint64_t spare_memory(const ReadFile& read);
+[[nodiscard]] std::uint64_t spare_memory();
 
 // For messages, rounded up: "12 MiB".
 [[nodiscard]] std::string mebibytes_of(std::uint64_t bytes);

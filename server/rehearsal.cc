@@ -8,15 +8,20 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
 
+#include "server/client_warnings.h"
 #include "server/cluster_start.h"
 #include "server/handshake_checks.h"
+#include "server/heap_trimmer.h"
 #include "server/memory_limit.h"
+#include "server/start_checks.h"
 #include "server/wording.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/etcd/auth/credentials.h"
 #include "zraft/etcd/files/data_directory.h"
 
 namespace zraft::server {
@@ -36,22 +41,43 @@ Duration expected_pause(Duration survey, Duration import, std::uint64_t bytes, D
   return election_timeout * 3 + survey * 2 + import * 3 + verifying;
 }
 
+std::string seconds_of(Duration time) {
+  const std::int64_t seconds = time.to_milliseconds() / 1000 + 1;
+  return seconds == 1 ? "a second" : std::to_string(seconds) + " seconds";
+}
+
+// Kubernetes ends all processes of a container that runs out of memory, so the kernel must never have to choose.
+Result<> check_spare_memory(std::uint64_t needed) {
+  constexpr std::uint64_t margin_bytes = std::uint64_t{16} << 20;  // for what grows between two checks
+  if (needed + margin_bytes > spare_memory()) return_free_memory(free_heap_bytes());
+  const std::uint64_t spare = spare_memory();
+  if (needed + margin_bytes <= spare) return {};
+  return fail(Code::no_space, "the import was not tried to its end: it needs at least " +
+                                  mebibytes_of(needed + margin_bytes) +
+                                  " more memory, and the machine and the cgroup " + "can spare " + mebibytes_of(spare) +
+                                  ". Rehearse from outside the container, give it " +
+                                  "more memory, or rehearse on another machine with a restored snapshot");
+}
+
 class Rehearsal {
  public:
-  Rehearsal(const Settings& settings, const std::function<void(const Finding&)>& tell,
-            const std::function<bool()>& is_stopped)
-      : settings_(settings), tell_(tell), is_stopped_(is_stopped), directory_(etcd_directory_of(settings.cluster)) {
-    directory_.may_be_in_use = true;
+  Rehearsal(const Settings& settings, const std::function<void(const Finding&)>& tell, const RehearsalOptions& options)
+      : settings_(settings), tell_(tell), options_(options), directory_(etcd_directory_of(settings.cluster)) {
+    directory_.may_be_in_use = options.is_beside_etcd;
+    directory_.may_read = [this](std::size_t bytes) { return may_read(bytes); };
   }
 
   bool run() {
     const std::optional<etcd::DirectorySurvey> found = read_files();
-    const bool has_peers = !found || found->members.size() > 1;
-    tell_all(check_own_certificates(settings_, has_peers), "the settings and certificates of this member work");
+    check_settings(!found || found->members.size() > 1);
     if (found) {
       check_members(*found);
       check_disk(found->store_bytes);
       if (check_memory(found->store_memory)) check_import(*found);
+      for (const std::string& text :
+           warnings_for_clients(found->minor_version, found->may_have_logins, settings_.auth)) {
+        say(Kind::warning, text);
+      }
     }
     if (is_stopped()) return false;
     if (problems_ != 0) {
@@ -63,7 +89,19 @@ class Rehearsal {
   }
 
  private:
-  [[nodiscard]] bool is_stopped() const { return is_stopped_ && is_stopped_(); }
+  [[nodiscard]] bool is_stopped() const { return options_.is_stopped && options_.is_stopped(); }
+
+  // What is read may stay in memory, and etcd grows too. So the memory is measured again and again.
+  Result<> may_read(std::size_t bytes) {
+    constexpr std::size_t checked_every_bytes = std::size_t{2} << 20;
+    if (bytes < unchecked_bytes_) {
+      unchecked_bytes_ -= bytes;
+      return {};
+    }
+    Result<> fits = check_spare_memory(bytes);
+    unchecked_bytes_ = fits ? checked_every_bytes : 0;
+    return fits;
+  }
 
   void say(Kind kind, const std::string& text) {
     if (is_stopped()) return;
@@ -74,6 +112,14 @@ class Rehearsal {
   void tell_all(const std::vector<std::string>& problems, const std::string& otherwise) {
     for (const std::string& problem : problems) say(Kind::problem, problem);
     if (problems.empty()) say(Kind::good, otherwise);
+  }
+
+  void check_settings(bool has_peers) {
+    std::vector<std::string> problems = check_own_certificates(settings_, has_peers);
+    std::ranges::move(check_listeners(settings_), std::back_inserter(problems));
+    std::ranges::move(check_log_files(settings_), std::back_inserter(problems));
+    if (const auto jwt = etcd::Credentials::load_jwt(settings_.auth); !jwt) problems.push_back(jwt.error().text);
+    tell_all(problems, "the settings and certificates of this member work");
   }
 
   std::optional<etcd::DirectorySurvey> read_files() {
@@ -97,12 +143,24 @@ class Rehearsal {
       auto found =
           etcd::survey(directory_, [&warnings](LogLevel, std::string_view text) { warnings.emplace_back(text); });
       survey_time_ = Duration::nanoseconds(std::chrono::nanoseconds(std::chrono::steady_clock::now() - began).count());
-      if (!found && attempt < reading_attempts && !is_stopped()) continue;
+      if (!found && is_worth_repeating(found.error()) && attempt < reading_attempts) continue;
       for (const std::string& warning : warnings) say(Kind::warning, warning);
       if (found) return std::move(*found);
       say(Kind::problem, found.error().text);
       return std::nullopt;
     }
+  }
+
+  [[nodiscard]] bool is_worth_repeating(const Error& why) const { return why.code != Code::no_space && !is_stopped(); }
+
+  // The member's own URL may be unreachable from its own machine, which does no harm.
+  void check_own_url(const std::string& url, bool has_peers) {
+    const PeerKind kind = kind_of_peer(settings_, url);
+    if (kind == PeerKind::proxy && has_peers) say(Kind::problem, problem_of_proxy(url));
+    if (etcd::is_in_use(directory_)) return urls_.push_back(url);
+    if (kind != PeerKind::etcd) return;
+    say(Kind::problem, "etcd runs at " + url + ", but not on the files in " + directory_.member +
+                           ", which may be old. Use the flags of that etcd, in its container if it has one");
   }
 
   void check_members(const etcd::DirectorySurvey& found) {
@@ -121,10 +179,12 @@ class Rehearsal {
     for (const etcd::Member& member : found.members) {
       if (member.peer_urls.empty() || is_stopped()) continue;
       const std::string& url = member.peer_urls.front();
-      const bool is_self = member.id == found.member_id;
-      if (!is_self || etcd::is_in_use(directory_)) urls_.push_back(url);
-      if (is_self) continue;
-      tell_all(check_handshake_with(settings_, url), "this member and " + url + " accept each other");
+      if (member.id != found.member_id) {
+        urls_.push_back(url);
+        tell_all(check_handshake_with(settings_, url), "this member and " + url + " accept each other");
+      } else if (options_.is_beside_etcd) {
+        check_own_url(url, found.members.size() > 1);
+      }
     }
   }
 
@@ -165,14 +225,14 @@ class Rehearsal {
     } else {
       say(Kind::good, text);
     }
-    if (store_memory + store_memory / 2 <= available_memory()) return true;
-    say(Kind::problem, "only " + mebibytes_of(available_memory()) +
-                           " of memory are free, too little to try the import " +
-                           "beside etcd. Free some, or rehearse on another machine with a restored snapshot");
-    return false;
+    const Result<> fits = check_spare_memory(store_memory + store_memory / 2);
+    if (!fits) say(Kind::problem, fits.error().text);
+    return fits.has_value();
   }
 
-  [[nodiscard]] std::map<std::string, std::string> ask_for_hashes(std::int64_t revision) const {
+  // Asks at most once, because the operator has agreed to one pause.
+  [[nodiscard]] std::map<std::string, std::string> ask_for_hashes(std::int64_t revision) {
+    if (!options_.asks_for_hashes || std::exchange(has_asked_for_hashes_, true)) return {};
     const std::string question = R"({"revision":)" + std::to_string(revision) + "}";
     std::map<std::string, std::string> answers;
     for (const std::string& url : urls_) {
@@ -182,36 +242,47 @@ class Rehearsal {
     return answers;
   }
 
-  // All members are compared, because the swap gives all the data of one, and so would spread a silent corruption.
   void check_import(const etcd::DirectorySurvey& found) {
-    Result<etcd::TrialImport> trial;
-    std::string same;
-    std::string different;
-    for (int attempt = 0; attempt < reading_attempts && (same.empty() || !different.empty()); ++attempt) {
-      trial = etcd::try_import(directory_, [this](std::int64_t at) { return ask_for_hashes(at); }, is_stopped_);
-      same = different = "";
-      for (const auto& [url, is_same] : trial.value_or(etcd::TrialImport()).is_same_as) {
-        (is_same ? same : different) += " " + url;
-      }
+    const auto ask = [this](std::int64_t revision) { return ask_for_hashes(revision); };
+    Result<etcd::TrialImport> trial = etcd::try_import(directory_, ask, options_.is_stopped);
+    for (int attempt = 1; !trial && is_worth_repeating(trial.error()) && attempt < reading_attempts; ++attempt) {
+      trial = etcd::try_import(directory_, ask, options_.is_stopped);
     }
     if (!trial) return say(Kind::problem, trial.error().text);
-    const std::string imported = "the data can be imported, and at revision " + std::to_string(trial->revision);
-    if (!different.empty()) {
-      say(Kind::problem, imported + " it differs from that of etcd at" + different +
-                             ". Compare the members with `etcdctl endpoint hashkv --cluster`, and replace one that "
-                             "differs. If none does, report this as a fault of zraft");
-    } else if (same.empty()) {
-      say(Kind::warning, imported +
-                             " no etcd gave a hash to compare it with. To compare, rehearse while etcd runs on this "
-                             "member and has a key that was written after its last compaction");
-    } else {
-      say(Kind::good, imported + " it has the hash of etcd at" + same);
-    }
+    say(Kind::good, "the data can be imported, and its database has the revision " + std::to_string(trial->revision));
+    check_hashes(*trial);
     check_quota(trial->database_bytes);
     const Duration pause =
         expected_pause(survey_time_, trial->import_time, found.store_bytes, settings_.host.host.election_timeout);
-    say(Kind::good, "expect about " + std::to_string(pause.to_milliseconds() / 1000 + 1) +
-                        " seconds without writes, from the end of etcd on a majority");
+    say(Kind::good, "expect about " + seconds_of(pause) + " without writes, from the end of etcd on a majority");
+  }
+
+  // All members are compared, because the swap gives all the data of one, and so would spread a silent corruption. etcd
+  // hashes faster than this process imports.
+  void check_hashes(const etcd::TrialImport& trial) {
+    std::string same;
+    std::string different;
+    for (const auto& [url, is_same] : trial.is_same_as) (is_same ? same : different) += " " + url;
+    if (!options_.asks_for_hashes) {
+      if (!options_.is_beside_etcd) return;
+      say(Kind::warning,
+          "the data was not compared with the hashes of etcd, because each member then pauses its "
+          "writes for up to " +
+              seconds_of(trial.import_time) +
+              ", one after the other. To allow that, "
+              "run zraftd rehearse --hashes PID, or use --rehearse-with-hashes");
+    } else if (!different.empty()) {
+      say(Kind::problem, "the data differs from that of etcd at" + different +
+                             ". Rehearse again if etcd has compacted meanwhile. Otherwise compare the members with "
+                             "`etcdctl endpoint hashkv --cluster`, and replace one that differs. If none does, report "
+                             "this as a fault of zraft");
+    } else if (same.empty()) {
+      say(Kind::warning,
+          "no etcd gave a hash to compare the data with. To compare, rehearse while etcd runs on this member and has a "
+          "key that was written after its last compaction");
+    } else {
+      say(Kind::good, "it has the hash of etcd at" + same);
+    }
   }
 
   void check_quota(std::uint64_t bytes) {
@@ -224,18 +295,20 @@ class Rehearsal {
 
   const Settings& settings_;
   const std::function<void(const Finding&)>& tell_;
-  const std::function<bool()>& is_stopped_;
+  const RehearsalOptions& options_;
   etcd::DataDirectory directory_;
   std::vector<std::string> urls_;  // the first peer URL of each member
   Duration survey_time_;
+  std::size_t unchecked_bytes_ = 0;  // that may be read before the memory is measured again
+  bool has_asked_for_hashes_ = false;
   int problems_ = 0;
 };
 
 }  // namespace
 
 bool rehearse(const Settings& settings, const std::function<void(const Finding&)>& tell,
-              const std::function<bool()>& is_stopped) {
-  return Rehearsal(settings, tell, is_stopped).run();
+              const RehearsalOptions& options) {
+  return Rehearsal(settings, tell, options).run();
 }
 
 }  // namespace zraft::server

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds out whether this member of etcd will serve after the swap. etcd may run, and nothing is written or locked. The
-// rehearsal shakes hands as zraft would, imports the keys into its own memory, and compares that with the hash which
-// etcd gives its peers. So it needs only the settings of the member, and no login.
+// rehearsal shakes hands as zraft would, and imports the keys into its own memory, as long as the machine and its
+// cgroups can spare that. It needs only the settings of the member, and no login.
 #pragma once
 
 #include <cstdint>
@@ -19,10 +19,16 @@ struct Finding {
   std::string text = {};  // unless it is good, it says what to do
 };
 
-// Calls `tell` for each finding, and last for the verdict. Returns true if there was no problem. Blocks, at most until
-// `is_stopped`, which may be null, returns true; there is no verdict then. Requires: the settings are those in force,
-// and fit into the memory.
+struct RehearsalOptions {
+  bool is_beside_etcd = true;  // false: this process is the swapped node
+  // Compares the imported store with the hash that each etcd gives its peers. An etcd takes no writes while it hashes.
+  bool asks_for_hashes = false;
+  std::function<bool()> is_stopped = nullptr;  // ends the rehearsal without a verdict
+};
+
+// Calls `tell` for each finding, and last for the verdict. Returns true if there was no problem. Blocks. Requires: the
+// settings are those in force, and fit into the memory.
 bool rehearse(const Settings& settings, const std::function<void(const Finding&)>& tell,
-              const std::function<bool()>& is_stopped = nullptr);
+              const RehearsalOptions& options);
 
 }  // namespace zraft::server

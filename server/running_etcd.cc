@@ -3,7 +3,10 @@
 // See running_etcd.h.
 #include "server/running_etcd.h"
 
+#include <fcntl.h>
 #include <grp.h>
+#include <sched.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <charconv>
@@ -47,6 +50,36 @@ bool become_user_of(const std::string& process) {
          ::setuid(users.back()) == 0;
 }
 
+bool join_network_of(const std::string& process) {
+  std::error_code error;
+  if (std::filesystem::equivalent(process + "/ns/net", "/proc/self/ns/net", error) || error) return true;
+  const int network = ::open((process + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC);
+  const bool has_joined = network >= 0 && ::setns(network, CLONE_NEWNET) == 0;
+  if (network >= 0) ::close(network);
+  return has_joined;
+}
+
+std::string config_file_of(const std::vector<std::string>& flags) {
+  for (std::size_t at = 0; at < flags.size(); ++at) {
+    const std::string name = flags[at].substr(0, flags[at].find('='));
+    if (name != "--config-file" && name != "-config-file") continue;
+    if (name != flags[at]) return flags[at].substr(name.size() + 1);
+    if (at + 1 < flags.size()) return flags[at + 1];
+  }
+  const char* const variable = std::getenv("ETCD_CONFIG_FILE");  // NOLINT(concurrency-mt-unsafe): no other thread
+  return variable == nullptr ? "" : variable;
+}
+
+// A relative path begins in the working directory of etcd, and so is among its mounts.
+bool is_same_file(int root, const std::string& path) {
+  if (!path.starts_with('/')) return true;
+  struct stat ours{};
+  struct stat theirs{};
+  const bool has_ours = ::stat(path.c_str(), &ours) == 0;
+  const bool has_theirs = ::fstatat(root, ("." + path).c_str(), &theirs, 0) == 0;
+  return has_ours == has_theirs && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
+}
+
 }  // namespace
 
 Result<RunningEtcd> imitate_process(const std::string& pid) {
@@ -60,7 +93,9 @@ Result<RunningEtcd> imitate_process(const std::string& pid) {
   }
   RunningEtcd running{.flags = {words.begin() + 1, words.end()}, .memory = usable_memory(number)};
   const std::vector<std::string> variables = texts_in(process + "/environ");
-  if (::chdir((process + "/cwd").c_str()) != 0 || !become_user_of(process)) {
+  running.root = ::open((process + "/root").c_str(), O_PATH | O_CLOEXEC);
+  if (running.root < 0 || ::chdir((process + "/cwd").c_str()) != 0 || !join_network_of(process) ||
+      !become_user_of(process)) {
     return fail(Code::bad_request,
                 "cannot take the place of the process " + pid + "; run this as root, or as its user");
   }
@@ -72,6 +107,21 @@ Result<RunningEtcd> imitate_process(const std::string& pid) {
   }
   // NOLINTEND(concurrency-mt-unsafe)
   return running;
+}
+
+Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
+  const net::TlsFiles& peers = settings.host.tls;
+  const net::TlsRules& rules = settings.host.tls_rules;
+  for (const std::string& path :
+       {config_file_of(etcd.flags), settings.cluster.etcd_data, settings.cluster.etcd_wal, peers.cert, peers.key,
+        peers.ca, rules.connect_cert, rules.connect_key, rules.crl, settings.etcd_tls.cert, settings.etcd_tls.key,
+        settings.etcd_tls.ca, settings.etcd_tls_rules.crl, settings.auth.private_key, settings.auth.public_key}) {
+    if (is_same_file(etcd.root, path)) continue;
+    return fail(Code::bad_request, "etcd sees other files at " + path +
+                                       " than this process, as in a container. Run zraftd inside it, with the flags "
+                                       "of etcd: zraftd etcd --rehearse FLAGS");
+  }
+  return {};
 }
 
 void yield_memory_to_etcd() { std::ofstream("/proc/self/oom_score_adj") << 1000; }

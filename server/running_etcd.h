@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "server/settings.h"
 #include "zraft/base/result.h"
 
 namespace zraft::server {
@@ -15,11 +16,15 @@ namespace zraft::server {
 struct RunningEtcd {
   std::vector<std::string> flags = {};
   std::uint64_t memory = 0;  // that it may use
+  int root = -1;             // a descriptor of its root directory, which stays open
 };
 
-// Gives this process the variables, the working directory and the user of the other one. Errors: bad_request; the text
-// says what to do.
+// Gives this process the variables, the working directory, the network and the user of the other one. Errors:
+// bad_request; the text says what to do.
 [[nodiscard]] Result<RunningEtcd> imitate_process(const std::string& pid);
+
+// Fails if a path in the flags or settings leads etcd to another file than this process. Errors: bad_request.
+[[nodiscard]] Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings);
 
 // Makes this process the first that the kernel kills when the memory runs out, so that etcd survives.
 void yield_memory_to_etcd();

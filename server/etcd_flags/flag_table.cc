@@ -238,6 +238,7 @@ std::string help_text() {
       "  --print-config  Print the settings of zraftd that result, and exit.\n"
       "  --check-config  Check the settings and the certificates, and exit.\n"
       "  --rehearse      Check beside the running etcd whether this member will serve after the swap, and exit.\n"
+      "  --rehearse-with-hashes  Also compare the data with each member's hash. This pauses the writes of etcd.\n"
       "  --version       Print the version and exit.\n"
       "A flag with a star may begin with experimental-.\n";
   for (const Section& section : sections) {

@@ -32,6 +32,7 @@ std::optional<Action> action_of(std::string_view name) {
   if (name == "print-config") return Action::print_config;
   if (name == "check-config") return Action::check_config;
   if (name == "rehearse") return Action::rehearse;
+  if (name == "rehearse-with-hashes") return Action::rehearse_with_hashes;
   return std::nullopt;
 }
 

@@ -5,6 +5,7 @@
 #include "server/handshake_checks.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "server/command_line.h"
 #include "test/net_real/real_world.h"
 #include "test/net_real/tls_files.h"
+#include "zraft/net/tcp_acceptor.h"
 
 namespace zraft::server {
 namespace {
@@ -49,6 +51,38 @@ class AnsweringPeer final : public node::LinkHandler {
   std::unique_ptr<net::TcpNetwork> network_;
   std::unique_ptr<node::Listener> listener_;
   std::unique_ptr<node::Link> link_;
+};
+
+// Gives these answers to its connections, one each.
+class HttpPeer {
+ public:
+  explicit HttpPeer(std::vector<std::string> answers) : answers_(std::move(answers)) {
+    loop_.on_loop([this] {
+      acceptor_ = *net::TcpAcceptor::listen(*loop_, "127.0.0.1:0", Duration::seconds(1),
+                                            [this](int socket, const net::Endpoint&) { answer(socket); }, {});
+    });
+  }
+  ~HttpPeer() {
+    loop_.on_loop([this] { acceptor_.reset(); });
+    for (const int socket : sockets_) ::close(socket);
+  }
+  HttpPeer(const HttpPeer&) = delete;
+  HttpPeer& operator=(const HttpPeer&) = delete;
+
+  [[nodiscard]] std::string url() const { return "http://" + acceptor_->address(); }
+
+ private:
+  void answer(int socket) {
+    const std::string& text = answers_.at(sockets_.size());
+    sockets_.push_back(socket);
+    EXPECT_EQ(::write(socket, text.data(), text.size()), std::ssize(text));
+    ::shutdown(socket, SHUT_WR);
+  }
+
+  const std::vector<std::string> answers_;
+  std::vector<int> sockets_;
+  net::test::RealLoop loop_;
+  std::unique_ptr<net::TcpAcceptor> acceptor_;
 };
 
 class HandshakeChecks : public testing::Test {
@@ -129,6 +163,21 @@ TEST_F(HandshakeChecks, APeerMustListenWithTheSameScheme) {
   EXPECT_TRUE(only_one(check_handshake_with(plain, "https://" + peer.address)).contains("one scheme"));
   EXPECT_NE(only_one(check_handshake_with(member_with(own_).settings, "https://" + peer.address)), "fine");
   EXPECT_TRUE(only_one(check_handshake_with(plain, "unix://" + own_.cert + ".none")).contains("cannot be reached"));
+}
+
+TEST_F(HandshakeChecks, AProxyForHttpIsNoPeer) {
+  const auto with_answers = [](std::vector<std::string> answers) {
+    return only_one(check_handshake_with(parse_command_line({"etcd"}).settings, HttpPeer(std::move(answers)).url()));
+  };
+  const std::string of_go =
+      "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n400 Bad Request";
+  const auto version = [](const std::string& headers) {
+    return "HTTP/1.0 200 OK\r\n" + headers + "\r\n\r\n" + R"({"etcdserver":"3.7.4"})";
+  };
+  EXPECT_EQ(with_answers({of_go, version("Date: now\r\nContent-Length: 22")}), "fine");
+  EXPECT_TRUE(with_answers({of_go, version("Content-Length: 22\r\nDate: now")}).contains("a proxy for HTTP"));
+  EXPECT_TRUE(with_answers({"HTTP/1.1 400 Bad Request\r\nServer: nginx\r\n\r\n"}).contains("a proxy for HTTP"));
+  EXPECT_TRUE(with_answers({""}).contains("closed the connection without an answer"));
 }
 
 }  // namespace

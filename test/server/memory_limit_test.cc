@@ -49,6 +49,26 @@ TEST(MemoryLimit, IsFoundAboveTheRootOfAContainer) {
             700U);
 }
 
+TEST(SpareMemory, IsWhatTheFullestCgroupHasLeftBesideItsCache) {
+  const auto spare_with = [](std::map<std::string, std::string> files) {
+    files["/proc/meminfo"] = "MemAvailable: 4 kB\n";
+    return spare_memory([&files](const std::string& path) { return files[path]; });
+  };
+  EXPECT_EQ(spare_with({{"/proc/self/cgroup", "0::/\n"}, {"/sys/fs/cgroup/memory.max", "max\n"}}), 4'096U);
+  EXPECT_EQ(spare_with({{"/proc/self/cgroup", "0::/pod/etcd\n"},
+                        {"/sys/fs/cgroup/pod/etcd/memory.max", "1000\n"},
+                        {"/sys/fs/cgroup/pod/etcd/memory.current", "100\n"},
+                        {"/sys/fs/cgroup/pod/memory.max", "2000\n"},
+                        {"/sys/fs/cgroup/pod/memory.current", "2000\n"},
+                        {"/sys/fs/cgroup/pod/memory.stat", "file_mapped 150\ninactive_file 100\nactive_file 300\n"}}),
+            50U);
+  EXPECT_EQ(spare_with({{"/proc/self/cgroup", "4:memory:/\n"},
+                        {"/sys/fs/cgroup/memory/memory.limit_in_bytes", "1000\n"},
+                        {"/sys/fs/cgroup/memory/memory.usage_in_bytes", "990\n"},
+                        {"/sys/fs/cgroup/memory/memory.stat", "total_inactive_file 50\n"}}),
+            0U);
+}
+
 TEST(MemoryLimit, IsWhereTheKernelBeginsToStall) {
   EXPECT_EQ(limit_with({{"/proc/self/cgroup", "0::/a\n"},
                         {"/sys/fs/cgroup/a/memory.max", "700\n"},

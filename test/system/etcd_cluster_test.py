@@ -283,7 +283,10 @@ class EtcdClusterTest(SystemTest):
                 for member in members:
                     rehearsed = member.rehearse()
                     self.assertEqual(rehearsed.returncode, 0, rehearsed.stdout + rehearsed.stderr)
-                    self.assertIn("it has the hash of etcd", rehearsed.stdout)
+                    self.assertIn("pauses its writes for up to", rehearsed.stdout)
+                self.assertEqual([member.hashes_made() for member in members], [0, 0, 0])
+                self.assertIn("it has the hash of etcd", members[0].rehearse("--hashes").stdout)
+                self.assertEqual([member.hashes_made() for member in members], [1, 1, 1])
             elif command.startswith("apt install "):
                 for member in members:
                     member.program = ZRAFT
@@ -344,6 +347,24 @@ class EtcdClusterTest(SystemTest):
         member.says("its files were restored there")
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
+    def test_the_rehearsal_approves_only_the_files_of_the_running_etcd(self):
+        (node,) = self.cluster(1)
+        node.program = [REAL_ETCD]
+        self.start_all([node])
+        node.stop()
+        old = shutil.copytree(node.data, self.place / "old")
+        self.start_all([node])
+        ran = subprocess.run([*ZRAFT, "--rehearse", f"--data-dir={old}"], capture_output=True, text=True, check=False)
+        self.assertRegex(ran.stdout, f"PROBLEM +etcd runs at {node.peer_url}, but not on the files in {old}")
+        node.stop()
+        if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+            return
+        with_volume = f'mount --bind {old} {node.data} && exec "$@"'
+        node.program = ["unshare", "--mount", "sh", "-c", with_volume, "-", REAL_ETCD]
+        self.start_all([node])
+        self.assertIn(f"etcd sees other files at {node.data}", node.rehearse().stderr)
+
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_a_swapped_minority_rehearses_and_can_go_back(self):
         first, *_ = members = self.cluster(3)
         for member in members:
@@ -354,7 +375,7 @@ class EtcdClusterTest(SystemTest):
         first.program = ZRAFT
         first.start()
         first.says("verdict: this member will serve")
-        first.says("it has the hash of etcd")
+        self.assertEqual(members[1].hashes_made(), 0)
         first.stop()
         first.start("--force-new-cluster")
         first.says("still takes this node for a member")

@@ -178,19 +178,34 @@ Result<Owned<SSL>> begin_talk(const PeerProbe& probe, const LoadedFiles& loaded,
   return owned;
 }
 
-Result<> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket) {
+using AnswerPart = std::array<char, 4096>;
+
+Result<Bytes> talk_without_tls(const PeerProbe& probe, ProbeSocket& socket) {
+  socket.send(probe.question);
+  AnswerPart part{};
+  int size = 0;
+  const Result<bool> has_answer = socket.receive(part, size);
+  if (!has_answer) return fail(has_answer);
+  if (*has_answer) return Bytes(part.data(), static_cast<std::size_t>(size));
+  return fail(Code::io, "closed the connection without an answer; check this member, and any proxy before it");
+}
+
+Result<Bytes> talk_with_peer(const PeerProbe& probe, const LoadedFiles& loaded, ProbeSocket& socket) {
   Handshake handshake = handshake_with(probe.url);
   const auto owned = begin_talk(probe, loaded, socket, handshake);
   if (!owned) return fail(owned);
   SSL* const ssl = owned->get();
-  char first = 0;
-  const auto is_done = completes(ssl, socket, [ssl, &first] { return SSL_read(ssl, &first, 1); });
+  AnswerPart part{};
+  int size = 0;
+  const auto is_done =
+      completes(ssl, socket, [&] { return size = SSL_read(ssl, part.data(), static_cast<int>(part.size())); });
   if (!is_done) return fail(is_done);
   if (!*is_done) return fail(Code::wrong_owner, why_closed(ssl, socket.own_ip()));
+  Bytes answer(part.data(), static_cast<std::size_t>(size));
   // If this node has a second certificate for its calls, the peer probably has one too, which only a call would show.
-  if (probe.files.ca.empty() || loaded.for_connecting != nullptr) return {};
+  if (probe.files.ca.empty() || loaded.for_connecting != nullptr) return answer;
   const int verdict = verdict_on_caller(ssl, handshake);
-  if (verdict == X509_V_OK) return {};
+  if (verdict == X509_V_OK) return answer;
   return fail(Code::wrong_owner, "could not connect to this node: it " + refused_here(verdict));
 }
 
@@ -241,14 +256,17 @@ Result<> check_as_peer(const TlsFiles& files, const TlsRules& rules, const std::
                                      (is_for_connecting ? rules.connect_cert : files.cert) + " " + problem);
 }
 
-Result<> check_with_peer(const PeerProbe& probe) {
+Result<Bytes> check_with_peer(const PeerProbe& probe) {
   const auto loaded = probe.url.has_tls ? load_for_probe(probe) : LoadedFiles();
   if (!loaded) return fail(loaded);
   ProbeSocket socket(probe.timeout);
-  Result<> good = socket.connect(probe.url);
-  if (good && probe.url.has_tls) good = talk_with_peer(probe, *loaded, socket);
-  if (good) return {};
-  return fail(good.error().code, to_text(probe.url) + " " + good.error().text);
+  const Result<> connected = socket.connect(probe.url);
+  const auto talk = [&] {
+    return probe.url.has_tls ? talk_with_peer(probe, *loaded, socket) : talk_without_tls(probe, socket);
+  };
+  Result<Bytes> answer = connected ? talk() : fail(connected);
+  if (answer) return answer;
+  return fail(answer.error().code, to_text(probe.url) + " " + answer.error().text);
 }
 
 Result<Bytes> ask_peer(const PeerProbe& probe) {
@@ -262,7 +280,7 @@ Result<Bytes> ask_peer(const PeerProbe& probe) {
   if (!ssl) return fail(ssl);
   if (*ssl == nullptr) socket.send(probe.question);
   Bytes answer;
-  std::array<char, 4096> part{};
+  AnswerPart part{};
   for (int size = 1; size > 0 && answer.size() < answer_bytes_max;) {
     const auto read = [&] { return size = SSL_read(ssl->get(), part.data(), static_cast<int>(part.size())); };
     const Result<bool> has_more = *ssl == nullptr ? socket.receive(part, size) : completes(ssl->get(), socket, read);

@@ -24,17 +24,18 @@ namespace zraft::net {
                                      const std::optional<std::string>& host);
 
 struct PeerProbe {
-  Url url = {};         // without TLS, the probe only connects
+  Url url = {};
   TlsFiles files = {};  // may be empty with TlsRules::trusts_any_server
   TlsRules rules = {};
   Bytes question = {};    // which the peer answers if it has accepted this side
   Duration timeout = {};  // for all but the resolution of names
 };
 
-// Whether this node and the running peer accept each other. The text of an error begins with the URL or a setting.
-[[nodiscard]] Result<> check_with_peer(const PeerProbe& probe);
+// Returns the beginning of the answer, if this node and the running peer accept each other. The text of an error begins
+// with the URL or a setting.
+[[nodiscard]] Result<Bytes> check_with_peer(const PeerProbe& probe);
 
-// Sends the question, also without TLS, and returns what the peer sends until it closes the connection, at most 64 KiB.
+// Sends the question, and returns what the peer sends until it closes the connection, at most 64 KiB.
 [[nodiscard]] Result<Bytes> ask_peer(const PeerProbe& probe);
 
 }  // namespace zraft::net

@@ -369,6 +369,26 @@ TEST_F(EtcdDirectory, TrustsOnlyTheRightsThatEtcdHasStored) {
   }
 }
 
+TEST_F(EtcdDirectory, TheCallerCanEndTheReading) {
+  DataDirectory limited = saved();
+  limited.may_be_in_use = true;
+  limited.may_read = [](std::size_t) -> Result<> { return fail(Code::no_space, "no memory"); };
+  EXPECT_EQ(survey(limited, nullptr).error(), (Error{Code::no_space, "no memory"}));
+  EXPECT_EQ(try_import(limited, nullptr, nullptr).error(), (Error{Code::no_space, "no memory"}));
+}
+
+// A snapshot of zraft ends with the deletion of the empty key, if its last write was a deletion.
+TEST_F(EtcdDirectory, TheHashLeavesOutTheDeletionThatEndsASnapshot) {
+  database_.put(3, "b", "1", 3, 1);
+  const auto [key, value] = *database_.buckets["key"].begin();
+  database_.erase(4, "");
+  database_.set_compacted(4);
+  const std::string answer =
+      R"({"header":{},"compact_revision":4,"hash":)" + std::to_string(crc32c("key" + key + value)) + "}";
+  const auto ask = [&answer](std::int64_t) { return Answers{{"etcd", answer}}; };
+  EXPECT_TRUE(try_import(saved(), ask, nullptr).value().is_same_as.at("etcd"));
+}
+
 TEST_F(EtcdDirectory, AMemberThatEtcdHasFoundCorruptIsNoSource) {
   request("alarm { action: ACTIVATE alarm: CORRUPT memberID: 5 }");
   EXPECT_TRUE(survey(saved(), nullptr).value().has_corruption);

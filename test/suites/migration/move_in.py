@@ -104,7 +104,7 @@ def files_in(folder: pathlib.Path, below: str = ".") -> dict[str, tuple[int, str
 
 
 def rehearse(what: str, etcd: subprocess.Popen[bytes]) -> None:
-    said = need([BIN / "zraftd", "rehearse", etcd.pid])
+    said = need([BIN / "zraftd", "rehearse", "--hashes", etcd.pid])
     print(f"move_in: {what}: {next(line for line in said.splitlines() if 'hash' in line)}", flush=True)
 
 

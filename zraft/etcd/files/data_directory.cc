@@ -126,9 +126,11 @@ class MemberFiles {
  private:
   [[nodiscard]] Result<Input> file_at(const std::string& path) const {
     Result<Input> file = directory_.may_be_in_use ? open_beside_etcd(path) : open_read_only(path);
-    if (!file || !on_read_) return file;
-    file->read = [plain = *file, on_read = on_read_](std::uint64_t offset, std::size_t length) {
-      const Result<> goes_on = on_read(plain, length);
+    if (!file) return file;
+    file->read = [plain = *file, on_read = on_read_, may_read = directory_.may_read](std::uint64_t offset,
+                                                                                     std::size_t length) {
+      Result<> goes_on = may_read ? may_read(length) : Result<>();
+      if (goes_on && on_read) goes_on = on_read(plain, length);
       return goes_on ? plain.read(offset, length) : fail(goes_on);
     };
     return file;
@@ -239,7 +241,9 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .committed = std::max(files->wal.committed(), files->applied),
                          .store_bytes = size->bytes + end->growth,
                          .store_memory = size->memory + end->growth,
-                         .has_corruption = end->guards.has(etcdserverpb::CORRUPT)};
+                         .has_corruption = end->guards.has(etcdserverpb::CORRUPT),
+                         .may_have_logins = end->may_have_logins,
+                         .minor_version = files->database.minor_version()};
 }
 
 // Loads the database, calls `on_loaded`, and replays the WAL.

@@ -26,6 +26,8 @@ struct DataDirectory {
   std::string wal = {};     // empty: the folder `wal` in `member`
   // etcd may run. The reader then takes no lock, and fails with `busy` if etcd has replaced what it was about to read.
   bool may_be_in_use = false;
+  // Is asked before each read, with its size. An error ends the work, so this can limit its memory. May be null.
+  std::function<Result<>(std::size_t bytes)> may_read = nullptr;
 
   [[nodiscard]] std::string wal_folder() const { return wal.empty() ? member + "/wal" : wal; }
   // What to move away so that nothing of the member remains, for messages.
@@ -42,6 +44,8 @@ struct DirectorySurvey {
   std::uint64_t store_bytes = 0;   // of keys, values, leases and history, as the quota counts them
   std::uint64_t store_memory = 0;  // the part of them that an import holds in memory
   bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for none in particular
+  bool may_have_logins = false;    // etcd's authentication
+  int minor_version = 0;           // of the cluster, for example 5 for 3.5; 0: unknown
 };
 
 // Returns a text that changes whenever etcd has run on the directory, but not when the files are copied. Returns

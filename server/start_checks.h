@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds what would end the start of a node although its settings are valid, for the rehearsal. etcd holds the ports and
+// writes the log meanwhile, so the checks open neither. They return one sentence for each problem, which says what to
+// do. Requires: the settings are those in force.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "server/settings.h"
+
+namespace zraft::server {
+
+// Each address must be one of this machine, and no two may claim the same port. With --socket-reuse-port, etcd allows
+// that.
+[[nodiscard]] std::vector<std::string> check_listeners(const Settings& settings);
+
+[[nodiscard]] std::vector<std::string> check_log_files(const Settings& settings);
+
+}  // namespace zraft::server
