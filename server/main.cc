@@ -116,7 +116,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
                                             .tls = ends.etcd_tls,
                                             .auth = settings.auth,
                                             .header_log = header_log,
-                                            .memory = account},
+                                            .memory = account,
+                                            .election_timeout = settings.host.host.election_timeout},
                                            host);
     if (!front_end) return fail(front_end);
     const std::lock_guard lock(ends.opening);

@@ -6,7 +6,7 @@
 # program.
 zraft_layer(simworld DEPENDS zraft_host zraft_client
   SOURCES world.cc partitions.cc network.cc disk.cc files.cc mirror.cc damage.cc raft_checker.cc sim_host.cc operator.cc
-    forger.cc nemesis.cc churn.cc)
+    uplinks.cc forger.cc nemesis.cc churn.cc)
 if(NOT ZRAFT_TESTS)
   return()
 endif()

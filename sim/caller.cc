@@ -9,7 +9,7 @@
 
 namespace zraft::sim {
 
-Caller::Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings)
+Caller::Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings, Place place)
     : world_(world),
       fabric_(fabric),
       ledger_(ledger),
@@ -17,8 +17,10 @@ Caller::Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings se
       process_(world.start(world.add_host("c" + std::to_string(world.hosts() + 1)), 0)),
       loop_(world, process_),
       network_(fabric, process_, world.name_of(process_.host)),
-      client_(loop_, network_, std::move(settings), random_.fork()),
-      session_(loop_, client_, random_.fork()) {}
+      client_(loop_, network_, std::move(settings), random_.fork(), place),
+      session_(loop_, client_, random_.fork(), /*keeps_order=*/place != Place::outside) {
+  if (place != Place::outside) fabric_.put_inside(process_.host);
+}
 
 Caller::~Caller() {
   world_.kill(process_);
@@ -30,7 +32,9 @@ void Caller::write(std::uint64_t count, Duration timeout, std::optional<Duration
   under_way_ += count;
   for (; count > 0; --count) {
     const std::uint64_t write = ledger_.add_write();
-    session_.write(std::to_string(write), loop_.now() + timeout,
+    Bytes command = std::to_string(write);
+    command.resize(std::max(command.size(), command_bytes_), ' ');
+    session_.write(std::move(command), loop_.now() + timeout,
                    [this, write, answer_limit, began = world_.now()](const client::Outcome& outcome) {
                      ledger_.on_outcome(write, outcome, answer_limit);
                      end(outcome, began, written_);

@@ -18,14 +18,17 @@ namespace zraft::sim {
 
 class Caller {
  public:
-  // Requires: the referenced objects outlive this one.
-  Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings);
+  using Place = client::AsyncClient::Place;
+
+  // A caller inside a host keeps the order of its writes, like a handle. Requires: the referenced objects outlive this.
+  Caller(World& world, Fabric& fabric, Ledger& ledger, client::Settings settings, Place place = Place::outside);
   ~Caller();
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
 
   // Sends `count` writes in one turn. `answer_limit`: see Ledger::on_outcome().
   void write(std::uint64_t count, Duration timeout, std::optional<Duration> answer_limit = {});
+  void set_command_bytes(std::size_t bytes) { command_bytes_ = bytes; }
   void read(Duration timeout);
   // Sends single writes from now on, with this mean time between them.
   void keep_writing(Duration every, Duration timeout);
@@ -48,6 +51,7 @@ class Caller {
   SimNetwork network_;
   client::AsyncClient client_;
   client::ExactlyOnce session_;
+  std::size_t command_bytes_ = 0;  // at least
   std::uint64_t writes_ = 0;
   std::uint64_t under_way_ = 0;
   Instant written_;  // when the newest write began that has succeeded

@@ -105,10 +105,12 @@ bool Cluster::serves_everybody(Duration limit) {
       before[client.get()] = client->counts().done;
     }
   }
+  // The users of etcd wait without a deadline at some node, whose front end is frozen when the node is.
+  const bool is_frozen = std::ranges::any_of(hosts_, [this](const auto& host) { return world_.is_paused(host->id()); });
   return run_until(limit, [&] {
     return all_groups([&](const Group& group) {
       if (group.session_clients && !group.session_clients->is_served()) return false;
-      if (group.users && group.users->steps() <= before[group.users.get()] + 1) return false;
+      if (group.users && !is_frozen && group.users->steps() <= before[group.users.get()] + 1) return false;
       return std::all_of(group.clients.begin(), group.clients.end(),
                          [&](const auto& client) { return client->counts().done > before[client.get()] + 1; });
     });

@@ -40,6 +40,7 @@ FrontEnd::FrontEnd(World& world, Fabric& fabric, const RevisionChecker& checker,
       host_(id),
       options_(std::move(options)),
       random_(world.fork()) {
+  fabric_.put_inside(host_);
   for (std::size_t i = 0; i < options_.followers; ++i) {
     const kv::KeyRange keys =
         i == 0 ? all_keys : kv::KeyRange{.key = options_.keys[draw_index(random_, options_.keys.size())]};

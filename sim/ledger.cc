@@ -24,7 +24,7 @@ class Ledger::Machine final : public node::StateMachine {
  private:
   node::Applied apply(const node::Command& command) override {
     ledger_.world_.spend_on_worker(host_.command_time());
-    const Bytes data(command.data);
+    const Bytes data(command.data.substr(0, command.data.find(' ')));
     ledger_.on_effect(std::stoull(data), command.index);
     return {.result = data};
   }
@@ -47,7 +47,7 @@ host::Backends Ledger::backends_of(SimHost& host) {
 
 void Ledger::on_applied(SimHost& /*host*/, const directories::CatalogueEntry& /*peer*/, const raft::Record& record,
                         const node::Outcome& /*outcome*/) {
-  applied_at_.try_emplace(record.index(), world_.now());
+  if (applied_at_.try_emplace(record.index(), world_.now()).second) applied_bytes_ += record.size();
 }
 
 void Ledger::begin_life() {

@@ -40,6 +40,7 @@ class Ledger final : public Machines {
   // For how long a member that has applied up to here has been behind another one.
   [[nodiscard]] Duration lag_after(raft::Index applied) const;
   [[nodiscard]] std::uint64_t writes() const { return writes_.size(); }
+  [[nodiscard]] std::uint64_t applied_bytes() const { return applied_bytes_; }  // of all entries, also of repeated ones
   [[nodiscard]] std::uint64_t successes() const { return successes_; }
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
 
@@ -61,6 +62,7 @@ class Ledger final : public Machines {
   std::vector<Write> writes_;                  // by command
   std::map<raft::Index, Instant> applied_at_;  // all entries of this life, by the first member
   std::uint64_t successes_ = 0;
+  std::uint64_t applied_bytes_ = 0;
   std::vector<std::string> broken_;
 };
 

@@ -27,6 +27,7 @@ class SimLink : public node::Link, private node::LinkHandler {
   void set_frame_bytes_max(std::size_t size) override { frame_bytes_max_ = size; }
   void send(node::FrameKind kind, Pieces body) override { fabric_.send(wire_, side_, kind, body); }
   [[nodiscard]] std::size_t queued_bytes() const override { return fabric_.queued(wire_, side_); }
+  [[nodiscard]] std::uint64_t progress() override { return fabric_.progress(wire_); }
   [[nodiscard]] std::string remote() const override { return remote_; }
   [[nodiscard]] const node::Principal* principal() const override { return fabric_.principal_at(wire_, 1 - side_); }
   [[nodiscard]] bool suspend() override { return is_suspended_ = true; }

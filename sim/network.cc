@@ -37,6 +37,12 @@ Duration Fabric::draw_delay() {
   return delay;
 }
 
+bool Fabric::is_far(const Wire& wire) const {
+  const HostId one = wire.ends[0].process.host;
+  const HostId other = wire.ends[1].process.host;
+  return one != other && !inside_.contains(one) && !inside_.contains(other);
+}
+
 bool Fabric::is_path_blocked(const Wire& wire, std::size_t side) const {
   return is_blocked(wire.ends[side].process.host, wire.ends[1 - side].process.host);
 }
@@ -56,7 +62,7 @@ void Fabric::set_blocked(const std::vector<Blocked>& blocked) {
 }
 
 void Fabric::heal(const NetworkSettings& good) {
-  settings_ = good;
+  set_settings(good);
   set_blocked({});
   correct_names();
   ++era_;
@@ -157,7 +163,7 @@ void Fabric::try_connect(WireId id, const std::string& address, int attempt) {
   wire->ends[1].process = to;
   wire->ends[0].in_order_until = world_.now();
   world_.at(world_.now(), to, EventKind::frame, id << 32, [this, id, address] { accept(id, address); });
-  const Instant opens = world_.now() + draw_delay();
+  const Instant opens = world_.now() + draw_delay() + distance_of(*wire) * 2;
   wire->ends[1].in_order_until = opens;
   world_.at(opens, wire->ends[0].process, EventKind::frame, id << 32, [this, id] { open(id); });
 }
@@ -213,7 +219,8 @@ void Fabric::dispatch(WireId id, std::size_t side, Frame frame) {
   Wire* wire = find(id);
   End& end = wire->ends[side];
   const bool is_stuck = !wire->is_open || is_path_blocked(*wire, side) || !end.stalled.empty();
-  const bool is_peer = may_be_lost(frame.kind) && !settings_.peer_frames_in_order;
+  const bool is_peer =
+      may_be_lost(frame.kind) && !settings_.peer_frames_in_order && !uplinks_.has_frames(flow_of(id, side));
   if (is_peer && wire->is_open && is_stuck) {
     ++counts_.blocked;
     return;
@@ -256,11 +263,22 @@ void Fabric::watch_stall(WireId id, std::size_t side) {
 }
 
 void Fabric::send_in_order(WireId id, std::size_t side, Frame frame) {
-  End& end = find(id)->ends[side];
+  const Wire& wire = *find(id);
   ++counts_.frames;
+  const bool is_limited = settings_.uplink_bytes_per_second != 0 && is_far(wire);
+  if (!is_limited && !uplinks_.has_frames(flow_of(id, side))) return travel(id, side, std::move(frame));
+  const std::size_t size = frame.body ? frame.body->size() : 0;
+  uplinks_.send(wire.ends[side].process.host, flow_of(id, side), size,
+                [this, id, side, frame = std::move(frame)]() mutable {
+                  if (find(id) != nullptr) travel(id, side, std::move(frame));
+                });
+}
+
+void Fabric::travel(WireId id, std::size_t side, Frame frame) {
+  End& end = find(id)->ends[side];
   const std::int64_t size = frame.body ? static_cast<std::int64_t>(frame.body->size()) : 0;
   end.line_free_at = std::max(end.line_free_at, world_.now()) + Duration::nanoseconds(size * settings_.ns_per_byte);
-  end.in_order_until = std::max(end.in_order_until, end.line_free_at + draw_delay());
+  end.in_order_until = std::max(end.in_order_until, end.line_free_at + draw_delay() + distance_of(*find(id)));
   deliver_at(end.in_order_until, id, side, std::move(frame), true);
 }
 
@@ -281,7 +299,7 @@ void Fabric::send_peer(WireId id, std::size_t side, Frame frame) {
   if (settings_.replay_ppm > 0) remember(end, other, frame);
   const int copies = random_.chance(settings_.duplicate_ppm) ? 2 : 1;
   for (int copy = 0; copy < copies; ++copy) {
-    Duration delay = draw_delay();
+    Duration delay = draw_delay() + distance_of(*wire);
     const bool is_late = random_.chance(settings_.late_ppm);
     if (is_late) {
       ++counts_.late;

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "sim/partitions.h"
+#include "sim/uplinks.h"
 #include "sim/world.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/network.h"
@@ -35,6 +36,9 @@ struct NetworkSettings {
   std::uint64_t tail_ppm = 0;                         // delays that are multiplied by tail_factor
   std::int64_t tail_factor = 30;
   std::int64_t ns_per_byte = 1;
+  // These two do not hold for a process inside a host (Fabric::put_inside).
+  Duration distance = {};                    // added to each delay
+  std::int64_t uplink_bytes_per_second = 0;  // see uplinks.h; 0: no limit. Only for frames that arrive in order
   bool peer_frames_in_order = false;  // in order and without loss, as on plain TCP
   // For each peer frame:
   std::uint64_t loss_ppm = 0;
@@ -76,9 +80,16 @@ inline constexpr std::string_view second_name = "also-";
 
 class Fabric {
  public:
-  Fabric(World& world, NetworkSettings settings) : world_(world), random_(world.fork()), settings_(settings) {}
+  Fabric(World& world, NetworkSettings settings) : world_(world), random_(world.fork()), settings_(settings) {
+    set_settings(settings);
+  }
 
-  void set_settings(const NetworkSettings& settings) { settings_ = settings; }
+  void set_settings(const NetworkSettings& settings) {
+    settings_ = settings;
+    uplinks_.set_rate(settings.uplink_bytes_per_second);
+  }
+  // This host stands for a part of another one, such as its front end.
+  void put_inside(HostId host) { inside_.insert(host); }
   // Replaces the settings by `good` and ends all partitions. Peer frames in flight are dropped, because a late one
   // could delay an election. A link whose queued frames would take longer than the new timeout is reset. A process that
   // waits for the timeout of a dead link is notified soon. As with TCP, it would otherwise wait for the full timeout,
@@ -124,6 +135,9 @@ class Fabric {
   void send(WireId id, std::size_t side, node::FrameKind kind, const Pieces& body);
   void destroy(WireId id, std::size_t side, Process process);
   [[nodiscard]] std::size_t queued(WireId id, std::size_t side) const;
+  [[nodiscard]] std::uint64_t progress(WireId id) const {
+    return uplinks_.progress(flow_of(id, 0)) + uplinks_.progress(flow_of(id, 1));
+  }
   [[nodiscard]] const node::Principal* principal_at(WireId id, std::size_t side) const;
   void post(Process process, node::Task task) { world_.after({}, process, EventKind::frame, 0, std::move(task)); }
   [[nodiscard]] bool is_alive(Process process) const { return world_.is_alive(process); }
@@ -159,6 +173,7 @@ class Fabric {
   void open(WireId id);
   void dispatch(WireId id, std::size_t side, Frame frame);
   void send_in_order(WireId id, std::size_t side, Frame frame);
+  void travel(WireId id, std::size_t side, Frame frame);
   void send_peer(WireId id, std::size_t side, Frame frame);
   void remember(const End& from, const End& to, const Frame& frame);
   void deliver_at(Instant when, WireId id, std::size_t side, Frame frame, bool is_counted);
@@ -171,12 +186,17 @@ class Fabric {
   void drop_if_over(WireId id);
   [[nodiscard]] Wire* find(WireId id);
   [[nodiscard]] std::vector<WireId> all_wires() const;
+  [[nodiscard]] static Uplinks::Flow flow_of(WireId id, std::size_t side) { return id * 2 + side; }
+  [[nodiscard]] bool is_far(const Wire& wire) const;
+  [[nodiscard]] Duration distance_of(const Wire& wire) const { return is_far(wire) ? settings_.distance : Duration{}; }
   [[nodiscard]] Duration draw_delay();
   [[nodiscard]] bool is_path_blocked(const Wire& wire, std::size_t side) const;
 
   World& world_;
   Random random_;
   NetworkSettings settings_;
+  Uplinks uplinks_{world_};
+  std::set<HostId> inside_;
   NetworkCounts counts_;
   Tap tap_;
   std::set<Blocked> blocked_;

@@ -419,6 +419,14 @@ void draw_deaths(Dice dice, Scenario& s) {
   s.faults.deaths_at = dice.ms(0, s.safety_phase.to_milliseconds() / 2);
 }
 
+// The round trip takes up to half an election timeout, on links of 1 to 100 Mbit/s.
+void draw_distance(Dice dice, Scenario& s) {
+  if (!dice.one_in(6)) return;
+  s.network.distance = s.host.host.election_timeout / dice.between(4, 20);
+  s.network.uplink_bytes_per_second = 125'000 * (dice.even() ? dice.between(1, 10) : dice.between(10, 100));
+  s.network.peer_frames_in_order = true;
+}
+
 std::string shown(Duration d) {
   return d.ns >= 10'000'000 ? std::to_string(d.to_milliseconds()) + "ms" : std::to_string(d.to_microseconds()) + "us";
 }
@@ -481,6 +489,7 @@ Scenario with_uneven_hosts(Scenario s) {
   draw_lagging_machines(Dice(random.fork()), s);
   draw_deaths(Dice(random.fork()), s);
   draw_log_memory(Dice(random.fork()), s);
+  draw_distance(Dice(random.fork()), s);
   return s;
 }
 
@@ -500,6 +509,10 @@ std::string describe(const Scenario& s) {
     text += ", " + std::to_string(s.host.shards) + (s.has_uneven_shards ? " or one more shards" : " shards");
   }
   if (s.host.election_timeout_max > Duration{}) text += ", timeouts up to " + shown(s.host.election_timeout_max);
+  if (s.network.distance > Duration{}) {
+    text +=
+        ", " + shown(s.network.distance) + " apart at " + std::to_string(s.network.uplink_bytes_per_second) + " B/s";
+  }
   if (s.faults.deaths > 0) text += ", " + std::to_string(s.faults.deaths) + " hosts that stay dead";
   if (s.host.log_memory > 0) text += ", " + std::to_string(s.host.log_memory) + " bytes for all logs";
   if (s.has_users) text += ", users";

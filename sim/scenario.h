@@ -69,7 +69,8 @@ struct Scenario {
 // Gives some scenarios an earlier version, and some etcd's users. Both leave out the clients that they cannot serve.
 [[nodiscard]] Scenario with_version_and_users(Scenario scenario);
 
-// Gives some scenarios hosts with different timers, handovers, slow machines, or a minority that stays dead.
+// Gives some scenarios hosts with different timers, handovers, slow machines, slow links, or a minority that stays
+// dead.
 [[nodiscard]] Scenario with_uneven_hosts(Scenario scenario);
 
 // The scenario as one line of text.

@@ -63,6 +63,10 @@ ServiceCluster::ServiceCluster(const Options& options, World::Narrator narrator)
     callers_.push_back(make_caller());
     if (!options_.is_idle) callers_.back()->keep_writing(timeout(), call_timeout);
   }
+  if (!options_.is_idle) {
+    resident_ = make_caller_inside(*hosts_.at(random_.below(options_.members)));
+    resident_->keep_writing(timeout(), patience());
+  }
   demand_service();
   settle();
 }
@@ -71,6 +75,7 @@ ServiceCluster::ServiceCluster(const Options& options, World::Narrator narrator)
 ServiceCluster::~ServiceCluster() {
   world_.set_onlooker({});
   callers_.clear();
+  resident_.reset();
   operator_.reset();
   hosts_.clear();
 }
@@ -190,6 +195,19 @@ Result<> ServiceCluster::await_answer(Duration patience) {
 std::unique_ptr<Caller> ServiceCluster::make_caller() {
   return std::make_unique<Caller>(world_, fabric_, ledger_,
                                   client::Settings{.hosts = addresses(), .group = group_name});
+}
+
+std::unique_ptr<Caller> ServiceCluster::make_caller_inside(const SimHost& host) {
+  client::Settings settings{.hosts = {host.address()}, .group = group_name, .name = net::etcd_front_end};
+  return std::make_unique<Caller>(world_, fabric_, ledger_, std::move(settings), Caller::Place::inside_first_host);
+}
+
+void ServiceCluster::set_links(Duration distance, std::int64_t bytes_per_second) {
+  NetworkSettings settings = options_.network;
+  settings.distance = distance;
+  settings.uplink_bytes_per_second = bytes_per_second;
+  settings.peer_frames_in_order |= bytes_per_second != 0;
+  fabric_.set_settings(settings);
 }
 
 // --- time ---

@@ -63,7 +63,10 @@ class ServiceCluster {
   void transfer(const SimHost* to);  // null: to any member
   // The host hands over, as before a stop. Requires: it is up.
   void hand_over(SimHost& host);
+  // Makes the links long and slow; with 0, as they were.
+  void set_links(Duration distance, std::int64_t bytes_per_second);
   [[nodiscard]] std::unique_ptr<Caller> make_caller();
+  [[nodiscard]] std::unique_ptr<Caller> make_caller_inside(const SimHost& host);
   [[nodiscard]] std::vector<std::unique_ptr<Caller>>& callers() { return callers_; }
 
   // --- time ---
@@ -122,6 +125,7 @@ class ServiceCluster {
   std::unique_ptr<Operator> operator_;
   std::optional<Result<>> answer_;  // to its last request
   std::vector<std::unique_ptr<Caller>> callers_;
+  std::unique_ptr<Caller> resident_;  // inside a host, whose faults it shares. So no law demands that it is served
   raft::GroupId group_;
   SimHost* leader_ = nullptr;
   Hosts voters_;

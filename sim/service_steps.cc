@@ -200,6 +200,23 @@ class Steps {
     return true;
   }
 
+  // Two large writes fill the leader's uplink for seconds. They come from outside, or through a member.
+  bool flood() {
+    if (cluster_.voters().size() == 1 || !calm_down()) return false;
+    const std::size_t bytes = (std::size_t{500} << 10) + random_.below(std::size_t{500} << 10);
+    const auto all_bytes = static_cast<std::int64_t>(2 * bytes * cluster_.voters().size());
+    const Duration distance = cluster_.options().host.host.election_timeout / random_.between(8, 40);
+    const std::int64_t rate = all_bytes / random_.between(2, 7);
+    cluster_.world().narrate({}, "the links get " + std::to_string(rate) + " bytes a second");
+    cluster_.set_links(distance, rate);
+    SimHost* const home = draw(cluster_.voters());
+    const auto caller =
+        is_well(home) && random_.chance(half) ? cluster_.make_caller_inside(*home) : cluster_.make_caller();
+    if (calm_down()) send_large_writes(*caller, bytes);
+    cluster_.set_links({}, 0);
+    return true;
+  }
+
   // A group without writes must find a leader and repair its members too, so they are not always demanded.
   void end_step() {
     if (random_.chance(half)) cluster_.pass(draw_between(random_, {}, cluster_.timeout() * 8));
@@ -296,6 +313,21 @@ class Steps {
     return is_served ? std::move(caller) : nullptr;
   }
 
+  void send_large_writes(Caller& caller, std::size_t bytes) {
+    const raft::Core& core = *cluster_.core_at(cluster_.leader());
+    const raft::Term term = core.term();
+    const std::uint64_t before = cluster_.ledger().applied_bytes();
+    const Duration time = Duration::seconds(30);
+    caller.set_command_bytes(bytes);
+    caller.write(2, time);
+    if (!cluster_.await(time * 2, "I50: a write does not end", [&caller] { return caller.is_idle(); })) return;
+    cluster_.expect(core.is_leader() && core.term() == term, "I75: a large write on a slow link causes an election");
+    cluster_.expect(caller.last_error().empty(), "I75: a large write on a slow link fails: " + caller.last_error());
+    cluster_.pass(cluster_.timeout());
+    if (!cluster_.demand_service()) return;
+    cluster_.expect(cluster_.ledger().applied_bytes() - before < 3 * bytes, "I75: a large write is sent twice");
+  }
+
   void set_command_time(Duration time) {
     command_time_ = time;
     cluster_.world().narrate({}, "a command takes " + std::to_string(time.to_microseconds()) + "us");
@@ -314,7 +346,7 @@ struct StepKind {
   std::uint64_t weight;  // an overload has as many events as all other steps of a run together
 };
 
-constexpr std::array<StepKind, 16> step_kinds = {{
+constexpr std::array<StepKind, 17> step_kinds = {{
     {Step::kill, "kill", &Steps::kill, 8},
     {Step::cut_off, "cut off", &Steps::cut_off, 5},
     {Step::hang_log, "hang a log", &Steps::hang_log, 3},
@@ -331,6 +363,7 @@ constexpr std::array<StepKind, 16> step_kinds = {{
     {Step::create_again, "create again", &Steps::create_again, 3},
     {Step::burst, "burst", &Steps::burst, 2},
     {Step::overload, "overload", &Steps::overload, 1},
+    {Step::flood, "flood", &Steps::flood, 3},
 }};
 
 const StepKind& kind_of(Step step) { return *std::ranges::find(step_kinds, step, &StepKind::step); }

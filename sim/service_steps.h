@@ -6,6 +6,7 @@
 //   I21 members can be replaced while a minority has faults
 //   I71 at ten times the capacity of the machines, 0.8 of it succeeds, and all is normal a second after the load
 //   I74 a leader whose disk pauses stays, if the other voters are no quorum
+//   I75 links that are long and slow cause no election, whatever is sent, and no write is sent twice
 #pragma once
 
 #include <cstdint>
@@ -34,6 +35,7 @@ enum class Step : std::uint8_t {
   create_again,
   burst,
   overload,
+  flood,
 };
 
 struct ServicePlan {

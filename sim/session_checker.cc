@@ -240,9 +240,14 @@ SessionChecker::Done SessionChecker::on(const session::Open& open, const raft::R
   return {};
 }
 
+SessionId SessionChecker::id_of(SessionId session) const {
+  const auto known = aliases_.find(session);
+  return known == aliases_.end() ? session : known->second;
+}
+
 SessionChecker::Done SessionChecker::on(const session::KeepAlive& keep_alive, const raft::Record& record) {
   for (const session::Alive& alive : keep_alive.sessions) {
-    const auto found = alive_.find(alive.session);
+    const auto found = alive_.find(id_of(alive.session));
     if (found == alive_.end()) continue;
     see(found->second, record.time());
     acknowledge(found->second, alive.acknowledged);
@@ -251,8 +256,8 @@ SessionChecker::Done SessionChecker::on(const session::KeepAlive& keep_alive, co
 }
 
 SessionChecker::Done SessionChecker::on(const session::Close& close, const raft::Record& record) {
-  if (!alive_.contains(close.session)) return {};
-  return end(close.session, record.index().value);
+  if (!alive_.contains(id_of(close.session))) return {};
+  return end(id_of(close.session), record.index().value);
 }
 
 SessionChecker::Done SessionChecker::on(const session::Expire& expire, const raft::Record& record) {
@@ -273,7 +278,14 @@ SessionChecker::Done SessionChecker::end(SessionId session, std::uint64_t index)
   return {.ended = session, .changes = keys_.end(index, session.value).changes};
 }
 
-SessionChecker::Done SessionChecker::on(const session::Write& write, const raft::Record& record) {
+SessionChecker::Done SessionChecker::on(session::Write write, const raft::Record& record) {
+  // A member may refuse to open the session, but must never open it a second time.
+  if (write.opening && opened_ != SessionId{}) {
+    if (!aliases_.try_emplace(write.session, opened_).second) broken("I27: a late write has opened its session again");
+    on(session::Open{.nonce = session::nonce_of(write.session), .timeout_ms = write.opening->timeout_ms}, record);
+    ++counts_["sessions opened by a write"];
+  }
+  write.session = id_of(write.session);
   const auto found = alive_.find(write.session);
   if (found == alive_.end()) {
     ++counts_["session writes after the end"];

@@ -123,7 +123,8 @@ class SessionChecker {
   Done on(const session::KeepAlive& keep_alive, const raft::Record& record);
   Done on(const session::Close& close, const raft::Record& record);
   Done on(const session::Expire& expire, const raft::Record& record);
-  Done on(const session::Write& write, const raft::Record& record);
+  Done on(session::Write write, const raft::Record& record);
+  [[nodiscard]] node::SessionId id_of(node::SessionId session) const;  // which may be an alias
   static Done on(const session::Compare&, const raft::Record&) { return {}; }
   Done end(node::SessionId session, std::uint64_t index);
   [[nodiscard]] bool may_drop(BytesView answer) const;
@@ -139,6 +140,7 @@ class SessionChecker {
   std::map<node::SessionId, Session> alive_;
   std::set<node::SessionId> over_;
   node::SessionId opened_;  // by the present entry, as the member says
+  std::map<node::SessionId, node::SessionId> aliases_;  // their ids, also after the end
   std::map<std::pair<node::SessionId, std::uint64_t>, Effect> effects_;
   bool expects_order_ = false;
   ByIndex<Step> steps_;

@@ -101,14 +101,13 @@ TEST_F(Links, AreClosedIfTheFirstFrameIsNotAHello) {
 }
 
 TEST_F(Links, AreClosedAfterAnUnexpectedFrame) {
-  const Bytes request = net::encode(net::Request{.id = 1, .timeout_ms = 1, .body = net::GetStatus{}});
   const Bytes peer = joined(net::encode(heartbeat_of(77, 101)));
   const Bytes hello = net::encode(net::Hello{.name = "again"});
   const Bytes reply = net::encode(net::Reply{});
   using Role = net::Hello::Role;
   const std::vector<std::tuple<Role, FrameKind, Bytes>> wrong = {
       {Role::client, FrameKind::peer, peer},    {Role::client, FrameKind::hello, hello},
-      {Role::client, FrameKind::reply, reply},  {Role::host, FrameKind::request, request},
+      {Role::client, FrameKind::reply, reply},  {Role::host, FrameKind::reply, reply},
       {Role::host, FrameKind::hello, hello},    {Role::client, FrameKind::request, "no request"},
       {Role::host, FrameKind::peer, "no peer"},
   };

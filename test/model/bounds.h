@@ -9,7 +9,7 @@
 //   propose=2 crash=1 ...   how often an action may happen; see Kind
 //   clocks=lapsed|own|common   see Clocks
 //   timeouts=2,1,1 speeds=1,2,2 priorities=1,2,0   for each member; timeouts in multiples of base_timeout
-//   slow_disks leases quiescence heartbeats singly old_messages unnoticed machines_on_disk
+//   slow_disks leases quiescence heartbeats singly old_messages unnoticed machines_on_disk announcements
 #pragma once
 
 #include <array>
@@ -89,6 +89,7 @@ struct Bounds {
   bool keeps_old_messages = false;  // see Search::drop_old_messages
   bool is_loss_unnoticed = false;
   bool has_machines_on_disk = false;  // they keep what they have applied across a restart
+  bool has_announcements = false;     // a leader announces each commit
 
   [[nodiscard]] bool allows(Kind kind) const { return budget[static_cast<std::size_t>(kind)] > 0; }
   // False if no rule that reads these parts of a core can apply. The key of a state then leaves them out.

@@ -157,7 +157,7 @@ class Key {
     const auto& [first, second] = both;
     put(first, second);
   }
-  template <OneOf<Removed, TimeoutNow, RequestReadIndex, OfferSnapshot, OwnVote> One>
+  template <OneOf<Removed, TimeoutNow, RequestReadIndex, OfferSnapshot, Committed, OwnVote> One>
   void add(const One& one) {
     const auto& [only] = one;
     add(only);

@@ -80,7 +80,9 @@ class Turn {
 
   bool give(raft::Input input) {
     const raft::Term led = core().is_leader() ? core().term() : raft::Term{};
+    const raft::Index commit = core().commit();
     step(std::move(input));
+    if (bounds_.has_announcements && commit < core().commit()) step(raft::Announce{});
     drain();
     if (led != raft::Term{} && led == core().term() && core().is_removed()) {
       const auto tells = [&](const raft::Message& one) {

@@ -43,6 +43,7 @@ constexpr auto all = std::to_array<Profile>({
     {"replication", "terms=3 propose=1", led},
     {"figure_3_7", "terms=4 singly depth=12", diverged},
     {"crashes", "terms=2 propose=2 crash=2", led},
+    {"announcements", "terms=4 singly announcements depth=10", diverged},
     {"machines_on_disk", "terms=2 propose=1 crash=1 snapshot=1 machines_on_disk", led},
     {"slow_disks", "terms=3 slow_disks depth=12", led},
     {"slow_writes", "terms=2 slow_disks propose=1 crash=1", led},

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <ranges>
 
 #include "test/net/fake_network.h"
 
@@ -30,6 +31,14 @@ raft::Message heartbeat(NodeId to, std::uint64_t round = 1) {
   return {.from = self, .to = to, .term = Term{3}, .body = raft::Heartbeat{.commit = {}, .round = {round}}};
 }
 
+// With 0 bytes, it has no entry.
+raft::Message append(std::size_t bytes) {
+  raft::Append body;
+  if (bytes > 0)
+    body.entries = {raft::Record::make(group, {Term{3}, {1}}, raft::EntryType::command, {}, Bytes(bytes, 'x'))};
+  return {.from = self, .to = NodeId{2}, .term = Term{3}, .body = std::move(body)};
+}
+
 class PeerMeshTest : public ::testing::Test {
  protected:
   void SetUp() override { start({.name = "me"}); }
@@ -42,20 +51,39 @@ class PeerMeshTest : public ::testing::Test {
     transport_ = mesh_->transport_for(group, self, nullptr);
   }
   void connect_to_b() { transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}})); }
-  FakeLink& b() { return network_.link("b:1"); }
-  static void agree(FakeLink& link, const std::string& name = "b", const std::string& address = {}) {
-    link.open();
-    link.bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = name, .address = address}));
+  // Each attempt dials two lanes. These return the control lane of the last one, and the lane of its entries.
+  FakeLink& lane(const std::string& address) {
+    return **std::next(std::ranges::find(network_.attempts | std::views::reverse, address, &FakeLink::address));
   }
-  static void agree_as(FakeLink& link, std::uint64_t run) {
-    link.open();
-    link.bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b", .run = run}));
+  FakeLink& entries_of(const FakeLink& control) {
+    return **std::next(std::ranges::find(network_.attempts, &control, &std::shared_ptr<FakeLink>::get));
+  }
+  FakeLink& b() { return lane("b:1"); }
+  [[nodiscard]] std::size_t attempts() const { return network_.attempts.size() / 2; }
+  [[nodiscard]] std::size_t attempts_at(const std::string& address) const { return network_.attempts_at(address) / 2; }
+  void greet(FakeLink& control, const Hello& hello) {
+    for (FakeLink* one : {&control, &entries_of(control)}) {
+      if (one->handler != nullptr) one->bring(FrameKind::hello, encode(hello));
+    }
+  }
+  void agree(FakeLink& link, const std::string& name = "b", const std::string& address = {}) {
+    greet(link, {.role = Hello::Role::host, .name = name, .address = address});
+  }
+  void agree_as(FakeLink& link, std::uint64_t run) {
+    greet(link, {.role = Hello::Role::host, .name = "b", .run = run});
+  }
+  // Forwards a request to member 2. The result gets its replies.
+  std::shared_ptr<std::vector<Reply>> forward() {
+    auto replies = std::make_shared<std::vector<Reply>>();
+    mesh_->forward({group, self}, NodeId{2}, {.body = Propose{"kv", "x"}, .is_for_leader = true},
+                   [replies](Reply reply) { replies->push_back(std::move(reply)); });
+    return replies;
   }
   // The time until the mesh connects again. Requires: the link is down.
   Duration pause_before_next(const std::string& address) {
-    const std::size_t attempts = network_.attempts_at(address);
+    const std::size_t before = attempts_at(address);
     const Instant from = loop_.now();
-    while (network_.attempts_at(address) == attempts) loop_.advance(Duration::milliseconds(1));
+    while (attempts_at(address) == before) loop_.advance(Duration::milliseconds(1));
     return loop_.now() - from;
   }
 
@@ -68,7 +96,7 @@ class PeerMeshTest : public ::testing::Test {
 
 TEST_F(PeerMeshTest, ConnectsToEveryOtherMemberAndSendsAHelloFirst) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@c:1"}}));
-  ASSERT_EQ(network_.attempts.size(), 2u);
+  ASSERT_EQ(attempts(), 2u);
   const auto hello = decode_hello(b().sent.at(0).body);
   EXPECT_EQ(b().sent.at(0).kind, FrameKind::hello);
   ASSERT_TRUE(hello.has_value());
@@ -80,7 +108,7 @@ TEST_F(PeerMeshTest, SendsAMessageToItsMemberInAFrameOfItsGroup) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@c:1"}}));
   transport_->send(heartbeat(NodeId{2}, 7));
   ASSERT_EQ(b().sent.size(), 2u);
-  EXPECT_EQ(network_.link("c:1").sent.size(), 1u);
+  EXPECT_EQ(lane("c:1").sent.size(), 1u);
   EXPECT_EQ(b().sent[1].kind, FrameKind::peer);
   const auto frame = decode_peer_frame(std::make_shared<const Bytes>(b().sent[1].body));
   ASSERT_TRUE(frame.has_value());
@@ -94,16 +122,15 @@ TEST_F(PeerMeshTest, SmallMessagesOfSeveralGroupsShareAFrameAndKeepTheirOrder) {
   connect_to_b();
   other->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}}));
   agree(b());
-  const auto large = raft::Record::make(group, {Term{3}, {1}}, raft::EntryType::command, {}, Bytes(5'000, 'x'));
-  transport_->send(heartbeat(NodeId{2}));
-  other->send(heartbeat(NodeId{2}));
-  transport_->send({.from = self, .to = NodeId{2}, .term = Term{3}, .body = raft::Append{.entries = {large}}});
-  other->send(heartbeat(NodeId{2}));
+  transport_->send(append(1));
+  other->send(append(0));
+  transport_->send(append(5'000));
+  other->send(append(0));
   loop_.run_posted();
   std::vector<FrameKind> kinds;
-  for (const FakeLink::Sent& sent : b().sent) kinds.push_back(sent.kind);
+  for (const FakeLink::Sent& sent : entries_of(b()).sent) kinds.push_back(sent.kind);
   ASSERT_EQ(kinds, (std::vector{FrameKind::hello, FrameKind::peers, FrameKind::peer, FrameKind::peers}));
-  BytesView first = b().sent[1].body;
+  BytesView first = entries_of(b()).sent[1].body;
   EXPECT_EQ(decode_message(take_message(first))->group, group);
   EXPECT_EQ(decode_message(take_message(first))->group, GroupId{10});
   EXPECT_TRUE(first.empty());
@@ -114,7 +141,7 @@ TEST_F(PeerMeshTest, AHostBeforeVersion11GetsAFrameForEachMessage) {
   connect_to_b();
   transport_->send(heartbeat(NodeId{2}));
   b().open();
-  b().bring(FrameKind::hello, encode(Hello{.version = versions::v10, .role = Hello::Role::host, .name = "b"}));
+  greet(b(), {.version = versions::v10, .role = Hello::Role::host, .name = "b"});
   transport_->send(heartbeat(NodeId{2}));
   loop_.run_posted();
   ASSERT_EQ(b().sent.size(), 3u);
@@ -128,7 +155,7 @@ TEST_F(PeerMeshTest, AnAcknowledgementWaitsForTheVersionOfTheOtherHost) {
     transport_->send({self, NodeId{2}, Term{3}, raft::Appended{.match = {9}, .round = {}, .applied = raft::Index{8}}});
     b().open();
     EXPECT_EQ(b().sent.size(), 1u);
-    b().bring(FrameKind::hello, encode(Hello{.version = version, .role = Hello::Role::host, .name = "b"}));
+    greet(b(), {.version = version, .role = Hello::Role::host, .name = "b"});
     const auto frame = decode_peer_frame(std::make_shared<const Bytes>(b().sent.at(1).body));
     ASSERT_TRUE(frame.has_value());
     EXPECT_EQ(std::get<raft::Appended>(frame->message.body).match.value, 9u);
@@ -139,7 +166,7 @@ TEST_F(PeerMeshTest, AnAcknowledgementWaitsForTheVersionOfTheOtherHost) {
 TEST_F(PeerMeshTest, DropsAMessageToAnUnknownMember) {
   connect_to_b();
   transport_->send(heartbeat(NodeId{5}));
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   EXPECT_EQ(b().sent.size(), 1u);
 }
 
@@ -147,7 +174,7 @@ TEST_F(PeerMeshTest, GroupsShareALinkAndTheLastGroupClosesIt) {
   auto other = mesh_->transport_for(GroupId{10}, self, nullptr);
   connect_to_b();
   other->connect(members({{self, "x@a:1"}, {NodeId{4}, "y@b:1"}}));
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   transport_.reset();
   EXPECT_NE(b().handler, nullptr);
   other.reset();
@@ -158,14 +185,14 @@ TEST_F(PeerMeshTest, GroupsShareALinkAndTheLastGroupClosesIt) {
 TEST_F(PeerMeshTest, AChangeOfTheMembershipKeepsTheCommonLinks) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@c:1"}}));
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{4}, "d@d:1"}}));
-  EXPECT_EQ(network_.attempts_at("b:1"), 1u);
-  EXPECT_EQ(network_.link("c:1").handler, nullptr);
-  EXPECT_NE(network_.link("d:1").handler, nullptr);
+  EXPECT_EQ(attempts_at("b:1"), 1u);
+  EXPECT_EQ(lane("c:1").handler, nullptr);
+  EXPECT_NE(lane("d:1").handler, nullptr);
 }
 
 TEST_F(PeerMeshTest, TwoMembersAtOneAddressShareALink) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@b:1"}}));
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   transport_->connect(members({{self, "a@a:1"}, {NodeId{3}, "c@b:1"}}));
   EXPECT_NE(b().handler, nullptr);
 }
@@ -214,14 +241,14 @@ TEST_F(PeerMeshTest, HostsThatLoseEachOtherReconnectAtDifferentTimes) {
   std::vector<raft::Member> list{{self, "a@a:1"}};
   for (std::uint64_t id = 2; id < 12; ++id) list.push_back({NodeId{id}, "m@h:" + std::to_string(id)});
   transport_->connect(members(list));
-  for (std::size_t i = 0; i < 10; ++i) FakeLink(*network_.attempts[i]).close("reset");
+  for (std::size_t i = 0; i < 10; ++i) FakeLink(*network_.attempts[2 * i]).close("reset");
   std::size_t moments = 0;
   for (int ms = 0; ms < 21; ++ms) {
-    const std::size_t before = network_.attempts.size();
+    const std::size_t before = attempts();
     loop_.advance(Duration::milliseconds(1));
-    if (network_.attempts.size() > before) ++moments;
+    if (attempts() > before) ++moments;
   }
-  EXPECT_EQ(network_.attempts.size(), 20u);
+  EXPECT_EQ(attempts(), 20u);
   EXPECT_GT(moments, 3u);
 }
 
@@ -243,12 +270,12 @@ TEST_F(PeerMeshTest, AMessageFromAMemberEndsThePauseOfItsLink) {
   connect_to_b();
   b().close("refused");
   transport_->hear(NodeId{3}, {});
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   transport_->hear(NodeId{2}, {});
-  EXPECT_EQ(network_.attempts.size(), 2u);
+  EXPECT_EQ(attempts(), 2u);
   transport_->hear(NodeId{2}, {});
   loop_.advance(Duration::seconds(5));
-  EXPECT_EQ(network_.attempts.size(), 2u);
+  EXPECT_EQ(attempts(), 2u);
   EXPECT_EQ(loop_.timers(), 0u);
 }
 
@@ -257,51 +284,51 @@ TEST_F(PeerMeshTest, AnIncomingConnectionEndsThePauseOfTheLinkToThatHost) {
   connect_to_b();
   b().close("refused");
   mesh_->heard_at("c:1");
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   mesh_->heard_at("b:1");
-  EXPECT_EQ(network_.attempts.size(), 2u);
+  EXPECT_EQ(attempts(), 2u);
 }
 
 TEST_F(PeerMeshTest, AHostThatListensOnAnotherAddressIsRecognizedByItsName) {
   connect_to_b();
   b().close("refused");
   mesh_->heard_at("10.0.0.2:1", "stranger");
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   mesh_->heard_at("10.0.0.2:1", "b");
-  EXPECT_EQ(network_.attempts.size(), 2u);
+  EXPECT_EQ(attempts(), 2u);
 }
 
 // Found by zraft-sim --seed 634: a connection attempt from the time of a partition hung for seconds afterwards, and the
 // leader could not answer the requests of a follower.
 TEST_F(PeerMeshTest, AMessageFromAMemberEndsAHangingAttempt) {
   connect_to_b();
-  ASSERT_EQ(network_.attempts_at("b:1"), 1U);
+  ASSERT_EQ(attempts_at("b:1"), 1U);
   loop_.advance(Duration::milliseconds(500));
   transport_->hear(NodeId{2}, {});
-  EXPECT_EQ(network_.attempts_at("b:1"), 1U) << "the attempt may only be slow";
+  EXPECT_EQ(attempts_at("b:1"), 1U) << "the attempt may only be slow";
   loop_.advance(Duration::seconds(1));
   transport_->hear(NodeId{2}, {});
-  EXPECT_EQ(network_.attempts_at("b:1"), 2U);
+  EXPECT_EQ(attempts_at("b:1"), 2U);
   transport_->hear(NodeId{2}, {});
-  EXPECT_EQ(network_.attempts_at("b:1"), 2U) << "the new attempt gets the same time";
+  EXPECT_EQ(attempts_at("b:1"), 2U) << "the new attempt gets the same time";
 }
 
 // The sender leads by a membership that this member does not have yet.
 TEST_F(PeerMeshTest, AnswersAMemberOutsideTheMembershipAtItsReportedAddress) {
   connect_to_b();
   transport_->hear(NodeId{3}, "c:1");
-  agree(network_.link("c:1"));
+  agree(lane("c:1"));
   transport_->send(heartbeat(NodeId{3}));
-  EXPECT_EQ(network_.link("c:1").sent.size(), 2u);
+  EXPECT_EQ(lane("c:1").sent.size(), 2u);
 }
 
 TEST_F(PeerMeshTest, AnswersAMovedHostAtItsReportedAddress) {
   connect_to_b();
   b().close("refused");
   transport_->hear(NodeId{2}, "moved:1");
-  agree(network_.link("moved:1"));
+  agree(lane("moved:1"));
   transport_->send(heartbeat(NodeId{2}));
-  EXPECT_EQ(network_.link("moved:1").sent.size(), 2u);
+  EXPECT_EQ(lane("moved:1").sent.size(), 2u);
 }
 
 TEST_F(PeerMeshTest, DoesNotReconnectAnUnneededLink) {
@@ -309,7 +336,7 @@ TEST_F(PeerMeshTest, DoesNotReconnectAnUnneededLink) {
   b().close("refused");
   transport_->connect(members({{self, "a@a:1"}}));
   loop_.advance(Duration::seconds(5));
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
   EXPECT_EQ(loop_.timers(), 0u);
 }
 
@@ -343,13 +370,13 @@ TEST_F(PeerMeshTest, LimitsAllQueuesTogetherButNotTheSmallOnes) {
   constexpr std::size_t mib = std::size_t{1} << 20;
   start({.name = "me", .all_queues_bytes_max = 8 * mib});
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "b@b:1"}, {NodeId{3}, "c@c:1"}, {NodeId{4}, "d@d:1"}}));
-  for (const std::string name : {"b", "c", "d"}) agree(network_.link(name + ":1"), name);
+  for (const std::string name : {"b", "c", "d"}) agree(lane(name + ":1"), name);
   b().queued = 5 * mib;
-  network_.link("c:1").queued = 3 * mib;
+  lane("c:1").queued = 3 * mib;
   const auto sends_to = [&](std::uint64_t member, const char* address) {
-    const std::size_t before = network_.link(address).sent.size();
+    const std::size_t before = lane(address).sent.size();
     transport_->send(heartbeat(NodeId{member}));
-    return network_.link(address).sent.size() > before;
+    return lane(address).sent.size() > before;
   };
   EXPECT_FALSE(sends_to(2, "b:1"));
   EXPECT_FALSE(sends_to(3, "c:1"));
@@ -361,9 +388,8 @@ TEST_F(PeerMeshTest, LimitsAllQueuesTogetherButNotTheSmallOnes) {
 TEST_F(PeerMeshTest, W48_DropsAMessageThatIsTooLongForEveryHost) {
   start({.name = "me", .frame_bytes_max = 100});
   connect_to_b();
-  const auto record = raft::Record::make(group, {Term{1}, {1}}, raft::EntryType::command, {}, Bytes(100, 'x'));
-  transport_->send({.from = self, .to = NodeId{2}, .term = Term{3}, .body = raft::Append{.entries = {record}}});
-  EXPECT_EQ(b().sent.size(), 1u);
+  transport_->send(append(100));
+  EXPECT_EQ(entries_of(b()).sent.size(), 1u);
   EXPECT_EQ(mesh_->links().at(0).dropped, 1u);
 }
 
@@ -409,7 +435,7 @@ TEST_F(PeerMeshTest, TellsLongNamesOfClustersApart) {
   connect_to_b();
   for (const std::string cluster : {"producti", "production-west", "production-east"}) {
     if (b().handler == nullptr) pause_before_next("b:1");
-    b().bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .cluster = cluster, .name = "b"}));
+    greet(b(), {.role = Hello::Role::host, .cluster = cluster, .name = "b"});
     EXPECT_EQ(mesh_->links().at(0).is_up, cluster == "production-east") << cluster;
   }
 }
@@ -444,7 +470,7 @@ TEST_F(PeerMeshTest, LeavesANodeWhoseAddressNowBelongsToAnotherMember) {
 TEST_F(PeerMeshTest, RecognisesANodeWithAnotherNameByItsAddress) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "p2@b:1"}, {NodeId{3}, "p3@192.0.2.3:1"}}));
   agree(b(), "b", "b:1");
-  agree(network_.link("192.0.2.3:1"), "c", "0.0.0.0:1");
+  agree(lane("192.0.2.3:1"), "c", "0.0.0.0:1");
   EXPECT_EQ(events_, (std::vector<std::string>{"b:1 up", "192.0.2.3:1 up"}));
 }
 
@@ -452,10 +478,10 @@ TEST_F(PeerMeshTest, AnswersAMovedHostWhoseOldAddressAnotherNodeHasTaken) {
   connect_to_b();
   agree(b(), "c", "b:1");
   transport_->hear(NodeId{2}, "moved:1");
-  ASSERT_EQ(network_.attempts_at("moved:1"), 1U);
-  agree(network_.link("moved:1"));
+  ASSERT_EQ(attempts_at("moved:1"), 1U);
+  agree(lane("moved:1"));
   transport_->send(heartbeat(NodeId{2}));
-  EXPECT_EQ(network_.link("moved:1").sent.size(), 2U);
+  EXPECT_EQ(lane("moved:1").sent.size(), 2U);
 }
 
 TEST_F(PeerMeshTest, ReportsOnceWhyALinkIsDownAndWhenItIsUp) {
@@ -475,7 +501,119 @@ TEST_F(PeerMeshTest, ReportsOnceWhyALinkIsDownAndWhenItIsUp) {
 
 TEST_F(PeerMeshTest, IgnoresAMemberWithoutAUsableAddress) {
   transport_->connect(members({{self, "a@a:1"}, {NodeId{2}, "nonsense"}, {NodeId{3}, "c@c:1"}}));
-  EXPECT_EQ(network_.attempts.size(), 1u);
+  EXPECT_EQ(attempts(), 1u);
+}
+
+// --- lanes ---
+
+TEST_F(PeerMeshTest, AFullLaneOfEntriesDelaysNoOtherMessage) {
+  start({.name = "me", .queue_bytes_max = 10'000});
+  connect_to_b();
+  agree(b());
+  transport_->send(append(5'000));
+  transport_->send({self, NodeId{2}, Term{3}, raft::Committed{{1}}});
+  EXPECT_EQ(entries_of(b()).sent.size(), 3U);
+  entries_of(b()).queued = 10'000;
+  transport_->send(heartbeat(NodeId{2}));
+  transport_->send({self, NodeId{2}, Term{3}, raft::Vote{}});
+  transport_->send({self, NodeId{2}, Term{3}, raft::Appended{}});
+  static_cast<void>(mesh_->beat());
+  EXPECT_EQ(b().sent.size(), 5U);
+  EXPECT_EQ(entries_of(b()).sent.size(), 3U);
+}
+
+TEST_F(PeerMeshTest, LanesComeUpAndFailTogether) {
+  connect_to_b();
+  b().bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b"}));
+  EXPECT_FALSE(mesh_->can_forward({group, self}, NodeId{2}));
+  entries_of(b()).bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b"}));
+  EXPECT_TRUE(mesh_->can_forward({group, self}, NodeId{2}));
+  entries_of(b()).close("reset");
+  EXPECT_EQ(b().handler, nullptr);
+  EXPECT_EQ(events_, (std::vector<std::string>{"b:1 up", "b:1 down: reset"}));
+}
+
+TEST_F(PeerMeshTest, LanesMustReachTheSameProcess) {
+  connect_to_b();
+  b().bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b", .run = 1}));
+  entries_of(b()).bring(FrameKind::hello, encode(Hello{.role = Hello::Role::host, .name = "b", .run = 2}));
+  EXPECT_EQ(events_, std::vector<std::string>{"b:1 down: b:1 leads to several nodes"});
+}
+
+TEST_F(PeerMeshTest, AnOlderHostGetsNoAnnouncement) {
+  connect_to_b();
+  greet(b(), {.version = versions::v11, .role = Hello::Role::host, .name = "b"});
+  transport_->send({self, NodeId{2}, Term{3}, raft::Committed{{1}}});
+  EXPECT_EQ(entries_of(b()).sent.size(), 1U);
+}
+
+// etcd's alert for a dead member looks at the failed sends, also in a cluster that is quiet.
+TEST_F(PeerMeshTest, CountsTheBeatsForAFailedHost) {
+  connect_to_b();
+  b().close("refused");
+  static_cast<void>(mesh_->beat());
+  EXPECT_EQ(mesh_->links().at(0).dropped, 1U);
+}
+
+// --- forwarded requests ---
+
+TEST_F(PeerMeshTest, ForwardsARequestWithoutDialling) {
+  connect_to_b();
+  agree(b());
+  const auto replies = forward();
+  EXPECT_EQ(network_.attempts.size(), 2U);
+  const auto request = decode_request(entries_of(b()).sent.at(1).body);
+  ASSERT_TRUE(request.has_value());
+  EXPECT_FALSE(request->is_for_leader) << "two members that take each other for the leader would pass it round";
+  const Bytes reply = encode(Reply{.id = request->id, .body = Data{.data = "done"}});
+  entries_of(b()).bring(FrameKind::reply, reply);
+  entries_of(b()).bring(FrameKind::reply, reply);
+  ASSERT_EQ(replies->size(), 1U);
+  EXPECT_EQ(std::get<Data>(replies->front().body).data, "done");
+  entries_of(b()).bring(FrameKind::reply, "nonsense");
+  EXPECT_FALSE(mesh_->links().at(0).is_up);
+}
+
+TEST_F(PeerMeshTest, AForwardedRequestEndsWhenNoAnswerCanBeExpected) {
+  const std::vector<std::function<void()>> ends{
+      [this] { b().close("reset"); }, [this] { transport_->follow(NodeId{3}); }, [this] { transport_.reset(); }};
+  for (const auto& end : ends) {
+    start({.name = "me"});
+    connect_to_b();
+    agree(b());
+    const auto replies = forward();
+    transport_->follow(NodeId{2});
+    loop_.advance(Duration::seconds(60));
+    EXPECT_TRUE(replies->empty());
+    end();
+    loop_.run_posted();
+    ASSERT_EQ(replies->size(), 1U);
+    EXPECT_EQ(replies->front().error.code, Code::timeout_unknown_outcome);
+  }
+}
+
+TEST_F(PeerMeshTest, RefusesToForwardOverAFullLink) {
+  start({.name = "me", .queue_bytes_max = 1000});
+  connect_to_b();
+  agree(b());
+  entries_of(b()).queued = 1001;
+  const auto replies = forward();
+  loop_.run_posted();
+  EXPECT_EQ(replies->at(0).error.code, Code::busy);
+}
+
+TEST_F(PeerMeshTest, ForwardsToAnOlderHostAsAClient) {
+  connect_to_b();
+  greet(b(), {.version = versions::v11, .role = Hello::Role::host, .name = "b"});
+  const auto replies = forward();
+  ASSERT_EQ(network_.attempts.size(), 3U);
+  FakeLink& link = *network_.attempts.back();
+  EXPECT_EQ(decode_hello(link.sent.at(0).body)->role, Hello::Role::client);
+  EXPECT_EQ(link.sent.at(1).kind, FrameKind::request);
+  link.close("refused");
+  loop_.run_posted();
+  EXPECT_EQ(replies->at(0).error.code, Code::timeout_unknown_outcome);
+  EXPECT_TRUE(mesh_->links().at(0).is_up);
 }
 
 // --- messages to unknown members ---

@@ -109,6 +109,7 @@ std::vector<Sample> messages() {
        message(5, raft::Heartbeat{.commit = Index{9}, .round = Round{12}, .may_quiesce = true, .match = at(5, 8)})},
       {"heartbeat_reply", message(5, raft::HeartbeatReply{.round = Round{12}, .quiesces = true, .is_full = true})},
       {"stale_term", message(6, raft::StaleTerm{})},
+      {"committed", message(5, raft::Committed{{9}})},
       {"lost_entries", message(5, raft::LostEntries{.attempt = 77, .last = at(4, 9)})},
   };
 }
@@ -134,10 +135,20 @@ std::vector<Sample> requests() {
       {"await_status", request(AwaitStatus{.group = "kv", .seen = Index{9}})},
       {"undo_peer", request(UndoPeer{.group = "kv", .group_id = group, .self = NodeId{2}})},
       {"open_session", request(OpenSession{.group = "kv", .nonce = {5, 6}, .session_timeout_ms = 3000})},
-      {"session_write",
-       request(SessionWrite{
-           .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .is_ephemeral = true,
-           .data = piece_of("set x")})},
+      {"session_write", request(SessionWrite{.group = "kv",
+                                             .session = {9},
+                                             .sequence = 4,
+                                             .acknowledged = 3,
+                                             .is_ephemeral = true,
+                                             .data = piece_of("set x")})},
+      {"first_session_write",
+       encode(Request{.id = 77,
+                      .body = SessionWrite{.group = "kv",
+                                           .session = {node::alias_bit | 9},
+                                           .sequence = 1,
+                                           .data = piece_of("set x"),
+                                           .opening = node::Opening{.after = {8}, .timeout_ms = 10'000}},
+                      .is_for_leader = true})},
       {"session_writes",
        request(SessionWrites{
            .group = "kv", .session = {9}, .sequence = 4, .acknowledged = 3, .commands = {nullptr, {"set x", ""}}})},

@@ -150,6 +150,26 @@ TEST_F(NetworkTest, ALargeFrameArrivesCompletely) {
   EXPECT_TRUE(*accepted().recorder->wait_frames(1)[0].second == large);
 }
 
+TEST_F(NetworkTest, OnlySomethingLargeOnItsWayIsProgress) {
+  RawSocket other(address_);
+  Accepted& link = accepted();
+  const auto progress = [&] { return loop_.on_loop([&] { return link.link->progress(); }); };
+  const Bytes large = frame_of(Bytes(1'000, 'x'));
+  other.send(frame_of("small"));
+  link.recorder->wait_frames(1);
+  send(*link.link, "small");
+  EXPECT_EQ(progress(), 0U);
+  other.send(frame_of("small") + large.substr(0, 500));
+  link.recorder->wait_frames(2);
+  const std::uint64_t arriving = progress();
+  EXPECT_NE(arriving, 0U);
+  EXPECT_EQ(progress(), arriving);
+  send(*link.link, Bytes(std::size_t{32} << 20, 'x'));
+  const std::uint64_t leaving = progress();
+  other.receive(std::size_t{12} << 20);
+  EXPECT_NE(progress(), leaving);
+}
+
 TEST_F(NetworkTest, AFrameCanBeEmpty) {
   connect();
   send(*client_link_, "");

@@ -112,5 +112,25 @@ TEST(Heartbeats, ABusyLeaderNoticesItsStalledDiskInTime) {
   }
 }
 
+TEST(Announcements, ReachOnlyMembersThatGetNoEntries) {
+  OneCore bench = leading();
+  bench.give(Announce{});
+  EXPECT_EQ(bench.sent_to<Committed>(3)->index, bench->commit());
+  bench.give_all({Propose{{1}, "x"}, Announce{}});
+  EXPECT_TRUE(bench.sent<Committed>().empty());
+}
+
+// Messages may be reordered, so the entry at the index may still be that of a former leader.
+TEST(Announcements, CommitOnlyAnEntryOfTheirTerm) {
+  OneCore bench({.log = {1, 1, 1}, .hard_state = {.term = {1}}});
+  bench.receive(2, 2, Heartbeat{});
+  bench.receive(2, 2, Committed{{3}});
+  bench.receive(2, 2, Committed{{9}});
+  EXPECT_LT(bench->commit(), Index{2});
+  bench.append(2, 2, at(1, 2), {entry(2, 3)});
+  bench.receive(2, 2, Committed{{3}});
+  EXPECT_EQ(bench->commit(), Index{3});
+}
+
 }  // namespace
 }  // namespace zraft::raft

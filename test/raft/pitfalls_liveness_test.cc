@@ -176,14 +176,16 @@ TEST(Pitfall, P19_ALeaderWhoseDiskHangsStepsDownAndIsReplaced) {
   EXPECT_FALSE(cluster.core({1}).is_leader());
 }
 
-TEST(Pitfall, P19_ADiskThatAnswersWithinTwoElectionTimeoutsDoesNotDeposeTheLeader) {
+TEST(Pitfall, P19_DisksThatAllPauseForLessThanTwoElectionTimeoutsDoNotDeposeTheLeader) {
   CoreCluster cluster(cluster_of(3));
   cluster.advance(Duration::milliseconds(600));
   ASSERT_EQ(cluster.leader(), NodeId{1});
   const Term term = cluster.core({1}).term();
-  cluster.hold_writes({1});
+  for (const std::uint64_t id : {1, 2, 3}) cluster.hold_writes({id});
   cluster.propose({1}, {"a"});
-  cluster.advance(Duration::milliseconds(500));
+  cluster.advance(Duration::milliseconds(400));
+  for (const std::uint64_t id : {2, 3}) cluster.release_writes({id});
+  cluster.advance(Duration::milliseconds(100));
   cluster.release_writes({1});
   cluster.advance(Duration::seconds(1));
   EXPECT_EQ(cluster.leader(), NodeId{1});

@@ -201,5 +201,18 @@ TEST(Serving, ALeaderWhoseDiskPausesStaysIfNobodyElseCanLead) {
   }
 }
 
+TEST(Serving, ALeaderWhoseDiskHangsHandsOverAfterOneElectionTimeout) {
+  OneCore bench = leading();
+  bench.auto_write(false);
+  const Instant began = bench.now();
+  bench.give(Propose{{1}, "a"});
+  for (; bench.sent<TimeoutNow>().empty() && bench->is_leader(); bench.tick()) {
+    for (const std::uint64_t id : {2, 3}) report(bench, id, bench->commit().value);
+  }
+  EXPECT_TRUE(bench->is_leader());
+  EXPECT_GE(bench.now() - began, bench->config().election_timeout);
+  EXPECT_LT(bench.now() - began, bench->config().election_timeout * 2);
+}
+
 }  // namespace
 }  // namespace zraft::raft

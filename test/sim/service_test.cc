@@ -44,6 +44,7 @@ std::vector<Sequence> sequences() {
           {"LeaderWithAHungMachineGivesWay", 3, {hang_machine, cure, hang_machine}, "hang a machine"},
           {"OldProgramNeverVotes", 3, {replace, replace}, "old programs offered"},
           {"OverloadLeavesWritesTheirShare", 1, {overload}, "overload"},
+          {"LargeWritesOnSlowLinksCauseNoElection", 3, {flood}, "flood"},
           {"AnswerWaitsForNoLaterWrite", 3, {burst}, "burst"},
           {"SessionBelongsToOneLife", 1, {create_again, create_again}, "create again"},
           {"LoneMemberStaysOnAPausedDisk", 1, {pause_needed_disk}, "pause a needed disk"},

@@ -80,8 +80,6 @@ class FieldWriter {
     if (first != 0 || second != 0) put(first);
     if (second != 0) put(second);
   }
-  // Two booleans in one byte, the first in its lowest bit.
-  void flags(bool first, bool second) { put(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0))); }
   // A list. FieldReader refuses one with more than `count_max` elements, before it takes memory for them.
   template <class Value>
   void limited(const std::vector<Value>& values, std::size_t /*count_max*/) {
@@ -156,12 +154,6 @@ class FieldReader {
     ending(first, [this](std::uint64_t number) { return number != 0 || in_.left() != 0; });
     ending(second, [](std::uint64_t number) { return number != 0; });
   }
-  void flags(bool& first, bool& second) {
-    const std::uint8_t bits = in_.u8();
-    check(bits <= 3);
-    first = (bits & 1) != 0;
-    second = (bits & 2) != 0;
-  }
   // Does not reserve memory for the claimed number of elements, because a short input could then allocate much memory.
   template <class Value>
   void limited(std::vector<Value>& values, std::size_t count_max) {
@@ -200,6 +192,8 @@ class FieldReader {
         if (number > static_cast<std::uint8_t>(Number::last)) return in_.fail();
       }
       value = static_cast<Number>(number);
+    } else if constexpr (sizeof(Number) == sizeof(std::uint8_t)) {
+      value = static_cast<Number>(in_.u8());
     } else if constexpr (sizeof(Number) == sizeof(std::uint16_t)) {
       value = static_cast<Number>(in_.u16());
     } else if constexpr (sizeof(Number) == sizeof(std::uint32_t)) {

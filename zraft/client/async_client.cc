@@ -8,6 +8,7 @@
 
 #include "zraft/base/check.h"
 #include "zraft/base/fields.h"
+#include "zraft/base/versions.h"
 #include "zraft/client/connection.h"
 
 namespace zraft::client {
@@ -39,12 +40,13 @@ MoveOnlyFunction<void(Repeated)> with_outcome(Done done) {
 
 }  // namespace
 
-AsyncClient::AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random)
+AsyncClient::AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random, Place place)
     : loop_(loop),
       network_(network),
       settings_(std::move(settings)),
       random_(random),
-      hosts_(settings_.hosts, static_cast<std::size_t>(random_.next()), settings_.learns_hosts) {}
+      hosts_(settings_.hosts, static_cast<std::size_t>(random_.next()), settings_.learns_hosts),
+      home_(place == Place::outside ? "" : settings_.hosts.front()) {}
 
 AsyncClient::~AsyncClient() { loop_.cancel(sweep_timer_); }
 
@@ -66,12 +68,19 @@ RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant de
                            deadline);
   request.is_local = choice.consistency == net::Consistency::stale ||
                      choice.consistency == net::Consistency::bounded || choice.consistency == net::Consistency::after;
+  request.is_for_leader = !request.is_local;
   request.done = with_outcome(std::move(done));
   return {last_id_};
 }
 
 void AsyncClient::ask(const std::string& address, net::RequestBody body, Instant deadline,
                       MoveOnlyFunction<void(net::Reply)> done) {
+  ask_for_leader(address, std::move(body), deadline, std::move(done));
+  requests_.rbegin()->second.is_for_leader = false;
+}
+
+void AsyncClient::ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
+                                 MoveOnlyFunction<void(net::Reply)> done) {
   Request& request = begin(std::move(body), deadline);
   request.done = [done = std::move(done)](Repeated&& ended) mutable { done(std::move(ended.reply)); };
   request.is_pinned = true;
@@ -92,6 +101,7 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
 AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
   request.is_too_many = requests_.size() > settings_.requests_max;
+  request.is_for_leader = !std::holds_alternative<net::Watch>(request.body);  // events are not forwarded
   arm_sweep();
   if (joins_line(last_id_, request)) return request;
   new_.push_back(last_id_);
@@ -140,10 +150,13 @@ AsyncClient::Connection& AsyncClient::connection(const std::string& host) {
 
 bool AsyncClient::is_usable(const std::string& host) { return connection(host).is_usable(loop_.now()); }
 
-// Returns the leader if it is known, otherwise the hosts in turn. Null: all hosts have failed recently.
+// Returns the home, or the leader if it is known, otherwise the hosts in turn. Null: all have failed recently.
 AsyncClient::Connection* AsyncClient::choose(const Request& request) {
   if (request.is_pinned) return request.host.empty() ? nullptr : &connection(request.host);
   const Instant now = loop_.now();
+  if (has_member_at_home() && (request.is_for_leader || request.is_local)) {
+    if (Connection& to = connection(home_); to.is_usable(now)) return &to;
+  }
   if (!request.is_local && !leader().empty()) {
     if (Connection& to = connection(leader()); to.is_usable(now)) return &to;
   }
@@ -180,10 +193,14 @@ void AsyncClient::send(std::uint64_t id, Connection& to) {
   request.is_stuck = false;
   request.sent = loop_.now();
   if (!request.is_in_doubt) request.first_sent = request.sent;
+  const bool is_to_home = request.is_for_leader && to.host() == home_;
+  request.is_at_home = is_to_home && has_member_at_home();
   // The body is lent, because it may be large.
   const Connection::Expects expects = Connection::expects_of(request);
-  net::Request sent{
-      .id = id, .timeout_ms = milliseconds_until(request.deadline, request.sent), .body = std::move(request.body)};
+  net::Request sent{.id = id,
+                    .timeout_ms = milliseconds_until(request.deadline, request.sent),
+                    .body = std::move(request.body),
+                    .is_for_leader = is_to_home};
   to.send(sent, expects);
   request.body = std::move(sent.body);
 }
@@ -288,7 +305,7 @@ void AsyncClient::on_early_reply(const std::string& host, net::Reply&& reply) {
 }
 
 void AsyncClient::on_served(const std::string& leader) {
-  hosts_.set_leader(leader);
+  if (leader != home_ || !has_member_at_home()) hosts_.set_leader(leader);
   learn_members(leader);
 }
 
@@ -297,7 +314,12 @@ void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply&& re
   if (std::holds_alternative<net::Data>(reply.body)) return end(id, std::move(reply));  // an error of the state machine
   ++request.refusals;
   const bool is_first = request.refusals <= refusals_at_once;
-  switch (reply.error.code) {
+  const Code code = reply.error.code;
+  const bool lacks_member = code == Code::not_found || code == Code::stopped || code == Code::loading;
+  if (request.host == home_ && (lacks_member || reply.newest < versions::v12)) {
+    away_until_ = loop_.now() + settings_.attempt_timeout;
+  }
+  switch (code) {
     case Code::not_leader: {
       if (request.refusals % hints_in_a_row == 0) {
         hosts_.set_leader({});
@@ -433,6 +455,7 @@ void AsyncClient::sweep() {
   std::map<std::string, bool> doubted;  // true: a request waits for its answer
   Instant owes_since = Instant::never();
   for (const auto& [host, connection] : connections_) {
+    connection->note_progress(now);
     if (connection->is_silent(now)) silent.insert(host);
     if (connection->is_doubted()) doubted[host] = false;
     owes_since = std::min(owes_since, connection->owes_since().value_or(Instant::never()));
@@ -476,10 +499,10 @@ void AsyncClient::sweep() {
 }
 
 // True if a host that is alive has not answered for a long time, and nothing shows that it works on the request.
-bool AsyncClient::is_late(const Request& request, Instant now) const {
+bool AsyncClient::is_late(const Request& request, Instant now) {
   const Duration timeout = request.attempt_timeout.ns != 0 ? request.attempt_timeout : settings_.attempt_timeout * 4;
   if (request.is_local && request.is_stuck && now - request.sent >= settings_.attempt_timeout) return true;
-  return now - std::max(request.sent, request.vouched) >= timeout;
+  return now - std::max(request.sent, request.vouched) >= timeout && now - connection(request.host).moved() >= timeout;
 }
 
 void AsyncClient::on_deadline(std::uint64_t id, Request& request) {

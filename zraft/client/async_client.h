@@ -12,9 +12,13 @@
 //   - While the answer to a query is overdue, its host is asked for its status. The query stays there as long as the
 //     status shows that the member can be working on it.
 //   - A connection that seems to have reached the wrong node is closed, so that its name is resolved again.
+//   - Time in which a large request or answer is moving over a slow link does not count as silence.
+//   - A client inside a node leaves all this to the node's member, which forwards its requests. It only tries again
+//     after a refusal. It goes to other hosts by itself while its *home* runs no member.
 // Uses only the seams Loop and Network, so the simulator runs the same code. Not thread-safe. For threads: client.h.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -68,10 +72,18 @@ class EventSink {
   return code == Code::timeout || code == Code::all_failed || code == Code::timeout_unknown_outcome;
 }
 
+// How long a part of a node waits for another node that should answer at once. The operator has chosen the election
+// timeout to suit the network and the disks. A shorter one does not make the node less patient.
+[[nodiscard]] inline Duration patience_for(Duration election_timeout) {
+  return std::max(election_timeout, Duration::seconds(1));
+}
+
 class AsyncClient {
  public:
+  enum class Place : std::uint8_t { outside, inside_first_host };
+
   // Requires: the loop and the network outlive it; hosts is not empty.
-  AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random);
+  AsyncClient(node::Loop& loop, node::Network& network, Settings settings, Random random, Place place = Place::outside);
   ~AsyncClient();  // callbacks of requests in progress are not called
   AsyncClient(const AsyncClient&) = delete;
   AsyncClient& operator=(const AsyncClient&) = delete;
@@ -89,6 +101,9 @@ class AsyncClient {
   // connection broke).
   void ask(const std::string& address, net::RequestBody body, Instant deadline,
            MoveOnlyFunction<void(net::Reply)> done);
+  // The same, but if the host is the client's home, its member forwards the request to the leader if it can.
+  void ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
+                      MoveOnlyFunction<void(net::Reply)> done);
   // Learns the leader and the members from the answer to a GetStatus for this group.
   void learn(const net::Status& status);
 
@@ -117,11 +132,12 @@ class AsyncClient {
 
   [[nodiscard]] const std::string& group() const { return settings_.group; }
   [[nodiscard]] Duration attempt_timeout() const { return settings_.attempt_timeout; }
+  [[nodiscard]] const std::string& home() const { return home_; }              // empty: the client is outside
   [[nodiscard]] const std::string& leader() const { return hosts_.leader(); }  // its address; empty: unknown
   // The latest term in an answer of a member since forget_term(), which is for a group that was created again.
   [[nodiscard]] raft::Term term() const { return term_; }
   void forget_term() { term_ = {}; }
-  // The version of the group in the latest status of a leader. 0: unknown.
+  // The version of the group in the latest status of a leader, or of the member at home. 0: unknown.
   [[nodiscard]] raft::Version group_version() const { return group_version_; }
   // Name of the cluster of a host, from its newest hello. Empty: any cluster, or the host has not answered yet.
   [[nodiscard]] const std::string& cluster_of(const std::string& host);
@@ -144,6 +160,8 @@ class AsyncClient {
     bool is_in_doubt = false;  // an attempt was sent and not answered
     bool is_pinned = false;    // for one host, without retries
     bool is_local = false;     // any member may answer
+    bool is_for_leader = true;
+    bool is_at_home = false;   // sent to the member there, which always answers
     bool is_too_many = false;  // beyond requests_max
     bool is_out = false;       // sent to `host`, which has not answered
     bool is_ordered = false;
@@ -191,12 +209,13 @@ class AsyncClient {
   void on_lost(Connection& connection, const Error& why);
   void look_around(Instant now, Instant overdue_since);
   void ask_who_leads(const std::string& host);
-  void judge_queries(const std::string& host, const net::Status& status);
+  void judge_requests(const std::string& host, const net::Status& status);
   void probe_slow_readers(Instant now);
   void leave_deposed();
   void look_for_wrong_nodes(const net::Reply& reply);
   [[nodiscard]] Connection& connection(const std::string& host);
   [[nodiscard]] bool is_usable(const std::string& host);
+  [[nodiscard]] bool has_member_at_home() const { return !home_.empty() && away_until_ <= loop_.now(); }
   [[nodiscard]] Connection* choose(const Request& request);
   [[nodiscard]] Duration pause_after(std::size_t refusals);
   [[nodiscard]] static bool may_be_done(const Request& request);
@@ -205,7 +224,7 @@ class AsyncClient {
   void sweep_at(Instant due, bool is_late);
   void sweep();
   void on_deadline(std::uint64_t id, Request& request);
-  [[nodiscard]] bool is_late(const Request& request, Instant now) const;
+  [[nodiscard]] bool is_late(const Request& request, Instant now);
   void wake_waiting();
   [[nodiscard]] bool joins_line(std::uint64_t id, Request& request);
   [[nodiscard]] bool hold(std::uint64_t id, Request& request, Duration pause);
@@ -218,6 +237,8 @@ class AsyncClient {
   const Settings settings_;
   Random random_;
   Hosts hosts_;
+  const std::string home_;
+  Instant away_until_;  // the home has had no member that forwards
   raft::Term term_;
   raft::Version group_version_ = 0;
   Instant next_look_;      // next search for another leader

@@ -32,7 +32,8 @@ std::string_view name_of(SessionState state) {
   return "unknown";
 }
 
-Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, Random random, OnState on_state)
+Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, Random random, OnState on_state,
+                 Opens opens)
     : loop_(loop),
       light_(light),
       options_(options),
@@ -49,7 +50,7 @@ Session::Session(node::Loop& loop, AsyncClient& light, SessionOptions options, R
   watches_.set_on_expired([this](const Error& why) {
     if (!was_closed_) on_expired(why);
   });
-  open();
+  opens == Opens::by_write ? open_by_write() : open();
 }
 
 Session::~Session() {
@@ -79,6 +80,23 @@ void Session::open() {
                             .done = [this, life = lifetime_.watch()](Repeated answer) {
                               if (!life.is_over()) on_opened(std::move(answer));
                             }});
+}
+
+// The member at home knows the version of the group and an index that is committed, without asking anybody.
+void Session::open_by_write() {
+  const auto go_on = [this, life = lifetime_.watch()](const net::Reply& reply) {
+    if (life.is_over() || is_over()) return;
+    const auto* status = std::get_if<net::Status>(&reply.body);
+    const net::PeerStatus* member = status == nullptr || status->peers.size() != 1 ? nullptr : &status->peers.front();
+    if (member == nullptr || member->version < versions::v12 || was_closed_) return open();
+    light_.learn(*status);
+    id_ = {random_.next() | node::alias_bit};
+    first_writes_ = {.after = member->commit,
+                     .timeout_ms = static_cast<std::uint32_t>(options_.timeout.to_milliseconds())};
+    state_ = SessionState::connected;
+    send_waiting();
+  };
+  light_.ask(light_.home(), net::GetStatus{light_.group()}, loop_.now() + light_.attempt_timeout(), go_on);
 }
 
 void Session::on_opened(Repeated answer) {
@@ -192,6 +210,7 @@ void Session::on_kept_alive(const Repeated& answer) {
 
 void Session::on_renewed(Instant sent) {
   if (is_over()) return;
+  first_writes_.reset();
   renewed_ = std::max(renewed_, sent);
   next_keep_alive_ = std::max(next_keep_alive_, renewed_ + interval());
   if (timer_ == node::TimerId{}) arm();  // otherwise it rings too early, and is armed again
@@ -210,7 +229,7 @@ Instant Session::safe_until() const {
 
 void Session::arm() {
   loop_.cancel(std::exchange(timer_, {}));
-  if (is_over() || state_ == SessionState::opening) return;
+  if (is_over() || state_ == SessionState::opening || is_unconfirmed()) return;
   Instant next = Instant::never();
   if (!is_keeping_alive_ && !was_closed_) next = next_keep_alive_;
   if (state_ != SessionState::suspended) next = std::min(next, renewed_ + interval() * 4 / 3);

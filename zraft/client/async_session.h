@@ -23,10 +23,14 @@ constexpr std::uint64_t session_window = 1'024;
 class Session {
  public:
   using OnState = OnSessionState;
+  // by_write: the first write opens the session if the group allows it (node/opening.h). Only for a client inside a
+  // node, and for writes: id() is then an alias.
+  enum class Opens : std::uint8_t { by_request, by_write };
 
   // Requires: the loop and the client outlive the session. `on_state` may be null; it must not destroy the session.
   // `random` must have a different seed in every process, or two of them could share one session.
-  Session(node::Loop& loop, AsyncClient& light, SessionOptions options, Random random, OnState on_state = nullptr);
+  Session(node::Loop& loop, AsyncClient& light, SessionOptions options, Random random, OnState on_state = nullptr,
+          Opens opens = Opens::by_request);
   // Callbacks of requests in progress are not called. The group keeps the session until its timeout; see close().
   ~Session();
   Session(const Session&) = delete;
@@ -72,6 +76,9 @@ class Session {
   [[nodiscard]] Instant safe_until() const;
   [[nodiscard]] node::SessionId id() const { return id_; }  // 0: not opened yet
   [[nodiscard]] std::uint64_t last_sequence() const { return last_sequence_; }
+  [[nodiscard]] bool is_unconfirmed() const {
+    return first_writes_.has_value();
+  }  // no write is known to have opened it
   [[nodiscard]] std::size_t under_way() const { return writes_.size(); }
 
  private:
@@ -102,6 +109,7 @@ class Session {
   [[nodiscard]] std::uint16_t ended_before(std::uint64_t sequence) const;  // see session::Write::skipped
   [[nodiscard]] Error why_over() const;
   void open();
+  void open_by_write();
   void on_opened(Repeated answer);
   void ask_version();
   void begin_write(std::uint64_t sequence, Write& write);
@@ -152,6 +160,7 @@ class Session {
   node::TimerId late_timer_;    // for the deadlines of all writes that are not sent yet
   Instant late_at_ = Instant::never();
   RequestNumber opening_;
+  std::optional<node::Opening> first_writes_;  // what they carry, until one has succeeded
   bool awaits_version_ = false;  // of the group, which decides how the order is kept
   bool is_ordered_ = false;      // the group keeps it
   Instant renewed_;  // when the newest request that renewed the session was sent

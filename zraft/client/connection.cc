@@ -11,6 +11,8 @@
 
 namespace zraft::client {
 
+constexpr std::int64_t ignored_counted_max = 3;
+
 const std::string& AsyncClient::cluster_of(const std::string& host) { return connection(host).cluster(); }
 
 net::Hello AsyncClient::Connection::hello() const {
@@ -25,7 +27,16 @@ void AsyncClient::Connection::open() {
 }
 
 bool AsyncClient::Connection::is_ignored(Instant now) const {
-  return link_ != nullptr && !is_up_ && now - opened_ >= session_.settings_.attempt_timeout;
+  return link_ != nullptr && !is_up_ && now - opened_ >= session_.settings_.attempt_timeout * (ignored_ + 1);
+}
+
+void AsyncClient::Connection::note_progress(Instant now) {
+  const Instant waiting_since = std::min(asked_at_.value_or(now), owed_.empty() ? now : owes_since_);
+  if (!is_up_ || now - std::max(waiting_since, moved_) < session_.settings_.attempt_timeout / 8) return;
+  const std::uint64_t progress = link_->progress();
+  if (std::exchange(progress_, progress) == progress) return;
+  moved_ = now;
+  if (asked_at_) asked_at_ = now;
 }
 
 bool AsyncClient::Connection::is_silent(Instant now) const {
@@ -39,6 +50,7 @@ std::optional<Instant> AsyncClient::Connection::owes_since() const {
 }
 
 AsyncClient::Connection::Expects AsyncClient::Connection::expects_of(const Request& request) {
+  if (request.is_at_home) return Expects::nothing;
   if (!request.is_pinned) return request.is_local ? Expects::a_sign : Expects::service;
   const bool is_short = std::holds_alternative<net::GetStatus>(request.body) ||
                         std::holds_alternative<net::CancelWatch>(request.body);
@@ -57,6 +69,7 @@ std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body)
 // Ends a request that cannot be sent, as if the host had refused it.
 void AsyncClient::Connection::refuse(std::uint64_t id, Error why) {
   net::Reply reply{.id = id, .error = std::move(why), .leader = {}, .body = {}};
+  reply.newest = newest_;
   session_.loop_.post(
       [&session = session_, life = session_.lifetime_.watch(), host = host_, reply = std::move(reply)]() mutable {
         if (!life.is_over()) session.on_reply(host, std::move(reply));
@@ -79,11 +92,7 @@ void AsyncClient::Connection::send(const net::Request& request, Expects expects)
   const bool may_be_object = link_->carries_objects() && version_ == net::wire_version;
   const auto object_size = may_be_object ? net::size_as_object(request) : std::nullopt;
   Bytes body = object_size ? Bytes() : net::encode(request, version_);
-  if (body.size() > net::frame_body_max) {
-    return refuse(request.id, {Code::too_large, "the request has " + std::to_string(body.size()) +
-                                                    " bytes, and a message can have at most " +
-                                                    std::to_string(net::frame_body_max) + "; nothing was changed"});
-  }
+  if (body.size() > net::frame_body_max) return refuse(request.id, net::too_large_for_frame(body.size()));
   if (expects != Expects::nothing && !asked_at_) asked_at_ = now;
   if (expects == Expects::service) {
     if (owed_.empty()) owes_since_ = now;
@@ -115,6 +124,8 @@ void AsyncClient::Connection::leave_if_doubted(bool is_awaited) {
 
 void AsyncClient::Connection::close(const Error& why) {
   if (link_ == nullptr) return;
+  ignored_ = is_ignored(session_.loop_.now()) ? std::min(ignored_ + 1, ignored_counted_max) : 0;
+  progress_ = 0;
   link_.reset();
   is_up_ = false;
   doubted_at_.reset();

@@ -38,11 +38,15 @@ class AsyncClient::Connection final : private node::LinkHandler {
   [[nodiscard]] static Expects expects_of(const Request& request);
   // Requires: is_up().
   void send(const net::Request& request, Expects expects);
-  // The host has not answered the hello within the attempt timeout: it hangs, or the connection is dead.
+  // The host has not answered the hello in time: it hangs, or the connection is dead. The time is the attempt timeout,
+  // and grows while this is repeated, because a handshake with a distant host may need more.
   [[nodiscard]] bool is_ignored(Instant now) const;
   // The host is connected, but has sent nothing since a request an attempt timeout ago. Requests that have ended
   // meanwhile count too, so that many short requests detect a silent host as well as a long one.
   [[nodiscard]] bool is_silent(Instant now) const;
+  // Call often while requests wait. See node::Link::progress().
+  void note_progress(Instant now);
+  [[nodiscard]] Instant moved() const { return moved_; }  // when something large was last seen on its way
   // Returns since when the host owes a hello to waiting requests, or the answer of a leader.
   [[nodiscard]] std::optional<Instant> owes_since() const;
   void give_up() { give_up({Code::timeout, host_ + " does not answer"}); }
@@ -83,6 +87,9 @@ class AsyncClient::Connection final : private node::LinkHandler {
   Duration pause_{};
   Instant usable_from_;
   Instant opened_;
+  std::int64_t ignored_ = 0;  // hellos in a row
+  std::uint64_t progress_ = 0;
+  Instant moved_;
   std::optional<Instant> asked_at_;  // first request since the last received frame
   std::set<std::uint64_t> owed_;     // requests that wait for `service`
   Instant owes_since_;               // when the oldest of them was sent, or the last one was answered

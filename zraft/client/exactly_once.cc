@@ -10,6 +10,7 @@ namespace zraft::client {
 namespace {
 
 constexpr Duration rest_timeout = Duration::seconds(5);
+constexpr std::int64_t attempts_in_session = 10;  // so that it outlasts a request, also with a long election timeout
 
 bool is_over(const Session& session) {
   return session.state() == SessionState::expired || session.state() == SessionState::closed;
@@ -107,9 +108,16 @@ void ExactlyOnce::forget_session() {
   });
 }
 
+// The group may refuse to let a write open the session, if the member at home lags.
 void ExactlyOnce::open() {
+  const bool is_inside = !light_.home().empty();
+  const bool was_refused = session_ != nullptr && session_->is_unconfirmed();
   forget_session();
-  session_ = std::make_unique<Session>(loop_, light_, SessionOptions{.keeps_order = keeps_order_}, random_.fork());
+  SessionOptions options{.keeps_order = keeps_order_};
+  if (is_inside) options.timeout = std::max(options.timeout, light_.attempt_timeout() * attempts_in_session);
+  session_ =
+      std::make_unique<Session>(loop_, light_, options, random_.fork(), nullptr,
+                                is_inside && !was_refused ? Session::Opens::by_write : Session::Opens::by_request);
   if (is_patient_) session_->be_patient();
 }
 

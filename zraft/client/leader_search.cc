@@ -59,16 +59,20 @@ void AsyncClient::ask_who_leads(const std::string& host) {
   ask(host, net::GetStatus{settings_.group}, deadline, [this, host](const net::Reply& reply) {
     const auto* status = std::get_if<net::Status>(&reply.body);
     if (status == nullptr) return;
-    judge_queries(host, *status);
+    judge_requests(host, *status);
     learn(*status);
   });
 }
 
-void AsyncClient::judge_queries(const std::string& host, const net::Status& status) {
+// A leader answers a write, or steps down. A second copy would only wait behind the first, and fill its links.
+void AsyncClient::judge_requests(const std::string& host, const net::Status& status) {
   const Instant now = loop_.now();
+  const bool leads = std::ranges::any_of(status.peers, [](const auto& peer) { return peer.role == "leader"; });
   for (auto& [id, request] : requests_) {
+    if (!request.is_out || request.host != host) continue;
+    if (leads && request.session != node::SessionId{}) request.vouched = now;
     const auto* query = std::get_if<net::Query>(&request.body);
-    if (query == nullptr || !request.is_out || request.host != host) continue;
+    if (query == nullptr) continue;
     request.is_stuck = std::ranges::none_of(status.peers, [query](const auto& peer) { return can_run(peer, *query); });
     if (!request.is_stuck) request.vouched = now;
   }
@@ -89,7 +93,7 @@ void AsyncClient::probe_slow_readers(Instant now) {
 
 void AsyncClient::learn(const net::Status& status) {
   for (const net::PeerStatus& peer : status.peers) {
-    if (peer.role == "leader") group_version_ = peer.version;
+    if (peer.role == "leader" || (has_member_at_home() && peer.version != 0)) group_version_ = peer.version;
   }
   if (hosts_.take(status)) leave_deposed();
 }

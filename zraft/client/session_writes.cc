@@ -273,6 +273,7 @@ MoveOnlyFunction<void(net::RequestBody&)> Session::refresher() {
       // After early results. A leader admits no write that acknowledges itself.
       if constexpr (requires { any.commands; }) any.acknowledged = std::min(any.acknowledged, any.sequence - 1);
       if constexpr (requires { any.skipped; }) any.skipped = any.is_ordered ? ended_before(any.sequence) : 0;
+      if constexpr (requires { any.opening; }) any.opening = first_writes_;
     };
     std::visit(refresh, static_cast<net::AnyRequest&>(body));
   };

@@ -139,6 +139,7 @@ Result<> FrontEnd::World::connect_group(const Options& options, host::EmbeddedHo
   ServedGroupOptions wanted{.group = {.own_address = host.address(),
                                       .name = options.group,
                                       .tls = host.tls(),
+                                      .election_timeout = options.election_timeout,
                                       .raises_alarm = options.cluster.quota_bytes != 0,
                                       .needs_own_member = !options.cluster.initial_cluster.empty(),
                                       .authorise = authorise,
@@ -228,6 +229,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
                          .has_json = options.has_json,
                          .header_log = options.header_log,
                          .streams = memory.streams()};
+  service.limits.time_without_leader = group.client.options().patience() * 2;
   world->metrics = std::make_unique<NodeMetrics>(*world->access, group.client, group.health, methods);
   world->metrics->serve_in(service);
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {

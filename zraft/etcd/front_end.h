@@ -36,6 +36,7 @@ class FrontEnd {
     AuthSettings auth = {};
     LogSink header_log = {};                           // gets each header field of HTTP/2; may be null
     std::shared_ptr<node::MemoryAccount> memory = {};  // of the node; null: it has plenty
+    Duration election_timeout = Duration::seconds(1);  // of the node
   };
 
   // Serves until the result is destroyed. Requires: the host outlives the result. Errors: bad_request, io (listening).

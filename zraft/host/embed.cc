@@ -168,8 +168,12 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
                                  .eighths = 2,
                                  .least = command + (std::size_t{4} << 20),
                                  .most = options.inbound_bytes_max});
+  // An operator who expects longer gaps on the links raises the election timeout.
+  const Duration network_patience = std::max(net::NetworkSettings{}.dead_after, options.host.election_timeout * 3);
   network = std::make_unique<net::TcpNetwork>(
       *loop, net::NetworkSettings{
+                 .connect_timeout = network_patience,
+                 .dead_after = network_patience,
                  .inbound_max = options.host.client_links_max + options.host.greeting_links_max + host_links_max,
                  .inbound_bytes_max = inbound,
                  .tls = std::move(tls),
@@ -340,6 +344,7 @@ MemberHub::Door EmbeddedHost::World::door(const EmbedOptions& options) {
   return {.name = options.host.name,
           .address = address,
           .network = {.tls = tls, .is_unix = options.uses_unix_sockets},
+          .election_timeout = options.host.election_timeout,
           .submit = serve,
           .read_barrier = read_barrier,
           .read_load = read_load,

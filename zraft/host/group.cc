@@ -472,6 +472,22 @@ bool Group::needs_leader_for(raft::Index number) const {
   return revision && std::min(*revision, node_.runner().applied().value) < number.value;
 }
 
+bool Group::should_await(raft::Index index) const {
+  const raft::Index applied = node_.core().applied();
+  return node_.runner().usage().has_history && applied < index && overdue_ <= applied;
+}
+
+void Group::await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then) {
+  const Duration timeout = node_.core().config().election_timeout;
+  const Duration time = std::min(timeout, (deadline - loop_.now()) / 2);
+  node_.await(index, loop_.now() + time,
+              [this, life = lifetime_.watch(), index, is_whole = time == timeout,
+               then = std::move(then)](const node::Reply& reply) mutable {
+                if (!life.is_over() && is_whole && reply.error.code == Code::timeout) overdue_ = index;
+                then();
+              });
+}
+
 // --- watches ---
 
 void Group::query_changes(raft::Index after, Bytes query, Instant deadline, node::Done done) {

@@ -116,6 +116,11 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void unwatch(session::WatchId watch) { watches_.remove(watch); }
   // Whether a read after `number` (net::ReadChoice::after) must ask the leader what to wait for.
   [[nodiscard]] bool needs_leader_for(raft::Index number) const;
+  // Whether the reply to a forwarded write at `index` should wait until this member has applied it. As in etcd, the
+  // writer can then read it here, also without a majority. A member that is known to lag delays nobody.
+  [[nodiscard]] bool should_await(raft::Index index) const;
+  // Calls `then` when the entry is applied here, or after an election timeout, and well before the deadline.
+  void await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then);
   // See net::QueryChanges.
   void query_changes(raft::Index after, Bytes query, Instant deadline, node::Done done);
   [[nodiscard]] std::size_t watches() const { return watches_.size(); }
@@ -214,6 +219,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   std::vector<Waiting> waiting_;  // for the next change
   std::uint64_t account_changes_ = node_.runner().usage().account_changes;
   raft::Index changed_;           // index of the last change
+  raft::Index overdue_;           // await() has waited for this entry in vain
   node::Lifetime lifetime_;
 };
 

@@ -28,7 +28,7 @@
 
 namespace zraft::host {
 
-constexpr std::size_t host_links_max = 4'000;  // maximum number of connections from other hosts
+constexpr std::size_t host_links_max = 8'000;  // connections from other hosts: two for each of their shards
 
 class Host {
  public:

@@ -29,6 +29,12 @@ std::string reachable_at(const std::string& told, const std::string& remote) {
   return net::to_text(*address);
 }
 
+// A front end, or a host that forwards the requests of its own one.
+bool is_of_node(const net::Hello& hello) {
+  return hello.role == net::Hello::Role::host ||
+         std::ranges::find(net::front_ends, hello.name) != net::front_ends.end();
+}
+
 }  // namespace
 
 Host::Inbound::Inbound(Host& host, std::uint64_t id, std::unique_ptr<node::Link> link)
@@ -86,7 +92,7 @@ Result<> Host::Inbound::take(node::FrameKind kind, const SharedBytes& body) {
     return fail(Code::corrupt, "the first frame is not a hello; the sender is not zraft, or its data is corrupt");
   }
   const bool is_host = theirs_->role == net::Hello::Role::host;
-  if (kind == node::FrameKind::request && !is_host) {
+  if (kind == node::FrameKind::request && (!is_host || version_ >= versions::v12)) {
     auto request = net::decode_request(*body, body);
     if (!request) return fail(request);
     serve(std::move(*request));
@@ -228,14 +234,12 @@ void Host::Inbound::serve(net::Request&& request) {
 
 // The front ends of nodes limit the requests of their clients themselves.
 bool Host::Inbound::is_in_budget() const {
-  return (host_.options_.request_memory != nullptr || host_.options_.memory != nullptr) &&
-         std::ranges::find(net::front_ends, theirs_->name) == net::front_ends.end();
+  return (host_.options_.request_memory != nullptr || host_.options_.memory != nullptr) && !is_of_node(*theirs_);
 }
 
 bool Host::Inbound::is_front_end() const {
   const node::Principal* principal = link_->principal();
-  return principal != nullptr && principal->may_be_host &&
-         std::ranges::find(net::front_ends, theirs_->name) != net::front_ends.end();
+  return principal != nullptr && principal->may_be_host && is_of_node(*theirs_);
 }
 
 // Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front

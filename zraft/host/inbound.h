@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// An incoming connection. Both sides first send a hello. Then another host sends Raft messages, or a client sends
-// requests. The connection is closed if the other side sends no hello in time, breaks the format, or does not read its
-// answers. A client with too many requests in progress gets the answer `busy`. Answers for a closed connection are
-// dropped. The first message or request for a member of another shard moves the connection there (moved_link.h).
+// An incoming connection. Both sides first send a hello. Then a client sends requests, and another host Raft
+// messages and the requests that it forwards. The connection is closed if the other side sends no hello in time, breaks
+// the format, or does not read its answers. A client with too many requests in progress gets the answer `busy`. Answers
+// for a closed connection are dropped. The first message or request for a member of another shard moves the connection
+// there (moved_link.h).
 #pragma once
 
 #include <functional>

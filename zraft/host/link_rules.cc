@@ -32,6 +32,12 @@ std::size_t data_bytes_of(const net::RequestBody& request) {
   return watch == nullptr ? 0 : 2 * watch->query.size() + watch->watchable.size() * request_overhead_bytes;
 }
 
+bool opens_session(const net::RequestBody& request) {
+  if (const auto* write = std::get_if<net::SessionWrite>(&request)) return write->opening.has_value();
+  if (const auto* writes = std::get_if<net::SessionWrites>(&request)) return writes->opening.has_value();
+  return std::holds_alternative<net::OpenSession>(request);
+}
+
 std::unexpected<Error> no_memory(const Options& options) {
   return fail(Code::busy, "node " + options.name + " has no memory for more requests and watches; try again later");
 }
@@ -52,9 +58,12 @@ Result<std::shared_ptr<const void>> take_memory(const Options& options, const ne
                                                 std::size_t in_flight) {
   const std::shared_ptr<Options::RequestMemory>& memory = options.request_memory;
   if (memory == nullptr && options.memory == nullptr) return nullptr;
-  if (options.memory != nullptr && std::holds_alternative<net::OpenSession>(request)) {
-    if (auto share = options.memory->sessions.take(session::session_bytes)) return share;
-    return fail(Code::busy, "node " + options.name + " has no memory for more sessions; close some, or give it more");
+  if (options.memory != nullptr && opens_session(request)) {
+    auto share = options.memory->sessions.take(session::session_bytes);
+    if (share == nullptr) {
+      return fail(Code::busy, "node " + options.name + " has no memory for more sessions; close some, or give it more");
+    }
+    if (std::holds_alternative<net::OpenSession>(request)) return share;
   }
   const bool is_watch = std::holds_alternative<net::Watch>(request);
   const std::size_t size = request_overhead_bytes + data_bytes_of(request);

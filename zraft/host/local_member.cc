@@ -205,9 +205,6 @@ void LocalMember::State::post(node::Task task) {
 void LocalMember::State::look_at_member(std::optional<Error> last_failure) {
   status([this, last_failure = std::move(last_failure)](const Result<net::PeerStatus>& member) {
     if (!member) return;
-    if (const auto peer = net::parse_peer(member->peer); peer && peer->name == hub_.door().name) {
-      hub_.links().add_own(peer->address);
-    }
     if (std::exchange(group_id_, member->group_id).value_or(member->group_id) != member->group_id) {
       disconnect("the group was created again");
       connect();
@@ -223,15 +220,19 @@ void LocalMember::State::look_at_member(std::optional<Error> last_failure) {
 // The name makes other nodes, also those of earlier versions, give this client the rights of its node.
 void LocalMember::State::connect() {
   Random random(net::seed_of_the_system());
-  client::Settings settings{.hosts = {hub_.door().address}, .group = group_, .name = net::etcd_front_end};
-  client_ = std::make_unique<client::AsyncClient>(loop_, hub_.links(), std::move(settings), random.fork());
+  client::Settings settings{.hosts = {hub_.door().address},
+                            .group = group_,
+                            .name = net::etcd_front_end,
+                            .attempt_timeout = client::patience_for(hub_.door().election_timeout)};
+  client_ = std::make_unique<client::AsyncClient>(loop_, hub_.links(), std::move(settings), random.fork(),
+                                                  client::AsyncClient::Place::inside_first_host);
   writes_ = std::make_unique<client::ExactlyOnce>(loop_, *client_, random.fork(), /*keeps_order=*/true);
 }
 
 void LocalMember::State::disconnect(const std::string& why) {
   loop_.cancel(std::exchange(rest_timer_, {}));
   writes_.reset();
-  hub_.links().dismiss(std::move(client_));
+  client_.reset();
   for (const auto& proposal : proposals_) {
     if (proposal->result) continue;
     proposal->result = fail(Code::timeout_unknown_outcome, why + " before the answer: the write may have been applied");

@@ -54,8 +54,7 @@ Result<> MemberHub::start_threads() {
   loop_->post([this] {
     door_.adopt_thread();  // it calls the log sink
     network_ = std::make_unique<net::TcpNetwork>(*loop_, door_.network);
-    links_ = std::make_unique<MemberLinks>(*loop_, *network_, door_.name, door_.submit);
-    links_->add_own(door_.address);
+    links_ = std::make_unique<MemberLinks>(*loop_, *network_, door_.name, door_.address, door_.submit);
   });
   return {};
 }

@@ -39,6 +39,7 @@ class MemberHub {
     std::string name;
     std::string address;
     net::NetworkSettings network;
+    Duration election_timeout;
     MemberLinks::Submit submit;
     std::function<void(const std::string& group, Duration timeout, Answer)> read_barrier;
     std::function<void(MoveOnlyFunction<void(const monitoring::Load&)>)> read_load;

@@ -118,7 +118,7 @@ void Host::MovedLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
     }
     return;
   }
-  if (!known_.is_host && kind == node::FrameKind::request) {
+  if (kind == node::FrameKind::request && (!known_.is_host || known_.version >= versions::v12)) {
     auto request = net::decode_request(*body, body);
     if (request && serve(*request)) return;
   }

@@ -7,7 +7,7 @@
 //   Host --> Shard <-- seams: Loop, Network, Files, Worker
 //              |-- catalogue      the members that run here
 //              |-- Wal            one log for all groups
-//              |-- PeerMesh       one connection to each other host
+//              |-- PeerMesh       one link to each other host
 //              '-- Group ...      node + state machine of one member
 //
 // All methods run on the loop of the shard. They are in the files shard*.cc; what creates and destroys members is in
@@ -189,6 +189,9 @@ class Shard {
   static void hand_over(Group& peer, raft::Message message, const Sender& sender);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
   void take_rejection(const net::TurnedAwayEvent& event);
+
+  // --- shard_forwarding.cc ---
+  void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
   // --- shard_requests.cc ---
   void on(net::Propose&& body, Instant deadline, Answer answer);

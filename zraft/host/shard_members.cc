@@ -172,6 +172,7 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
   const auto named = by_name_.find(found->second->entry().group);
   std::erase(named->second, found->second.get());
   if (named->second.empty()) by_name_.erase(named);
+  found->second->node().end_requests(found->second->entry().peer + " was stopped or destroyed on this node");
   // Destroying a state machine may take long, so a worker does it.
   seams_.worker.run([machine = found->second->shared_machine()]() mutable { machine.reset(); }, [] {});
   peers_.erase(found);

@@ -96,7 +96,8 @@ session::Write write_of(const auto& request) {
           .is_ephemeral = request.is_ephemeral,
           .command = {},
           .is_ordered = request.is_ordered,
-          .skipped = request.skipped};
+          .skipped = request.skipped,
+          .opening = request.opening};
 }
 
 }  // namespace
@@ -106,6 +107,12 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
   const Instant deadline = seams_.loop.now() + timeout;
   const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
+  if (request.is_for_leader && (outsider == nullptr || (outsider->may_be_host && outsider->has(options_.name)))) {
+    Group* const own = find(roles::group_of(request.body));
+    if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
+      return forward(*own, std::move(request), deadline, std::move(answer));
+    }
+  }
   Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
   if (group != nullptr && !is_trusted(group->node(), *outsider, options_.name)) {
     const auto needs = sign_for_store(group->node().runner().usage(), *outsider, request.body);

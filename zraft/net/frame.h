@@ -55,6 +55,7 @@ class FrameReader {
   // Applies from the next frame on.
   void set_body_max(std::size_t body_max) { body_max_ = body_max; }
 
+  [[nodiscard]] bool is_inside_frame() const { return header_size_ > 0; }
   // Returns the memory used by the incomplete frame.
   [[nodiscard]] std::size_t memory() const { return body_.capacity(); }
 

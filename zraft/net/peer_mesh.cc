@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See peer_mesh.h. The states of a HostLink: connecting -> open (our hello and messages are sent) -> up (their hello
-// arrived, and the versions are compatible) -> paused -> connecting. Only `up` resets the pause. So a host that
-// accepts connections and closes them at once is not retried more often than one that is down.
+// arrived on both lanes, and the versions are compatible) -> paused -> connecting. Only `up` resets the pause. So a
+// host that accepts connections and closes them at once is not retried more often than one that is down.
 #include "zraft/net/peer_mesh.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <tuple>
 
@@ -56,6 +57,11 @@ std::optional<raft::Body> before_v12(const raft::Body& body) {
   }
   return std::nullopt;
 }
+
+// These keep their order: an empty Append asks for the entries before it, and Committed needs them.
+bool goes_with_entries(const raft::Body& body) {
+  return std::holds_alternative<raft::Append>(body) || std::holds_alternative<raft::Committed>(body);
+}
 }
 
 struct PeerMesh::Route {
@@ -64,14 +70,17 @@ struct PeerMesh::Route {
   const std::string* name = nullptr;  // of the member's node, kept by the link; empty: unknown
 };
 
-class PeerMesh::HostLink final : private node::LinkHandler {
+class PeerMesh::HostLink {
  public:
-  HostLink(PeerMesh& mesh, std::string address) : mesh_(mesh), pause_(mesh.settings_.pause_min) {
+  HostLink(PeerMesh& mesh, std::string address)
+      : mesh_(mesh),
+        forwarder_(mesh.loop_, mesh.network_, address, mesh.settings_.queue_bytes_max),
+        pause_(mesh.settings_.pause_min) {
     status_.address = std::move(address);
     connect();
   }
-  ~HostLink() override {
-    send_shared();
+  ~HostLink() {
+    for (Lane* lane : lanes()) lane->send_shared();
     mesh_.loop_.cancel(timer_);
     if (is_paused()) --mesh_.paused_;
   }
@@ -79,6 +88,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   HostLink& operator=(const HostLink&) = delete;
 
   void send(PeerFrame&& frame);
+  [[nodiscard]] Forwarder& forwarder() { return forwarder_; }
   void retry_now();
   // Returns a copy of the name that is valid until drop_user().
   [[nodiscard]] const std::string* add_user(const std::string& name);
@@ -101,14 +111,26 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   [[nodiscard]] bool beats_often() const { return often_from_ <= mesh_.loop_.now(); }
 
  private:
-  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
-  void on_closed(const Error& why) override { pause(why); }
-  [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
-  [[nodiscard]] bool has_room(std::size_t size) const;
-  void share(const PeerFrame& frame, std::size_t size);
-  void send_shared();
+  struct Lane final : node::LinkHandler {
+    explicit Lane(HostLink& its_owner) : owner(its_owner) {}
+    void on_frame(node::FrameKind kind, const SharedBytes& body) override { owner.on_frame(*this, kind, body); }
+    void on_closed(const Error& why) override { owner.pause(why); }
+    void send_shared();
 
-  [[nodiscard]] bool is_paused() const { return link_ == nullptr; }
+    HostLink& owner;
+    std::unique_ptr<node::Link> link;  // null: paused
+    std::optional<std::uint64_t> run;  // from the hello of the other side; empty: it has not arrived
+    Bytes shared;                      // the messages of this turn that share a frame
+  };
+
+  [[nodiscard]] std::array<Lane*, 2> lanes() { return {&control_, &entries_}; }
+  void on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body);
+  [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
+  [[nodiscard]] bool has_room(const Lane& lane, std::size_t size) const;
+  void share(Lane& lane, const PeerFrame& frame, std::size_t size);
+
+  [[nodiscard]] bool is_paused() const { return control_.link == nullptr; }
+  [[nodiscard]] std::uint16_t common_version() const { return std::min(version_, mesh_.settings_.version); }
   [[nodiscard]] Hello hello() const {
     return {.version = mesh_.settings_.version,
             .role = Hello::Role::host,
@@ -120,7 +142,7 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   }
   void connect();
   void pause(const Error& why);
-  [[nodiscard]] Result<Hello> check_hello(node::FrameKind kind, const SharedBytes& body) const;
+  [[nodiscard]] Result<Hello> check_hello(const Lane& lane, node::FrameKind kind, const SharedBytes& body) const;
   // Closes the link, and returns true, if the other side is not the node of any user.
   bool leave_wrong_node();
 
@@ -129,7 +151,9 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   std::string their_name_;                    // from the last hello
   std::string their_address_;
   bool is_misled_ = false;  // the link is paused, because it reached the wrong node
-  std::unique_ptr<node::Link> link_;  // null: paused
+  Lane control_{*this};
+  Lane entries_{*this};
+  Forwarder forwarder_;
   Duration pause_;                    // base of the next pause
   Instant began_;                     // start of the last attempt
   node::TimerId timer_;
@@ -143,15 +167,17 @@ class PeerMesh::HostLink final : private node::LinkHandler {
   // Number of rejected messages since the link came up, by group, sender and receiver.
   std::map<std::tuple<raft::GroupId, raft::NodeId, raft::NodeId>, std::size_t> turned_away_;
   std::vector<PeerFrame> early_;  // wait for the hello of the other side
-  Bytes shared_;  // the messages of this turn that share a frame
   node::Lifetime lifetime_;
 };
 
 void PeerMesh::HostLink::connect() {
   ++status_.attempts;
   began_ = mesh_.loop_.now();
-  link_ = mesh_.network_.connect(status_.address, this);
-  link_->send(node::FrameKind::hello, {piece_of(encode(hello()))});
+  for (Lane* lane : lanes()) {
+    lane->run.reset();
+    lane->link = mesh_.network_.connect(status_.address, lane);
+    lane->link->send(node::FrameKind::hello, {piece_of(encode(hello()))});
+  }
 }
 
 const std::string* PeerMesh::HostLink::add_user(const std::string& name) {
@@ -172,7 +198,8 @@ bool PeerMesh::HostLink::leave_wrong_node() {
   if (users_.contains(their_name_)) return false;
   const bool has_nameless = users_.contains("");
   if (has_nameless && their_address_.empty()) return false;
-  if ((has_nameless || link_->principal() == nullptr) && listens_at(their_address_, status_.address)) return false;
+  const bool is_known_by_address = has_nameless || control_.link->principal() == nullptr;
+  if (is_known_by_address && listens_at(their_address_, status_.address)) return false;
   const std::string& wanted = users_.rbegin()->first;
   pause({Code::wrong_owner, status_.address + " leads to the node " + their_name_ +
                                 (wanted.empty() ? "" : ", and not to " + wanted) +
@@ -196,8 +223,11 @@ void PeerMesh::HostLink::retry_now() {
 
 void PeerMesh::HostLink::pause(const Error& why) {
   if (is_paused()) return;
-  link_.reset();
-  shared_.clear();
+  forwarder_.close("the connection to " + status_.address + " was lost before the answer: " + why.text);
+  for (Lane* lane : lanes()) {
+    lane->link.reset();
+    lane->shared.clear();
+  }
   early_.clear();
   status_.is_up = false;
   run_ = 0;
@@ -215,8 +245,8 @@ void PeerMesh::HostLink::pause(const Error& why) {
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = false, .why = why});
 }
 
-Result<Hello> PeerMesh::HostLink::check_hello(node::FrameKind kind, const SharedBytes& body) const {
-  if (kind != node::FrameKind::hello || status_.is_up) {
+Result<Hello> PeerMesh::HostLink::check_hello(const Lane& lane, node::FrameKind kind, const SharedBytes& body) const {
+  if (kind != node::FrameKind::hello || lane.run) {
     return fail(Code::corrupt, status_.address + " sent an unexpected frame");
   }
   auto theirs = decode_hello(*body);
@@ -224,18 +254,22 @@ Result<Hello> PeerMesh::HostLink::check_hello(node::FrameKind kind, const Shared
   if (theirs->role != Hello::Role::host) return fail(Code::wrong_owner, status_.address + " is not a zraft node");
   const auto version = agree(hello(), *theirs);
   if (!version) return fail(version.error().code, status_.address + ": " + version.error().text);
-  const auto proved = check_identity(*theirs, link_->principal());
+  const auto proved = check_identity(*theirs, lane.link->principal());
   if (!proved) return fail(proved.error().code, status_.address + ": " + proved.error().text);
   return theirs;
 }
 
-void PeerMesh::HostLink::on_frame(node::FrameKind kind, const SharedBytes& body) {
-  if (kind == node::FrameKind::turned_away && status_.is_up) {
-    if (const Result<> taken = take_turned_away(body); !taken) pause(taken.error());
+void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body) {
+  if (lane.run && (kind == node::FrameKind::turned_away || kind == node::FrameKind::reply)) {
+    const Result<> taken = kind == node::FrameKind::reply ? forwarder_.take(body) : take_turned_away(body);
+    if (!taken) pause(taken.error());
     return;
   }
-  const auto theirs = check_hello(kind, body);
+  const auto theirs = check_hello(lane, kind, body);
   if (!theirs) return pause(theirs.error());
+  lane.run = theirs->run;
+  if (!control_.run || !entries_.run) return;
+  if (control_.run != entries_.run) return pause({Code::wrong_owner, status_.address + " leads to several nodes"});
   their_name_ = theirs->name;
   their_address_ = theirs->address;
   if (leave_wrong_node()) return;
@@ -245,6 +279,7 @@ void PeerMesh::HostLink::on_frame(node::FrameKind kind, const SharedBytes& body)
   version_ = theirs->version;
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
+  forwarder_.open(*entries_.link, common_version());
   for (PeerFrame& frame : std::exchange(early_, {})) send(std::move(frame));
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = true, .why = {}});
 }
@@ -264,14 +299,15 @@ Result<> PeerMesh::HostLink::take_turned_away(const SharedBytes& body) {
   return {};
 }
 
-bool PeerMesh::HostLink::has_room(std::size_t size) const {
-  const std::size_t queued = link_->queued_bytes() + shared_.size() + size;
+bool PeerMesh::HostLink::has_room(const Lane& lane, std::size_t size) const {
+  const std::size_t queued = lane.link->queued_bytes() + lane.shared.size() + size;
   if (mesh_.settings_.queue_bytes_max < queued) return false;
   return queued <= small_queue || mesh_.queued_bytes() + size <= mesh_.settings_.all_queues_bytes_max;
 }
 
 void PeerMesh::HostLink::send(PeerFrame&& frame) {
-  if (!is_up() || std::min(version_, mesh_.settings_.version) < versions::v12) {
+  if (!is_up() || common_version() < versions::v12) {
+    if (std::holds_alternative<raft::Committed>(frame.message.body)) return;
     std::optional<raft::Body> older = before_v12(frame.message.body);
     if (older && is_up()) {
       frame.message.body = std::move(*older);
@@ -283,41 +319,49 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
     }
   }
   const std::size_t size = encoded_size(frame);
-  if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(size)) {
+  Lane& lane = goes_with_entries(frame.message.body) ? entries_ : control_;
+  if (is_paused() || mesh_.settings_.frame_bytes_max < size || !has_room(lane, size)) {
     ++status_.dropped;
     return;
   }
   ++status_.sent;
   status_.sent_bytes += size;
-  const bool may_share = is_up() && std::min(version_, mesh_.settings_.version) >= versions::v11;
-  if (may_share && mesh_.transports_.size() > 1 && size <= shared_message_max) return share(frame, size);
-  send_shared();
-  link_->send(node::FrameKind::peer, encode(frame));
+  const bool may_share = is_up() && common_version() >= versions::v11;
+  if (may_share && mesh_.transports_.size() > 1 && size <= shared_message_max) return share(lane, frame, size);
+  lane.send_shared();
+  lane.link->send(node::FrameKind::peer, encode(frame));
 }
 
-void PeerMesh::HostLink::share(const PeerFrame& frame, std::size_t size) {
-  if (shared_.empty()) {
-    mesh_.loop_.post([this, life = lifetime_.watch()] {
-      if (!life.is_over()) send_shared();
+void PeerMesh::HostLink::share(Lane& lane, const PeerFrame& frame, std::size_t size) {
+  if (lane.shared.empty()) {
+    mesh_.loop_.post([&lane, life = lifetime_.watch()] {
+      if (!life.is_over()) lane.send_shared();
     });
   }
-  append_message(shared_, frame, size);
-  if (shared_.size() >= shared_frame_max) send_shared();
+  append_message(lane.shared, frame, size);
+  if (lane.shared.size() >= shared_frame_max) lane.send_shared();
 }
 
 // Copies the messages, so that the buffer need not grow again in each turn.
-void PeerMesh::HostLink::send_shared() {
-  if (shared_.empty()) return;
-  link_->send(node::FrameKind::peers, {piece_of(shared_)});
-  shared_.clear();
+void PeerMesh::HostLink::Lane::send_shared() {
+  if (shared.empty()) return;
+  link->send(node::FrameKind::peers, {piece_of(shared)});
+  shared.clear();
 }
 
+// A lane that nothing else uses would fail unnoticed. And a lost packet delays the beats of only one lane.
 void PeerMesh::HostLink::beat(Beat beat) {
-  if (std::min(version_, mesh_.settings_.version) < versions::v10) beat.room.reset();
-  if (std::min(version_, mesh_.settings_.version) < versions::v11) beat.program_version = 0;
+  if (!is_up()) {
+    ++status_.dropped;
+    return;
+  }
+  if (common_version() < versions::v10) beat.room.reset();
+  if (common_version() < versions::v11) beat.program_version = 0;
   if (beat.program_version != 0 && !beat.room) beat.room.emplace();
-  const Bytes body = encode(beat);
-  if (status_.is_up && has_room(body.size())) link_->send(node::FrameKind::beat, {piece_of(body)});
+  const Piece body = piece_of(encode(beat));
+  for (Lane* lane : lanes()) {
+    if (has_room(*lane, body.bytes.size())) lane->link->send(node::FrameKind::beat, {body});
+  }
 }
 
 bool PeerMesh::HostLink::review() {
@@ -342,7 +386,7 @@ std::optional<Instant> PeerMesh::HostLink::heard() const {
 
 LinkStatus PeerMesh::HostLink::status() const {
   LinkStatus status = status_;
-  if (link_ != nullptr) status.queued_bytes = link_->queued_bytes();
+  if (!is_paused()) status.queued_bytes = control_.link->queued_bytes() + entries_.link->queued_bytes();
   return status;
 }
 
@@ -356,6 +400,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
     neighbours_.insert(std::ranges::lower_bound(neighbours_, self_.second, {}, &GroupTransport::id), this);
   }
   ~GroupTransport() override {
+    give_up_forwarded("the member that has forwarded the request has stopped");
     std::erase(neighbours_, this);
     if (neighbours_.empty()) {
       mesh_.transports_.erase(self_.first);
@@ -368,6 +413,11 @@ class PeerMesh::GroupTransport final : public node::Transport {
 
   void send(raft::Message message) override;
   void connect(const std::vector<raft::Member>& members) override;
+  void follow(raft::NodeId leader) override {
+    if (forwarded_to_ != leader) give_up_forwarded("the leader has changed before it answered");
+  }
+  void forward(raft::NodeId leader, Request&& request, Forwarder::Answer answer);
+  [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
   [[nodiscard]] raft::NodeId id() const { return self_.second; }
   [[nodiscard]] const Deliver& deliver() const { return deliver_; }
   // If the link to `member` waits for its next attempt, the attempt starts now. If the membership has no usable address
@@ -399,9 +449,11 @@ class PeerMesh::GroupTransport final : public node::Transport {
   [[nodiscard]] bool is_here(raft::NodeId member) const {
     return mesh_.further_members_ == 0 ? member == id() : is_neighbour(member);
   }
-  [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
   void learn(raft::NodeId member, const PeerName& peer);
+  void give_up_forwarded(const char* why);
 
+  const Forwarder::Sender sender_ = ++mesh_.last_sender_;
+  std::optional<raft::NodeId> forwarded_to_;  // empty: no request waits
   Routes routes_;   // from the membership
   Routes learned_;  // from received messages, for members whose address in the membership is missing or wrong
 };
@@ -422,6 +474,18 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
   auto* const reply = std::get_if<raft::HeartbeatReply>(&message.body);
   if (reply != nullptr && reply->quiesces) reply->quiesces = link->beats_often();
   link->send({self_.first, std::move(message)});
+}
+
+void PeerMesh::GroupTransport::forward(raft::NodeId leader, Request&& request, Forwarder::Answer answer) {
+  follow(leader);
+  forwarded_to_ = leader;
+  link_to(leader)->forwarder().send(sender_, std::move(request), std::move(answer));
+}
+
+// The route to the leader may have changed since.
+void PeerMesh::GroupTransport::give_up_forwarded(const char* why) {
+  if (!std::exchange(forwarded_to_, std::nullopt)) return;
+  for (const auto& [address, link] : mesh_.links_) link->forwarder().give_up(sender_, why);
 }
 
 PeerMesh::HostLink* PeerMesh::GroupTransport::link_to(raft::NodeId member) const {
@@ -518,6 +582,15 @@ PeerMesh::~PeerMesh() { CHECK(transports_.empty(), "the mesh must outlive its tr
 
 std::unique_ptr<node::Transport> PeerMesh::transport_for(raft::GroupId group, raft::NodeId self, Deliver deliver) {
   return std::make_unique<GroupTransport>(*this, MemberKey{group, self}, std::move(deliver));
+}
+
+bool PeerMesh::can_forward(MemberKey from, raft::NodeId leader) const {
+  const HostLink* const link = find(from)->link_to(leader);
+  return link != nullptr && link->is_up();
+}
+
+void PeerMesh::forward(MemberKey from, raft::NodeId leader, Request&& request, Forwarder::Answer answer) {
+  find(from)->forward(leader, std::move(request), std::move(answer));
 }
 
 std::optional<std::uint16_t> PeerMesh::version_at(const std::string& address) const {

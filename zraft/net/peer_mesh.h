@@ -4,10 +4,14 @@
 // Messages of this host use the links that it opened; messages of other hosts arrive over the links that they
 // opened, which `Host` manages. A broken link is retried after a pause that grows to one second, with jitter.
 //
+// A link has two connections, its *lanes*, which are dialled together, and closed together if one fails. One carries
+// entries and the requests that members forward to their leaders (forwarder.h). The other carries all other messages,
+// so that nothing large delays a heartbeat, a vote or an acknowledgement.
+//
 // A link that reaches another node than that of its members counts as broken. So its address is resolved again, until
 // DNS has followed a node that got another IP address.
 //
-// Each host sends a beat over its links at regular intervals, independent of the number of groups.
+// Each host sends a beat over all its lanes at regular intervals, independent of the number of groups.
 //
 // A host can answer that a message was for a member that does not run there. This is reported only the second time,
 // because it is normal while a group is being created. The answer that a group was continued is reported at once.
@@ -28,6 +32,7 @@
 #include <vector>
 
 #include "zraft/base/random.h"
+#include "zraft/net/forwarder.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/network.h"
@@ -42,7 +47,7 @@ struct MeshSettings {
   std::string cluster;       // name of the cluster, for the hello; empty: any
   Duration pause_min = Duration::milliseconds(20);
   Duration pause_max = Duration::seconds(1);
-  std::size_t queue_bytes_max = std::size_t{64} << 20;        // for each link
+  std::size_t queue_bytes_max = std::size_t{64} << 20;        // for each lane
   std::size_t all_queues_bytes_max = std::size_t{256} << 20;  // for all links together
   std::size_t frame_bytes_max = std::size_t{64} << 20;
   std::uint64_t run = 0;  // random number of this process, for the hello and the beats
@@ -75,7 +80,7 @@ struct LinkStatus {
   std::string address;
   bool is_up = false;  // connected, and both sides support a common version
   std::uint64_t sent = 0;
-  std::uint64_t dropped = 0;   // messages dropped, because the link was down or its queue was full
+  std::uint64_t dropped = 0;   // messages and beats dropped, because the link was down or its queue was full
   std::uint64_t attempts = 0;  // attempts to connect
   std::size_t queued_bytes = 0;
   std::uint64_t sent_bytes = 0;  // of the messages
@@ -110,6 +115,12 @@ class PeerMesh {
   // Call when a beat of another host has arrived.
   void heard_beat(const Beat& beat);
 
+  // Whether the link to the host of `leader` is up. Requires: `from` has a transport.
+  [[nodiscard]] bool can_forward(MemberKey from, raft::NodeId leader) const;
+  // Sends a request to the host of `leader`. It ends with timeout_unknown_outcome if the link breaks, if the member
+  // follows another leader, or if it stops. Requires: can_forward().
+  void forward(MemberKey from, raft::NodeId leader, Request&& request, Forwarder::Answer answer);
+
   // The latest version that the host with this address supports. Empty: no link to it is up.
   [[nodiscard]] std::optional<std::uint16_t> version_at(const std::string& address) const;
   // The same of its program. Also empty before its first beat.
@@ -142,6 +153,7 @@ class PeerMesh {
     std::uint32_t program_version = 0;
   };
   std::uint64_t beats_ = 0;
+  Forwarder::Sender last_sender_ = 0;
   std::map<std::uint64_t, LastBeat> heard_;  // by `run`, the number of the sending process
   std::size_t paused_ = 0;  // links that wait for their next attempt
   Instant reviewed_;        // when beat() was last called

@@ -225,6 +225,10 @@ void TcpConnection::on_sent(std::size_t size) {
   }
 }
 
+std::size_t TcpConnection::undelivered_bytes() const {
+  return queued_bytes() + (is_open() ? net::undelivered_bytes(socket_) : 0);
+}
+
 Result<bool> TcpConnection::write() { return write_queue(socket_, queue_, write_turn_max, tls_.get()); }
 
 void TcpConnection::flush() {

@@ -78,6 +78,7 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   [[nodiscard]] bool is_open() const { return state_ == State::open; }
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
   [[nodiscard]] std::size_t queued_bytes() const { return queue_.bytes() + (tls_ ? tls_->output().size() : 0); }
+  [[nodiscard]] std::size_t undelivered_bytes() const;  // those, and the ones in the kernel
   // The authenticated identity of the other side. Null: the other side is not authenticated.
   [[nodiscard]] const node::Principal* principal() const { return tls_ ? tls_->principal() : nullptr; }
   [[nodiscard]] const std::string& remote() const { return remote_; }

@@ -32,6 +32,7 @@ class FrameConnection final : public TcpConnection {
   void offer(PlainPage page, EventLoop& loop) { visit_.reset(new Visit{std::move(page), loop}); }
   void send(node::FrameKind kind, Pieces body);
   void send_file(node::FrameKind kind, Bytes head, node::FilePart part);
+  [[nodiscard]] std::uint64_t progress();
   void release() {  // the Link was destroyed
     handler_ = nullptr;
     leave();
@@ -80,10 +81,28 @@ class FrameConnection final : public TcpConnection {
   node::LinkHandler* handler_ = nullptr;  // null: the Link was destroyed, or on_closed was called
   FrameReader reader_;
   std::unique_ptr<Visit> visit_;  // null: the connection carries frames
+  struct {
+    std::uint64_t sent = 0;  // into the queue
+    std::uint64_t received = 0;
+    std::uint64_t delivered = 0;  // when progress() last saw a long queue
+    std::uint64_t arrived = 0;    // when it last saw an incomplete frame
+  } bytes_;
 };
 
+// Small frames count for nothing, because the machine of a program that hangs still takes them.
+std::uint64_t FrameConnection::progress() {
+  const std::uint64_t undelivered = undelivered_bytes();
+  if (undelivered >= node::long_queue_bytes) {
+    bytes_.delivered = std::max(bytes_.delivered, bytes_.sent - std::min(bytes_.sent, undelivered));
+  }
+  if (reader_.is_inside_frame()) bytes_.arrived = bytes_.received;
+  return bytes_.delivered + bytes_.arrived;
+}
+
 void FrameConnection::send(node::FrameKind kind, Pieces body) {
-  if (!may_send(size_of(body))) return;
+  const std::size_t size = size_of(body);
+  if (!may_send(size)) return;
+  bytes_.sent += frame_header_size + size;
   queue().push(kind, std::move(body));
   count_memory();
   flush_soon();
@@ -155,6 +174,7 @@ void FrameConnection::send_page(Bytes answer) {
 }
 
 Result<> FrameConnection::take_frames(BytesView input) {
+  bytes_.received += input.size();
   while (!input.empty() && is_open()) {
     auto frame = reader_.take(input);
     if (!frame) return fail(frame.error().code, remote() + " sent " + frame.error().text);
@@ -188,6 +208,7 @@ class TcpNetwork::TcpLink final : public node::Link {
     connection_->send_file(kind, std::move(head), std::move(part));
   }
   [[nodiscard]] std::size_t queued_bytes() const override { return connection_->queued_bytes(); }
+  [[nodiscard]] std::uint64_t progress() override { return connection_->progress(); }
   [[nodiscard]] std::string remote() const override { return connection_->remote(); }
   [[nodiscard]] const node::Principal* principal() const override { return connection_->principal(); }
 

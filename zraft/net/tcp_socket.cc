@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/un.h>
 
@@ -152,6 +153,11 @@ Delivery delivery_of(int socket) {
   // probes, which its machine acknowledges.
   if (std::max(info.tcpi_retransmits, info.tcpi_probes) >= retries_max) return Delivery::failed;
   return info.tcpi_unacked == 0 && info.tcpi_probes == 0 ? Delivery::complete : Delivery::in_progress;
+}
+
+std::size_t undelivered_bytes(int socket) {
+  int bytes = 0;
+  return ::ioctl(socket, TIOCOUTQ, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
 }
 
 }  // namespace zraft::net

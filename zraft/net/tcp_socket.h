@@ -53,6 +53,8 @@ enum class Delivery {
   failed,       // the other machine has not acknowledged data that was sent again and again, for at least 6 seconds
 };
 [[nodiscard]] Delivery delivery_of(int socket);
+// The bytes that were written to the socket, and that the other machine has not acknowledged.
+[[nodiscard]] std::size_t undelivered_bytes(int socket);
 
 // The log, snapshots and links to other hosts need file descriptors too. So inbound links leave 64 free, or a quarter
 // of all if that is less. The kernel assigns the lowest free descriptor, so the newest one shows how many are in use.

@@ -31,7 +31,8 @@ static_assert(is_alternative<1, raft::Body, raft::RequestPreVote> && is_alternat
               is_alternative<11, raft::Body, raft::TimeoutNow> && is_alternative<12, raft::Body, raft::Removed> &&
               is_alternative<13, raft::Body, raft::RequestReadIndex> &&
               is_alternative<14, raft::Body, raft::ReadIndex> && is_alternative<15, raft::Body, raft::OfferSnapshot> &&
-              is_alternative<16, raft::Body, raft::LostEntries> && std::variant_size_v<raft::Body> == 16);
+              is_alternative<16, raft::Body, raft::LostEntries> && is_alternative<17, raft::Body, raft::Committed> &&
+              std::variant_size_v<raft::Body> == 17);
 
 struct PeerFields {
   static void list(Is<node::Room> auto& self, auto& fields) { fields(self.total, self.left); }
@@ -77,6 +78,7 @@ struct PeerFields {
   static void list(Is<raft::ReadIndex> auto& self, auto& fields) { fields(self.attempt, self.index); }
   static void list(Is<raft::OfferSnapshot> auto& self, auto& fields) { fields(self.last); }
   static void list(Is<raft::LostEntries> auto& self, auto& fields) { fields(self.attempt, self.last); }
+  static void list(Is<raft::Committed> auto& self, auto& fields) { fields(self.index); }
 };
 
 // Small records refer to the input. A large one is copied out of it, so that a store which keeps its value does not

@@ -20,6 +20,7 @@
 #include "zraft/net/read_choice.h"
 #include "zraft/net/status.h"
 #include "zraft/node/network.h"
+#include "zraft/node/opening.h"
 #include "zraft/node/settled.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/node/transport.h"
@@ -202,6 +203,7 @@ struct SessionWrite {
   std::string client = {};
   bool is_ordered = false;  // see session::Write; only for groups of version 11 and later
   std::uint16_t skipped = 0;
+  std::optional<node::Opening> opening = {};  // only for groups of version 12 and later
 };
 // Writes with consecutive sequence numbers, from `sequence` on. Each is an entry of its own, as if it had come alone.
 // Answered by Results, or by an error for all. With `unsupported`, the host wants single writes of this client. Only
@@ -227,6 +229,7 @@ struct SessionWrites {
   Commands commands;
   std::string client = {};
   std::uint16_t skipped = 0;  // before the first write
+  std::optional<node::Opening> opening = {};
 };
 // Answered when a committed entry has confirmed the session. Error: session_expired.
 struct KeepAlive {
@@ -276,6 +279,8 @@ struct Request {
   // Not on the wire: the host notes here who has sent the request. Null: this process, or a node without a name in a
   // certificate. `may_be_host`: it also speaks as a node.
   std::shared_ptr<const node::Principal> outsider = {};
+  // Of a client inside the node, since version 12: a member that does not lead forwards the request to its leader.
+  bool is_for_leader = false;
 };
 
 struct Status {
@@ -376,6 +381,8 @@ void append_message(Bytes& body, const PeerFrame& frame, std::size_t size);  // 
 
 // `version`: the one that both sides use.
 [[nodiscard]] Bytes encode(const Request& request, std::uint16_t version = wire_version);
+// The refusal of a request whose encoding has this size.
+[[nodiscard]] Error too_large_for_frame(std::size_t size);
 // With an `owner` of the bytes, the commands of a session are not copied.
 [[nodiscard]] Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner = nullptr);
 
@@ -394,8 +401,6 @@ void append_message(Bytes& body, const PeerFrame& frame, std::size_t size);  // 
 // `version`: the one that both sides use.
 [[nodiscard]] Bytes encode(const Reply& reply, std::uint16_t version = wire_version);
 [[nodiscard]] Result<Reply> decode_reply(BytesView bytes, std::uint16_t version = wire_version);
-// Reply::is_early() of an encoded reply.
-[[nodiscard]] bool is_early_reply(BytesView bytes);
 
 // Parses "name@host:port"; `address` is "host:port". Errors: bad_request; the text says what is wrong.
 struct PeerName {

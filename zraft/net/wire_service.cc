@@ -29,7 +29,8 @@ static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBo
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
               is_alternative<7, ReplyBody, EarlyResults> && std::variant_size_v<ReplyBody> == 7);
-constexpr std::uint8_t early_results_number = 7;
+constexpr std::size_t request_number_offset = 12;
+constexpr std::uint8_t for_leader_bit = 0x80;  // in the number of a request
 
 constexpr std::size_t shared_client_max = 256;  // the name is copied into the entry of each write
 
@@ -94,8 +95,7 @@ struct ServiceFields {
   }
   static void list_write(auto& self, auto& fields) {
     fields(self.group, self.session, self.sequence, self.acknowledged);
-    fields.flags(self.is_ephemeral, self.is_ordered);
-    if (self.is_ordered) fields(self.skipped);
+    node::list_flags_of_write(self, fields);
   }
   static void list(Is<SessionWrite> auto& self, auto& fields) {
     list_write(self, fields);
@@ -226,7 +226,17 @@ Bytes encode(const Request& request, std::uint16_t version) {
     instead.life = {};
     return encode({.id = request.id, .timeout_ms = request.timeout_ms, .body = std::move(instead)}, version);
   }
-  return encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
+  Bytes bytes =
+      encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
+  if (request.is_for_leader && version >= versions::v12) {
+    bytes[request_number_offset] = static_cast<char>(bytes[request_number_offset] | for_leader_bit);
+  }
+  return bytes;
+}
+
+Error too_large_for_frame(std::size_t size) {
+  return {Code::too_large, "the request has " + std::to_string(size) + " bytes, and a message can have at most " +
+                               std::to_string(frame_body_max) + "; nothing was changed"};
 }
 
 Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void>& owner) {
@@ -236,7 +246,8 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
   fields(request.id, request.timeout_ms);
   const std::uint8_t number = from.u8();
   if (from.failed()) return fail(Code::corrupt, "request: shorter than its header");
-  if (!fields.alternative(number, request.body)) {
+  request.is_for_leader = number >= for_leader_bit;
+  if (!fields.alternative(number % for_leader_bit, request.body)) {
     return fail(Code::corrupt, "request: unknown type " + std::to_string(number));
   }
   if (!from.ok()) return fail(Code::corrupt, "request: invalid format");
@@ -308,13 +319,6 @@ Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {
     }
   }
   return reply;
-}
-
-bool is_early_reply(BytesView bytes) {
-  Decoder from(bytes);
-  Reply head;
-  FieldReader<ServiceFields>{from}(head.id, head.error, head.leader);
-  return from.u8() == early_results_number && !from.failed();
 }
 
 }  // namespace zraft::net

@@ -28,8 +28,8 @@ namespace zraft::node {
 enum class FrameKind : std::uint8_t {
   hello = 1,        // first frame of each side: version, role, identity
   peer = 2,         // one Raft message of one group
-  request = 3,      // client to host
-  reply = 4,        // host to client
+  request = 3,      // client to host; since version 12 also host to host
+  reply = 4,        // the other way
   beat = 5,         // host to host: the process is alive
   turned_away = 6,  // host to host: answers a Raft message for a member that is not here
   bulk = 7,         // part of a snapshot transfer: net/wire_bulk.h
@@ -89,6 +89,8 @@ class LinkHandler {
   virtual void on_closed(const Error& why) = 0;
 };
 
+constexpr std::size_t long_queue_bytes = std::size_t{16} << 10;  // see Link::progress()
+
 class Loop;
 class Network;
 
@@ -115,6 +117,10 @@ class Link {
     }
   }
   [[nodiscard]] virtual std::size_t queued_bytes() const = 0;
+  // Differs from the result of the last call if something large is on its way and has moved since then: a frame that
+  // has not arrived completely, or a long queue that the other machine takes. Silence then only shows that the link is
+  // slow.
+  [[nodiscard]] virtual std::uint64_t progress() { return 0; }
   [[nodiscard]] virtual std::string remote() const = 0;  // for logs
   // Known when the first frame arrives. Null: links of this network have no TLS, and prove nothing.
   [[nodiscard]] virtual const Principal* principal() const { return nullptr; }

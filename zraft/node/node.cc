@@ -168,6 +168,11 @@ void Node::read_barrier(Instant deadline, Done done) {
   if (id.value != 0) inputs_.emplace_back(raft::ReadBarrier{id, raft::ReadFrom::anywhere});
 }
 
+void Node::await(raft::Index index, Instant deadline, Done done) {
+  Request request{.done = std::move(done), .deadline = deadline, .is_read = true, .is_barrier = true};
+  if (admits(request)) keep({Stage::read, index, next_id()}, std::move(request));
+}
+
 // Prefers a read whose index is applied, because the leader may fail before this member has the entries of a later one.
 const Node::Seen* Node::seen_within(Duration staleness_max, Instant now) const {
   if (!seen_ || now - seen_->since > staleness_max) return nullptr;
@@ -333,12 +338,13 @@ void Node::turn() {
   if (stopped_) return;
   const Instant now = turn_began_ = seams_.loop.now();
   std::size_t taken = 0;
-  proposed_ = 0;
+  const bool has_proposals = std::exchange(proposed_, 0) > 0;
   for (raft::Input& input : std::exchange(inputs_, {})) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
   }
   if (next_tick() <= now && may_tick(now)) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
   if (has_accepted()) commits_.note(core_.commit(), now);
+  if (core_.is_leader() && runner_.usage().has_history) announce_commit(has_proposals);
   perform(core_.take_output());
   if (stopped_) return;
   if (std::exchange(log_bytes_, core_.log().bytes()) != core_.log().bytes()) seams_.observer.on_log_resized();
@@ -347,7 +353,7 @@ void Node::turn() {
   if (early_due_ <= now) tell_early();
   if (next_look_at_call() <= now) look_at_call();
   if (sweep_due_ <= now) sweep();
-  if (is_awaited_) ask_for_commit();
+  if (awaits_commit()) ask_for_commit();
   if (core_.has_more()) want_turn();
   arm_timer();
 }
@@ -357,7 +363,10 @@ void Node::perform(raft::Output output) {
   for (raft::Message& message : output.send) seams_.transport.send(std::move(message));
   if (output.write) start(std::move(*output.write));
   for (const raft::Event& event : output.events) seams_.observer.on_event(event);
-  if (std::exchange(leader_, core_.leader()) != core_.leader()) seams_.observer.on_leader_changed();
+  if (std::exchange(leader_, core_.leader()) != core_.leader()) {
+    if (leader_) seams_.transport.follow(*leader_);
+    seams_.observer.on_leader_changed();
+  }
   for (const raft::Answer& answer : output.answers) take(answer);
   if (output.fetch && !stopped_) fetch(*output.fetch);
   is_performing_ = true;
@@ -677,9 +686,27 @@ void Node::set_awaited(bool is_awaited) {
   if (is_awaited_) ask_for_commit();
 }
 
+// A store with a history has clients of etcd. They read and watch at any member without asking the leader, and expect
+// it to know of a write as soon as the writer does. Other groups save these messages (W-49), and so does one under
+// load, whose next entries tell the commit index.
+void Node::announce_commit(bool has_proposals) {
+  if (has_proposals) proposed_at_ = turn_began_;
+  if (core_.commit() <= announced_) return;
+  const bool do_entries_follow =
+      core_.commit() < core_.log().last().index && turn_began_ - proposed_at_ < pause_before_asking;
+  if (do_entries_follow && !has_proposals) return;
+  announced_ = core_.commit();
+  core_.step(turn_began_, raft::Announce{});
+}
+
+bool Node::awaits_commit() const {
+  if (is_awaited_ || requests_.empty()) return is_awaited_;
+  const auto waiting = requests_.lower_bound({Stage::read, next(core_.commit()), {}});
+  return waiting != requests_.end() && waiting->first.stage == Stage::read;
+}
+
 // The leader has probably committed the entry by then, because this member has acknowledged it. Its answer to a read
-// comes with the commit index. If every commit was told to all members at once, each would cost messages for nothing
-// (W-49).
+// comes with the commit index.
 void Node::ask_for_commit() {
   const raft::Index held = core_.durable();
   if (stopped_ || is_asking_ || core_.is_leader() || held <= std::max(core_.commit(), asked_up_to_)) return;
@@ -688,7 +715,7 @@ void Node::ask_for_commit() {
     if (life.is_over()) return;
     is_asking_ = false;
     asked_up_to_ = held;
-    if (stopped_ || !is_awaited_ || held <= core_.commit()) return;
+    if (stopped_ || !awaits_commit() || held <= core_.commit()) return;
     inputs_.emplace_back(raft::ReadBarrier{next_id(), raft::ReadFrom::anywhere});
     want_turn();
   });

@@ -125,6 +125,10 @@ class Node final : private MachineRunner::Owner {
              raft::Index after = {}, Abandoned is_abandoned = nullptr);
   // A read with ReadMode::follower, without a query: Reply::index is applied here.
   void read_barrier(Instant deadline, Done done);
+  // Answers when this member has applied the entry, which the caller knows to be committed.
+  void await(raft::Index index, Instant deadline, Done done);
+  // Ends all requests, because the node is about to be destroyed.
+  void end_requests(const std::string& why);
 
   // Whether somebody waits for changes at this member. A follower then learns of each commit soon, and does not wait
   // for the next heartbeat.
@@ -251,6 +255,8 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Instant next_due() const;
   void arm_timer();
   void watch_leadership();
+  void announce_commit(bool has_proposals);
+  [[nodiscard]] bool awaits_commit() const;
   void ask_for_commit();
   void sweep();
   void tell_times(const Request& request, RequestTimes times) const;
@@ -301,6 +307,8 @@ class Node final : private MachineRunner::Owner {
   bool is_awaited_ = false;
   bool is_asking_ = false;    // a timer will ask the leader for its commit index, if this is still necessary
   raft::Index asked_up_to_;  // once for each entry
+  raft::Index announced_;    // see announce_commit()
+  Instant proposed_at_;
   std::optional<Instant> timer_at_;
   Instant campaign_after_;  // the transport had too many elections
   TimerId timer_;

@@ -40,6 +40,9 @@ class Transport {
     static_cast<void>(member), static_cast<void>(address);
   }
 
+  // Call when the node has learned that this member leads. It may be the node's own one.
+  virtual void follow(raft::NodeId leader) { static_cast<void>(leader); }
+
   // When the process of this member was last heard. Empty if it is lost, or not monitored. A group may quiesce only
   // while there is a value, because only then is Node::wake() called when the process is lost or replaced.
   [[nodiscard]] virtual std::optional<Instant> heard(raft::NodeId member) const {

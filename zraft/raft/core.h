@@ -223,6 +223,7 @@ class Core {
   void on(const SnapshotInstalled&);
   void on(const Wake&);
   void on(const Heard&);
+  void on(const Announce&);
   void settle();
   void become(BecomeFollower);
   void become(BecomeCandidate);
@@ -247,6 +248,7 @@ class Core {
   void on(Follower&, const Message&, const OfferSnapshot&);
   void on(Follower&, const Message&, const TimeoutNow&);
   void on(Follower&, const Message&, const ReadIndex&);
+  void on(Follower&, const Message&, const Committed&);
   void on(Leader&, const Message&, const Appended&);
   void on(Leader&, const Message&, const AppendRejected&);
   void on(Leader&, const Message&, const HeartbeatReply&);
@@ -295,6 +297,7 @@ class Core {
   [[nodiscard]] bool is_well_formed(const Message& message, const Append& body) const;
   [[nodiscard]] ClusterTime cluster_time(const Leader& role, Instant now) const;
   void take_entries(const Append& body);
+  void learn_commit(Index index);
 
   // snapshots.cc: thesis 5
   void resume(std::vector<Record> later);
@@ -340,6 +343,7 @@ class Core {
   void hand_over(Leader& role, Handover handover);
   void drive_handover(Leader& role);
   void give_way(Leader& role, const Tick& tick);
+  void leave_stalled_disk(Leader& role);
   void leave_office(Leader& role);
   [[nodiscard]] bool has_room() const;
 

@@ -67,6 +67,7 @@ Bytes words(const ReadReady& answer) {
 Bytes words(const RequestReadIndex&) { return "asks for the read index"; }
 Bytes words(const ReadIndex& body) { return "read index " + text(body.index); }
 Bytes words(const LostEntries& body) { return "lost the entries after " + describe(body.last); }
+Bytes words(const Committed& body) { return "committed to " + text(body.index); }
 Bytes words(const OfferSnapshot& body) { return "offers the snapshot up to " + describe(body.last); }
 Bytes words(const Completed& answer) { return "completed #" + text(answer.id); }
 Bytes words(const Refused& answer) {
@@ -93,6 +94,7 @@ Bytes words(const SnapshotSaved& input) { return "snapshot up to " + describe(in
 Bytes words(const SnapshotInstalled& input) {
   return "snapshot up to " + describe(input.meta.last) + " is installed";
 }
+Bytes words(const Announce&) { return "announce the commit index"; }
 Bytes words(const Wake&) { return "wake"; }
 Bytes words(const Heard& input) { return "heard " + std::to_string(input.members.size()) + " members"; }
 

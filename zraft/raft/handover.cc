@@ -108,6 +108,16 @@ void Core::give_way(Leader& role, const Tick& tick) {
   if (is_full || is_late(role) || is_preferred) hand_over(role, {.target = *best, .is_named = is_preferred});
 }
 
+// A leader answers a write only when its own copy is durable. If the others have committed entries that its disk has
+// not taken for an election timeout, their disks work, and one of them leads at once, without a timeout of its own.
+// They must have been ahead for a while, or disks that are all slow would pass the leadership round.
+void Core::leave_stalled_disk(Leader& role) {
+  if (role.handover || disk_answers() || commit_ <= promises_.durable()) return;
+  if (role.pace.lag(now_) < config_.election_timeout / 2) return;
+  const auto best = successor();
+  if (best && can_serve(*role.progresses.find(*best))) hand_over(role, {.target = *best});
+}
+
 bool Core::has_room() const { return log_.bytes() <= config_.log_bytes_max - config_.log_bytes_max / 16; }
 
 // Answers the requests that are waiting when the leader steps down.

@@ -72,6 +72,8 @@ struct Transfer {
   RequestId id;
   std::optional<NodeId> target;  // none: the most suitable voter
 };
+// A leader tells its commit index now to the members that get no entries in this turn. It costs a message for each.
+struct Announce {};
 // The write with this id, and all earlier ones, are durable.
 struct Written {
   WriteId id;
@@ -107,8 +109,7 @@ struct Heard {
   std::vector<std::pair<NodeId, Instant>> members;
 };
 
-using Input =
-    std::variant<Tick, Receive, Propose, ReadBarrier, Reconfigure, Transfer, Written, Applied, SnapshotSaved,
-                 SnapshotInstalled, FreeLog, Wake, Heard>;
+using Input = std::variant<Tick, Receive, Propose, ReadBarrier, Reconfigure, Transfer, Written, Applied, SnapshotSaved,
+                           SnapshotInstalled, FreeLog, Wake, Heard, Announce>;
 
 }  // namespace zraft::raft

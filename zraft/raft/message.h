@@ -106,16 +106,22 @@ struct LostEntries {
   Position last;
 };
 
+// The entries up to `index` are committed. Only for a member that should learn this sooner than from the next Append or
+// Heartbeat (Announce in input.h). It has no answer.
+struct Committed {
+  Index index;
+};
+
 using Body = std::variant<RequestPreVote, PreVote, RequestVote, Vote, Append, Appended, AppendRejected, Heartbeat,
                           HeartbeatReply, StaleTerm, TimeoutNow, Removed, RequestReadIndex, ReadIndex, OfferSnapshot,
-                          LostEntries>;
+                          LostEntries, Committed>;
 
 // The role that handles a message. In another role the message is out of date and is dropped. All other messages are
 // handled in every role.
 template <class T, class... Types>
 concept OneOf = (std::same_as<T, Types> || ...);
 template <class T>
-concept ForFollower = OneOf<T, Append, Heartbeat, OfferSnapshot, TimeoutNow, ReadIndex>;
+concept ForFollower = OneOf<T, Append, Heartbeat, OfferSnapshot, TimeoutNow, ReadIndex, Committed>;
 template <class T>
 concept ForCandidate = OneOf<T, PreVote, Vote>;
 template <class T>

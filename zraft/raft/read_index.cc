@@ -97,8 +97,8 @@ void Core::on(Follower& role, const Message&, const ReadIndex& body) {
   }
   role.attempt.reset();
   // The heartbeat of the round had no such commit index if this member had not acknowledged the entry yet, and the
-  // reads would wait for the next one. An entry of this term proves that the log up to it is the leader's.
-  if (log_.term_at(body.index) == term()) commit_to(body.index);
+  // reads would wait for the next one.
+  learn_commit(body.index);
 }
 
 }  // namespace zraft::raft

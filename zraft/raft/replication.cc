@@ -95,6 +95,7 @@ void Core::on(Leader& role, const Tick& tick) {
   }
   drive_membership(role);
   drive_handover(role);
+  leave_stalled_disk(role);
   give_way(role, tick);
   try_to_quiesce(role);
 }
@@ -179,6 +180,16 @@ void Core::advance_commit(Leader& role) {
   const bool has_fence = std::ranges::any_of(role.progresses, [this](const Progress& one) { return is_fenced(one); });
   commit_to(agreed);
   if (has_fence) advance_commit(role);  // its member may count again now
+}
+
+void Core::on(const Announce&) {
+  const auto* role = std::get_if<Leader>(&role_);
+  if (role == nullptr) return;
+  for (const Progress& progress : role->progresses) {
+    const bool gets_entries = progress.next() <= log_.last().index && progress.can_send(config_.replication);
+    if (progress.state() != Progress::State::replicate || gets_entries) continue;
+    send(progress.id(), Committed{std::min(commit_, progress.next() - 1)});
+  }
 }
 
 // A member of an earlier version does not say what it has applied, so its log stands for its state machine.
@@ -335,6 +346,15 @@ void Core::on(Follower& role, const Message& message, const Append& body) {
   const Index match = body.previous.index + body.entries.size();
   commit_to(std::min(body.commit, match));
   acknowledge(role, match);
+}
+
+// An entry of this term proves that the log up to it is the leader's.
+void Core::learn_commit(Index index) {
+  if (log_.term_at(index) == term()) commit_to(index);
+}
+
+void Core::on(Follower& role, const Message& message, const Committed& body) {
+  if (role.leader == message.from) learn_commit(body.index);
 }
 
 void Core::on(Follower& role, const Message& message, const Heartbeat& body) {

@@ -24,12 +24,18 @@ struct EntryFields {
   static void list(Is<Expire> auto& self, auto& fields) { fields(self.session, self.seen); }
   static void list(Is<Write> auto& self, auto& fields) {
     fields(self.session, self.sequence, self.acknowledged);
-    fields.flags(self.is_ephemeral, self.is_ordered);
-    if (self.is_ordered) fields(self.skipped);
+    node::list_flags_of_write(self, fields);
     fields.rest(self.command);
   }
   static void list(Is<Compare> auto& self, auto& fields) { fields(self.index, self.digest); }
 };
+
+Result<> admit_timeout(std::uint32_t timeout_ms) {
+  const Duration timeout = Duration::milliseconds(timeout_ms);
+  if (timeout_min <= timeout && timeout <= timeout_max) return {};
+  return fail(Code::bad_request,
+              "invalid session timeout: choose " + std::to_string(timeout_min.to_milliseconds()) + " ms to 24 hours");
+}
 
 }  // namespace
 
@@ -92,18 +98,14 @@ std::optional<Compare> compare_of(BytesView bytes) {
 }
 
 Result<> admit(const Entry& entry) {
-  if (const auto* open = std::get_if<Open>(&entry)) {
-    const Duration timeout = Duration::milliseconds(open->timeout_ms);
-    if (timeout < timeout_min || timeout_max < timeout) {
-      return fail(Code::bad_request, "invalid session timeout: choose " +
-                                         std::to_string(timeout_min.to_milliseconds()) + " ms to 24 hours");
-    }
-  }
-  if (const auto* write = std::get_if<Write>(&entry); write != nullptr && write->sequence <= write->acknowledged) {
+  if (const auto* open = std::get_if<Open>(&entry)) return admit_timeout(open->timeout_ms);
+  const auto* write = std::get_if<Write>(&entry);
+  if (write == nullptr) return {};
+  if (write->sequence <= write->acknowledged) {
     return fail(Code::bad_request,
                 "invalid write of a session: its sequence must be larger than the last acknowledged one");
   }
-  return {};
+  return write->opening ? admit_timeout(write->opening->timeout_ms) : Result<>();
 }
 
 Result<SessionId> opened(BytesView result) {

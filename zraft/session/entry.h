@@ -7,8 +7,8 @@
 //            keep_alive  2, u32 n, n times (u64 session, u64 acknowledged)
 //            close       3, u64 session
 //            expire      4, u64 session, i64 seen
-//            write       5, u64 session, u64 sequence, u64 acknowledged, u8 flags (1: ephemeral, 2: ordered), the
-//                        command
+//            write       5, u64 session, u64 sequence, u64 acknowledged, u8 flags (1: ephemeral, 2: ordered, 4:
+//                        opening), if ordered u16 skipped, if opening u64 after and u32 timeout in ms, the command
 //            compare     6, u64 index, u64 digest
 //            of a client 7, bytes name, then one of the others: the client that sent it, by the name in its
 //            certificate.
@@ -30,6 +30,7 @@
 
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/node/opening.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/record.h"
 
@@ -77,6 +78,7 @@ struct Write {
   // The write is applied only if the one before it is applied or acknowledged, and no later one is applied.
   bool is_ordered = false;
   std::uint16_t skipped = 0;  // if ordered: so many writes before it have ended at the client, and do not count
+  std::optional<node::Opening> opening = {};
   friend bool operator==(const Write&, const Write&) = default;
 };
 // The leader's digest at that index. All members compare it with theirs (session/state_comparison.h). Does not affect

@@ -150,6 +150,10 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
                 "the group has version " + std::to_string(version()) +
                     ", which cannot keep writes in order; upgrade all its nodes, then run `zraft upgrade`");
   }
+  if (write.opening && version() < versions::v12) {
+    return fail(Code::loading, "the group has version " + std::to_string(version()) +
+                                   ", in which a write cannot open a session; try again after `zraft upgrade`");
+  }
   return admit_command(command.empty() ? write.command : command);
 }
 
@@ -180,7 +184,8 @@ bool SessionMachine::is_long(const raft::Record& record) const {
   if (Write write; decode_write(bytes, write)) return large_state_->is_long_command(write.command);
   const auto entry = decode_entry(bytes);
   if (!entry) return false;
-  if (const auto* close = std::get_if<Close>(&*entry)) return large_state_->is_long_expiry(close->session);
+  if (const auto* close = std::get_if<Close>(&*entry))
+    return large_state_->is_long_expiry(table_.id_of(close->session));
   const auto* expire = std::get_if<Expire>(&*entry);
   return expire != nullptr && large_state_->is_long_expiry(expire->session);
 }
@@ -227,7 +232,7 @@ Result<> SessionMachine::apply_session(const raft::Record& record, node::Outcome
   const auto entry = decode_entry(sent.entry);
   if (entry) return std::visit([&](const auto& any) { return on(any, sent.client, record, outcome); }, *entry);
   if (const auto random = node::decode_new_life(record.payload()); random && table_.version() >= versions::v12) {
-    table_.begin_life(*random);
+    table_.begin_life(*random, record.index());
     return {};
   }
   // admit() keeps invalid entries out of the log. If the log contains one anyway, all members refuse it.
@@ -251,16 +256,18 @@ Result<> SessionMachine::on(const KeepAlive& keep_alive, BytesView client, const
                             node::Outcome& outcome) {
   Encoder to(outcome.result);
   for (const Alive& alive : keep_alive.sessions) {
-    to.boolean(table_.may_use(alive.session, client) && table_.keep_alive(alive, record.time()));
+    const SessionId session = table_.id_of(alive.session);
+    to.boolean(table_.may_use(session, client) && table_.keep_alive({session, alive.acknowledged}, record.time()));
   }
   return {};
 }
 
 // Closing a session that does not exist succeeds.
 Result<> SessionMachine::on(const Close& close, BytesView client, const raft::Record& record, node::Outcome& outcome) {
-  if (!table_.may_use(close.session, client)) return deny(close.session, client, outcome);
-  if (!table_.close(close.session)) return {};
-  return end(close.session, record.index(), outcome);
+  const SessionId session = table_.id_of(close.session);
+  if (!table_.may_use(session, client)) return deny(session, client, outcome);
+  if (!table_.close(session)) return {};
+  return end(session, record.index(), outcome);
 }
 
 Result<> SessionMachine::on(const Expire& expire, BytesView, const raft::Record& record, node::Outcome& outcome) {
@@ -275,12 +282,24 @@ Result<> SessionMachine::end(SessionId session, raft::Index index, node::Outcome
   return take(std::move(applied), outcome);
 }
 
-Result<> SessionMachine::on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+Result<> SessionMachine::on(Write write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
+  if (write.opening && table_.may_open(write.session, *write.opening, record.index())) {
+    const Open open{.nonce = nonce_of(write.session), .timeout_ms = write.opening->timeout_ms};
+    const auto session = table_.open(open, client, record.index(), record.time());
+    if (!session) {
+      outcome.refusal = session.error();
+      return {};
+    }
+    outcome.opened = {*session, Duration::milliseconds(open.timeout_ms)};
+  }
+  write.session = table_.id_of(write.session);
   if (!table_.may_use(write.session, client)) return deny(write.session, client, outcome);
   const SessionTable::Decision decision = table_.begin_write(write, record.time());
   if (!decision.apply) {
     const StoredReply& reply = *decision.reply;
-    outcome = {.result = reply.result, .refusal = reply.refusal, .changes = {}, .repeats = reply.index};
+    outcome.result = reply.result;
+    outcome.refusal = reply.refusal;
+    outcome.repeats = reply.index;
     return {};
   }
   node::Applied applied = machine_->apply({.index = record.index(),

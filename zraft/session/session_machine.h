@@ -92,7 +92,7 @@ class SessionMachine final : public node::Machine {
   Result<> on(const KeepAlive& keep_alive, BytesView client, const raft::Record& record, node::Outcome& outcome);
   Result<> on(const Close& close, BytesView client, const raft::Record& record, node::Outcome& outcome);
   Result<> on(const Expire& expire, BytesView client, const raft::Record& record, node::Outcome& outcome);
-  Result<> on(const Write& write, BytesView client, const raft::Record& record, node::Outcome& outcome);
+  Result<> on(Write write, BytesView client, const raft::Record& record, node::Outcome& outcome);
   static Result<> on(const Compare&, BytesView, const raft::Record&, node::Outcome&) { return {}; }
   Result<> end(SessionId session, raft::Index index, node::Outcome& outcome);
 

@@ -66,15 +66,29 @@ Result<SessionId> SessionTable::open(const Open& open, BytesView owner, raft::In
   return session;
 }
 
+SessionId SessionTable::id_of(SessionId session) const {
+  if (!node::is_alias(session) || version_ < versions::v12) return session;
+  const auto known = by_nonce_.find(nonce_of(session));
+  return known == by_nonce_.end() ? session : known->second;
+}
+
+// If the session had been opened before, that was after `opening.after`, and it has ended since. So it is new if no
+// session with an alias has ended that was opened so late. Otherwise it may be new too, but the table cannot tell.
+bool SessionTable::may_open(SessionId alias, const node::Opening& opening, raft::Index index) const {
+  if (!node::is_alias(alias) || version_ < versions::v12 || by_nonce_.contains(nonce_of(alias))) return false;
+  return opening.after < index && last_ended_.value <= id_offset_ + opening.after.value;
+}
+
 void SessionTable::raise_id_offset(std::uint64_t random) {
   id_offset_ = std::min(id_offset_ + 1 + (random % id_offset_step_max), id_offset_max);
   if (changes_ != nullptr) changes_->has_life = true;
 }
 
 // The lost entries may have opened sessions, whose indexes are used again.
-void SessionTable::begin_life(std::uint64_t random) {
+void SessionTable::begin_life(std::uint64_t random, raft::Index index) {
   if (!sessions_.empty()) last_former_ = sessions_.rbegin()->first;
   raise_id_offset(random);
+  last_ended_ = {id_offset_ + index.value};
 }
 
 void SessionTable::insert(SessionId session, SessionState state) {
@@ -129,7 +143,12 @@ bool SessionTable::close(SessionId session) {
   for (const auto& [sequence, reply] : found->second.replies) changed(session, sequence);
   replies_ -= found->second.replies.size();
   reply_bytes_ -= found->second.reply_bytes;
-  by_nonce_.erase(found->second.nonce);
+  const Nonce& nonce = found->second.nonce;
+  if (id_offset_ != 0 && node::is_alias({nonce[0]}) && nonce == nonce_of({nonce[0]}) && last_ended_ < session) {
+    last_ended_ = session;
+    if (changes_ != nullptr) changes_->has_life = true;
+  }
+  by_nonce_.erase(nonce);
   by_deadline_.erase({found->second.deadline, session});
   sessions_.erase(found);
   changed(session);

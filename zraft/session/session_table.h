@@ -7,6 +7,7 @@
 // - A new leader gives each session its whole timeout again, once until the session is seen again (P77).
 // - Since version 12, a session belongs to one life of a group. Each life adds a random offset to its ids, and after a
 //   recovery, earlier sessions can only end.
+// - A late copy of a write never opens its session again (may_open).
 //
 // Not thread-safe.
 #pragma once
@@ -42,6 +43,8 @@ constexpr std::size_t small_reply_bytes = std::size_t{4} << 10;
 constexpr std::size_t few_replies_bytes = std::size_t{64} << 10;
 
 constexpr std::size_t session_bytes = 384;  // in the table, without its replies
+
+[[nodiscard]] constexpr Nonce nonce_of(SessionId alias) { return {alias.value, 0}; }
 
 // The answer to a write.
 struct StoredReply {
@@ -88,6 +91,10 @@ class SessionTable {
 
   // Returns the open session with this nonce, or opens a new one. Errors: busy, session_expired.
   [[nodiscard]] Result<SessionId> open(const Open& open, BytesView owner, raft::Index index, ClusterTime now);
+  // The id of the open session with this alias (node/opening.h). Any other number is returned as it is.
+  [[nodiscard]] SessionId id_of(SessionId session) const;
+  // Whether the write at `index` may open the session with this alias.
+  [[nodiscard]] bool may_open(SessionId alias, const node::Opening& opening, raft::Index index) const;
   // Returns false if the session does not exist, or is of a former life.
   bool keep_alive(const Alive& alive, ClusterTime now);
   // Removes the session. Returns false if it does not exist. If true, the caller must also end it in the state machine.
@@ -97,7 +104,7 @@ class SessionTable {
   void begin_term(ClusterTime now);
   // The group was recovered. Its sessions may have lost acknowledged writes, so they take no more. They keep their
   // ephemeral data until their deadline, because their clients count on that.
-  void begin_life(std::uint64_t random);
+  void begin_life(std::uint64_t random, raft::Index index);
 
   // Decides about a write before it is applied. If `apply` is true, the caller applies the write and then calls
   // told(). Otherwise `reply` is the answer.
@@ -142,6 +149,7 @@ class SessionTable {
   std::uint32_t program_version_ = 0;
   std::uint64_t id_offset_ = 0;  // an id is an index plus this; 0: not drawn yet
   SessionId last_former_;        // the sessions up to this one are of a former life
+  SessionId last_ended_;         // no session with an alias and a later id has ended
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;
   std::set<std::pair<ClusterTime, SessionId>> by_deadline_;

@@ -96,7 +96,7 @@ Bytes SessionTable::encode() const {
   to.u16(written);
   if (has_owners) to.u16(version_);
   if (written >= format_with_indexes) to.u32(program_version_);
-  if (written >= format_with_life) fields(id_offset_, last_former_);
+  if (written >= format_with_life) fields(id_offset_, last_former_, last_ended_);
   to.u32(static_cast<std::uint32_t>(sessions_.size()));
   for (const auto& [session, state] : sessions_) {
     fields(session, state);
@@ -126,7 +126,7 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
     if (table.version_ < versions::v4) return damaged();  // has the other format
   }
   if (format >= format_with_indexes) table.program_version_ = from.u32();
-  if (format >= format_with_life) fields(table.id_offset_, table.last_former_);
+  if (format >= format_with_life) fields(table.id_offset_, table.last_former_, table.last_ended_);
   const std::size_t sessions = from.count(session_size_min);
   SessionId last_session;
   for (std::size_t i = 0; i < sessions && !from.failed(); ++i) {
@@ -183,7 +183,8 @@ std::vector<node::SessionRecord> SessionTable::take_session_records() {
     records.push_back(std::move(aside));
   }
   if (changes.has_life) {
-    records.push_back({.key = Bytes(1, life_key), .value = encode_fields<TableFields>(id_offset_, last_former_)});
+    records.push_back(
+        {.key = Bytes(1, life_key), .value = encode_fields<TableFields>(id_offset_, last_former_, last_ended_)});
   }
   if (changes.has_version) {
     records.push_back({.key = Bytes(1, version_key), .value = raft::encode_version(version_, program_version_)});
@@ -198,7 +199,7 @@ Result<> SessionTable::load_session_records(BytesView key, BytesView value) {
     return version_ == 0 ? damaged() : Result<>();
   }
   if (key == BytesView(&life_key, 1)) {
-    return decode_fields<TableFields>(value, id_offset_, last_former_) ? Result<>() : damaged();
+    return decode_fields<TableFields>(value, id_offset_, last_former_, last_ended_) ? Result<>() : damaged();
   }
   const bool is_header = key.size() == 1 + number_size && key[0] == header_prefix;
   const bool is_reply = key.size() == 1 + 2 * number_size && key[0] == reply_prefix;

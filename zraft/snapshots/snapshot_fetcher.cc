@@ -120,7 +120,8 @@ void SnapshotFetcher::retry(const Error& why) {
 void SnapshotFetcher::watch_silence() {
   silence_timer_ = seams_.loop.wake_at(heard_at_ + patience_, [this] {
     const bool is_its_turn = link_state_ != LinkState::offered || !asked_.empty();
-    if (!is_its_turn) heard_at_ = seams_.loop.now();
+    const std::uint64_t progress = link_->progress();  // of a chunk on a slow link
+    if (std::exchange(link_progress_, progress) != progress || !is_its_turn) heard_at_ = seams_.loop.now();
     if (seams_.loop.now() < heard_at_ + patience_) return watch_silence();
     const Error why{Code::timeout, "no answer for " + std::to_string(patience_.to_milliseconds()) + " ms"};
     patience_ = std::min(patience_ * 2, settings_.patience_max);

@@ -147,6 +147,7 @@ class SnapshotFetcher final : private node::LinkHandler {
 
   LinkState link_state_ = LinkState::none;
   std::unique_ptr<node::Link> link_;  // null: none
+  std::uint64_t link_progress_ = 0;
   Duration pause_;                    // before the next attempt, about
   Duration patience_;
   bool is_paused_ = false;

@@ -38,6 +38,7 @@ class AtAFollower : public client::test::LongBench {
     here.self = {1};
     here.problem = problem_;
     here.has_revisions = true;
+    here.last = here.durable = uncommitted_;
     here.version = is_confirmed_ ? versions::newest : versions::v3;
     reply(ask, net::Status{.host = "a:1", .version = "1", .peers = {here}});
   }
@@ -46,18 +47,30 @@ class AtAFollower : public client::test::LongBench {
     leader_->begin_entry({.index = {log_.size() + 1}, .time = time_, .version = versions::newest});
     return leader_->apply({.index = {log_.size() + 1}, .data = command}).result;
   }
+  void follow() {
+    for (; !is_stalled_ && applied_ < log_.size(); ++applied_) {
+      static_cast<void>(member_->apply({.index = {applied_ + 2}, .data = log_[applied_]}));
+    }
+  }
+  // As the host does, it lets the member apply the write before the answer.
+  void answer_write(const Ask& ask) {
+    const auto& write = ask.body<net::SessionWrite>();
+    if (write.opening) ++sessions_;
+    const Bytes result = commit(Bytes(write.data.bytes));
+    follow();
+    reply(ask, net::Data{.data = result, .term = term_});
+  }
   void answer_query(const Ask& ask) {
     const auto& query = ask.body<net::Query>();
     const bool is_local = query.consistency == net::Consistency::stale ||
                           (query.consistency == net::Consistency::bounded && is_confirmed_);
+    if (!is_local) ++reads_of_leader_;
     if (!is_local && !has_leader_) return reply(ask, {Code::not_leader, "there is no leader"});
     if (query.consistency == net::Consistency::linearizable) {
       return reply(ask, net::Data{.data = leader_->query(query.data)->result, .term = term_, .time = time_});
     }
     if (!is_local && is_stalled_) return;
-    for (; !is_local && applied_ < log_.size(); ++applied_) {
-      static_cast<void>(member_->apply({.index = {applied_ + 2}, .data = log_[applied_]}));
-    }
+    if (!is_local) follow();
     is_confirmed_ = is_confirmed_ || !is_local;
     reply(ask, net::Data{.data = member_->query(query.data)->result, .term = {1}});
   }
@@ -67,14 +80,15 @@ class AtAFollower : public client::test::LongBench {
         if (ask.is<net::Query>()) {
           answer_query(ask);
         } else if (ask.is<net::QueryChanges>()) {
-          if (ask.host() == "b:1") reply(ask, net::Data{leader_->query(ask.body<net::QueryChanges>().data)->result});
+          const Bytes& query = ask.body<net::QueryChanges>().data;
+          if (ask.request.is_for_leader) reply(ask, net::Data{leader_->query(query)->result});
         } else if (!has_leader_) {
           reply(ask, {Code::not_leader, "there is no leader"});
         } else if (ask.is<net::OpenSession>()) {
           ++sessions_;
           reply(ask, net::SessionOpened{{9}});
         } else if (ask.is<net::SessionWrite>()) {
-          reply(ask, net::Data{.data = commit(Bytes(ask.body<net::SessionWrite>().data.bytes)), .term = term_});
+          answer_write(ask);
         } else {
           reply(ask, net::Nothing{});
         }
@@ -89,14 +103,14 @@ class AtAFollower : public client::test::LongBench {
   }
 
   // Serves until the call has an answer, or for so long.
-  Running call(const std::string& method, const google::protobuf::Message& request, std::int64_t ms = 7'000) {
+  Running call(const std::string& method, const google::protobuf::Message& request, std::int64_t ms = 7'500) {
     Running running;
     running.call = methods_.at("/etcdserverpb." + method).begin(running.heard);
     running.call->on_message(request);
     for (; ms > 0 && !running.heard->end && running.heard->answers.empty(); ms -= 10) serve_for(10);
     return running;
   }
-  Running put(const std::string& key, std::int64_t ms = 7'000) {
+  Running put(const std::string& key, std::int64_t ms = 7'500) {
     etcdserverpb::PutRequest request;
     request.set_key(key);
     return call("KV/Put", request, ms);
@@ -116,7 +130,7 @@ class AtAFollower : public client::test::LongBench {
   std::string read(bool is_serializable) {
     const auto heard = call("KV/Range", range(is_serializable)).heard;
     if (!heard->answers.empty()) return std::to_string(heard->last<etcdserverpb::RangeResponse>().count());
-    return heard->end && heard->end->code == Status::Code::unavailable ? "unavailable" : "no answer in 7 s";
+    return heard->end && heard->end->code == Status::Code::unavailable ? "unavailable" : "no answer in time";
   }
 
   std::unique_ptr<machines::MemoryKv> leader_ = std::make_unique<machines::MemoryKv>();
@@ -124,10 +138,12 @@ class AtAFollower : public client::test::LongBench {
   std::vector<Bytes> log_;
   std::size_t applied_ = 0;
   int sessions_ = 0;  // that were opened
+  int reads_of_leader_ = 0;
   bool has_leader_ = true;
   bool is_confirmed_ = false;  // the state of the member, since its start
   bool is_stalled_ = false;    // the member applies nothing
   std::string problem_;        // of the member
+  raft::Index uncommitted_;    // in its log
   raft::GroupId group_id_{1};
   raft::Term term_{1};
   ClusterTime time_;
@@ -230,6 +246,7 @@ TEST_F(AtAFollower, BeginsTheHistoryOfAGroupThatHasReplacedItsOwn) {
 TEST_F(AtAFollower, ACancellationNamesTheWritesOfOtherNodes) {
   const Running stream = watch();
   commit(encode(kv::RevisionCommand(kv::Txn{.then = {{kv::PutOperation{.key = "other"}}}})));
+  follow();
   etcdserverpb::WatchRequest request;
   request.mutable_cancel_request()->set_watch_id(stream.heard->last<etcdserverpb::WatchResponse>().watch_id());
   stream.call->on_message(request);
@@ -269,6 +286,31 @@ TEST_F(AtAFollower, AMemberThatCatchesUpAsksForNoUpgrade) {
   NodeHealth& health = group_.health;
   serve_for(1'500);
   EXPECT_TRUE(health.now().problem().ends_with("is catching up")) << health.now().problem();
+}
+
+TEST_F(AtAFollower, IsUnhealthyWhileWritesHangAlthoughReadsSucceed) {
+  put("k");
+  const auto problem = [this] {
+    std::optional<std::string> told;
+    group_.health.confirm([&told](const Health& health) { told = health.problem(); });
+    while (!told) serve_for(10);
+    return *told;
+  };
+  EXPECT_EQ(problem(), "");
+  uncommitted_ = {9};
+  EXPECT_TRUE(problem().contains("writes are not committed"));
+}
+
+TEST_F(AtAFollower, AsksNoLeaderWhereEtcdAsksNone) {
+  put("k");
+  read(false);
+  reads_of_leader_ = 0;
+  etcdserverpb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = range(true);
+  EXPECT_FALSE(call("KV/Txn", txn).heard->answers.empty());
+  EXPECT_FALSE(call("Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest()).heard->answers.empty());
+  EXPECT_FALSE(watch().heard->answers.empty());
+  EXPECT_EQ(reads_of_leader_, 0);
 }
 
 TEST_F(AtAFollower, EachRenewalEndsWithinTheTimeOfARequest) {

@@ -350,18 +350,21 @@ TEST(Http1, LargeRequestsMayWaitBehindAnother) {
 TEST(Http1, RequestsThatRequireALeaderEndWithoutOne) {
   const std::string header = "Grpc-Metadata-hasleader: true\r\n";
   World world({.problem = [] { return "no leader"; }});
-  world.loop.advance(Duration::seconds(3));
   EXPECT_TRUE(world.receive(post("/v3/kv/put", "{}", header)));
   EXPECT_TRUE(world.take_output().ends_with(R"("code":14,"message":"etcdserver: no leader"})"));
   EXPECT_TRUE(world.receive(post("/v3/kv/put", "{}")));
   EXPECT_EQ(world.fake.puts, 1);
 
-  World watching({.problem = [] { return "no leader"; }});
+  std::string problem;
+  World watching({.problem = [&problem] { return problem; }});
   EXPECT_TRUE(watching.receive(post("/v3/watch", R"({"create_request":{}})", header)));
   EXPECT_TRUE(watching.take_output().contains("created"));
-  watching.loop.advance(Duration::seconds(3));
-  EXPECT_TRUE(watching.session->check(watching.loop.now()));
-  EXPECT_TRUE(watching.take_output().contains("etcdserver: no leader"));
+  problem = "no leader";
+  for (const bool is_over : {false, true}) {
+    EXPECT_TRUE(watching.session->check(watching.loop.now()));
+    EXPECT_EQ(watching.take_output().contains("etcdserver: no leader"), is_over);
+    watching.loop.advance(Duration::seconds(3));
+  }
 }
 
 TEST(Http1, EndsACallAtItsDeadline) {

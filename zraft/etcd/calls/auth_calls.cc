@@ -80,9 +80,6 @@ Status in_older_group(const kv::ChangeAccounts& change, const Status& why) {
   return std::holds_alternative<kv::DeleteRole>(change.what) ? status_of(kv::Denial::role_not_found) : why;
 }
 
-// A follower learns of a commit with the next heartbeat. The read makes the leader send a heartbeat now. So when the
-// client gets its answer, the change already applies to serializable reads and watches at this node, and to other nodes
-// a moment later.
 template <class Answer>
 void write_change(const Desk& desk, const kv::ChangeAccounts& change, const Reply<Answer>& reply) {
   GroupClient& group = desk.group;
@@ -92,9 +89,7 @@ void write_change(const Desk& desk, const kv::ChangeAccounts& change, const Repl
     const auto* done = result_or_end<kv::Admitted>(*reply.answers(), outcome);
     if (done == nullptr) return;
     if (desk.log) desk.log(LogLevel::info, log_line_of(change) + ", for a client at " + reply.caller()->remote());
-    group.read_newest(nullptr, kv::ReadOverview{}, [&group, reply, revision = done->revision](const auto& /*read*/) {
-      reply(answer_at<Answer>(group, revision));
-    });
+    reply(answer_at<Answer>(group, done->revision));
   });
 }
 

@@ -16,7 +16,6 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration address_time = Duration::milliseconds(500);       // timeout for a member's answer
 constexpr Duration address_pause_min = Duration::milliseconds(100);  // a new member may die soon
 constexpr Duration address_pause_max = Duration::seconds(5);
 
@@ -70,7 +69,7 @@ void ClientUrls::refresh(MoveOnlyFunction<void()> then) {
   for (const raft::Member& member : members) {
     const auto peer = net::parse_peer(member.peer);
     group_.client().ask(peer ? peer->address : member.peer, net::GetStatus{group_.options().name},
-                        group_.loop().now() + address_time,
+                        group_.loop().now() + group_.options().patience() / 2,
                         [this, life = lifetime_.watch(), id = member.id, round](const net::Reply& reply) {
                           if (life.is_over()) return;
                           take(id, reply);

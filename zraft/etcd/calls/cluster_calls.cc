@@ -24,7 +24,7 @@ namespace {
 
 namespace pb = ::etcdserverpb;
 
-constexpr Duration transfer_time = Duration::seconds(10);
+constexpr std::int64_t timeouts_for_transfer = 10;
 constexpr Duration defragment_time = Duration::seconds(3600);
 constexpr std::uint64_t other_files_bytes = std::uint64_t{16} << 20;  // of a snapshot, for sessions and users
 
@@ -143,13 +143,14 @@ void move_leader(GroupClient& group, const pb::MoveLeaderRequest& request, const
   group.callers().check(reply.caller(), net::TransferLeadership{.group = name, .target = target->id},
                         [&group, reply, name, peer = target->peer](Result<Audited> may) {
                           if (!may) return reply.refuse(status_of(may.error()));
-                          client::transfer_leadership(group.loop(), group.client(), name, peer,
-                                                      group.loop().now() + transfer_time,
-                                                      [reply, audited = std::move(*may)](const auto& moved) mutable {
-                                                        if (audited) audited(moved ? Error() : moved.error());
-                                                        if (!moved) return reply.refuse(status_of(moved.error()));
-                                                        reply({});
-                                                      });
+                          client::transfer_leadership(
+                              group.loop(), group.client(), name, peer,
+                              group.loop().now() + group.options().patience() * timeouts_for_transfer,
+                              [reply, audited = std::move(*may)](const auto& moved) mutable {
+                                if (audited) audited(moved ? Error() : moved.error());
+                                if (!moved) return reply.refuse(status_of(moved.error()));
+                                reply({});
+                              });
                         });
 }
 

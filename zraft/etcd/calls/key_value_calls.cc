@@ -30,15 +30,14 @@ constexpr std::size_t small_answer_bytes = std::size_t{16} << 10;
 constexpr std::size_t few_operations = 8;  // the memory of a call includes them
 
 // How a request reaches the store.
-enum class Way : std::uint8_t { write, read, read_here, read_newest };
+enum class Way : std::uint8_t { write, read, read_here };
 
 template <class Then>
 void run(GroupClient& group, Way way, const Answers* caller, kv::Txn&& operations, Then then) {
   if (way == Way::write) return group.write(caller, kv::RevisionCommand(std::move(operations)), std::move(then));
   const kv::RevisionQuery query(std::move(operations));
   if (way == Way::read) return group.read(caller, query, std::move(then));
-  if (way == Way::read_here) return group.read_here(caller, query, std::move(then));
-  group.read_newest(caller, query, std::move(then));
+  group.read_here(caller, query, std::move(then));
 }
 
 template <class Outcome>
@@ -187,8 +186,10 @@ void delete_range(const LargeAnswers& large, const pb::DeleteRangeRequest& reque
   write_one<kv::DeleteResult>(large, operation_of(request), reply);
 }
 
-// As in etcd: both branches have nothing but serializable ranges.
-bool is_serializable(const pb::TxnRequest& request) {
+// As in etcd: both branches have nothing but serializable ranges. That includes a transaction which only compares. But
+// its client has not asked for an old state, so it gets one only if there is no leader.
+bool is_serializable(const pb::TxnRequest& request, bool has_leader) {
+  if (request.success().empty() && request.failure().empty()) return !has_leader;
   const auto is_one = [](const pb::RequestOp& one) { return one.request_range().serializable(); };
   return std::ranges::all_of(request.success(), is_one) && std::ranges::all_of(request.failure(), is_one);
 }
@@ -219,9 +220,8 @@ void run_checked(const LargeAnswers& large, const pb::TxnRequest& request, const
   kv::Txn operations = operation_of(request);
   if (!is_read_only(operations)) {
     run_transaction<kv::RevisionCommand>(large, Way::write, std::move(operations), reply, &GroupClient::write);
-  } else if (is_serializable(request)) {
-    run_transaction<kv::RevisionQuery>(large, Way::read_newest, std::move(operations), reply,
-                                       &GroupClient::read_newest);
+  } else if (is_serializable(request, !large.group.status().member().leader.empty())) {
+    run_transaction<kv::RevisionQuery>(large, Way::read_here, std::move(operations), reply, &GroupClient::read_here);
   } else {
     run_transaction<kv::RevisionQuery>(large, Way::read, std::move(operations), reply, &GroupClient::read);
   }

@@ -118,12 +118,22 @@ void tell_time_to_live(GroupClient& group, pb::LeaseTimeToLiveResponse answer,
              });
 }
 
+// The lease and its time are read together. If only the first read finds the lease, it has begun or ended in between.
 void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request,
                   const Reply<pb::LeaseTimeToLiveResponse>& reply) {
+  struct Time {
+    std::optional<LeaseRenewals::Passed> passed;         // empty: it is on its way
+    MoveOnlyFunction<void(LeaseRenewals::Passed)> then;  // waits for it
+  };
   const std::int64_t id = request.id();
+  const auto time = std::make_shared<Time>();
+  served.leases.ask_passed(id, [time](LeaseRenewals::Passed passed) {
+    time->passed = passed;
+    if (time->then) time->then(passed);
+  });
   const kv::ReadLease query{.lease = id, .wants_keys = request.keys()};
   served.client.read_allowed(
-      reply.caller(), query, [&group = served.client, &leases = served.leases, id, reply](auto read) {
+      reply.caller(), query, [&group = served.client, &leases = served.leases, id, time, reply](auto read) {
         const auto keys = keys_or_end(*reply.answers(), read);
         if (keys == nullptr) return;
         auto answer = answer_at<pb::LeaseTimeToLiveResponse>(
@@ -133,11 +143,14 @@ void time_to_live(ServedGroup& served, const pb::LeaseTimeToLiveRequest& request
         const auto* found = std::get_if<kv::Leases>(&*read);
         if (found == nullptr) return tell_time_to_live(group, std::move(answer), keys, reply);
         answer.set_grantedttl(found->leases.at(0).seconds);
-        leases.ask_left(found->leases.at(0),
-                        [&group, answer = std::move(answer), keys, reply](std::int64_t seconds) mutable {
-                          answer.set_ttl(seconds);
-                          tell_time_to_live(group, std::move(answer), keys, reply);
-                        });
+        auto tell = [&group, answer, lease = found->leases.at(0), keys, reply](LeaseRenewals::Passed passed) mutable {
+          answer.set_ttl(LeaseRenewals::seconds_left(lease, passed));
+          tell_time_to_live(group, std::move(answer), keys, reply);
+        };
+        time->then = [&leases, id, tell](LeaseRenewals::Passed passed) mutable {
+          passed ? tell(passed) : leases.ask_passed(id, tell);
+        };
+        if (time->passed) time->then(*time->passed);
       });
 }
 
@@ -149,7 +162,7 @@ struct LeaseList {
 // Reads the leases in pages, by their last renewal.
 void list(GroupClient& group, std::shared_ptr<LeaseList> all, kv::Renewal after,
           const Reply<pb::LeaseLeasesResponse>& reply) {
-  group.read_newest(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
+  group.read_here(reply.caller(), kv::ReadLeases{.after = after}, [&group, all, reply](auto read) {
     if (!read) return reply.refuse(read.error());
     const auto& page = std::get<kv::Leases>(*read);
     for (const kv::LeaseState& lease : page.leases) {

@@ -75,7 +75,7 @@ void change_allowed(Roster roster, const Change& change, Audited audited, const 
   GroupClient& group = roster.group;
   roster.rules.here = group.status().member();
   MembershipEdit edit{.address = group.options().own_address,
-                      .deadline = std::min(group.loop().now() + request_time, reply.caller()->deadline()),
+                      .deadline = group.options().deadline_of(reply.caller(), group.loop().now()),
                       .change = [change, rules = roster.rules, reply](const net::PeerStatus& leader, bool was_sent) {
                         const bool has_left = reply.caller()->has_call_ended();
                         return has_left ? std::unexpected(statuses::timed_out) : change(leader, rules, was_sent);

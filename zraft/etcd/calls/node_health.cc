@@ -3,11 +3,16 @@
 // See node_health.h.
 #include "zraft/etcd/calls/node_health.h"
 
+#include <algorithm>
+
 #include "zraft/base/versions.h"
 #include "zraft/client/member_problem.h"
 
 namespace zraft::etcd {
 namespace {
+
+constexpr Duration write_pause_min = Duration::milliseconds(2);  // polling interval while a probe waits for writes
+constexpr Duration write_pause_max = Duration::milliseconds(200);
 
 // Returns why the group refuses every request of this API, or an empty string if the group is suitable.
 std::string unsuitability_of(const net::PeerStatus& member) {
@@ -68,18 +73,40 @@ void NodeHealth::confirm(MoveOnlyFunction<void(const Health&)> then) {
   net::Query read{.group = group_.options().name,
                   .consistency = net::Consistency::follower,
                   .data = encode(kv::RevisionQuery(kv::ReadOverview{}))};
-  group_.client().ask(group_.options().own_address, std::move(read), group_.loop().now() + request_time,
+  const Instant deadline = group_.loop().now() + group_.options().request_time();
+  group_.client().ask(group_.options().own_address, std::move(read), deadline,
                       [this, life = lifetime_.watch(), then = std::move(then)](const net::Reply& reply) mutable {
                         if (life.is_over()) return;
-                        Health health = now();
                         const Code code = reply.error.code;
-                        if (code == Code::not_leader || code == Code::leader_changed) {
-                          health.leader = "etcdserver: leader changed";
-                        } else if (code != Code::ok) {
-                          health.leader = reply.error.text;
-                        }
+                        if (code == Code::ok) return await_writes({}, std::move(then));
+                        Health health = now();
+                        const bool has_changed = code == Code::not_leader || code == Code::leader_changed;
+                        health.leader = has_changed ? "etcdserver: leader changed" : reply.error.text;
                         then(health);
                       });
+}
+
+// A read needs no disk, and no room on the links, so it succeeds while writes hang. A new leader may shorten the log.
+// `last` is 0 at first, and then the end of the log at that time.
+void NodeHealth::await_writes(raft::Index last, MoveOnlyFunction<void(const Health&)> then) {
+  group_.status().learn([this, life = lifetime_.watch(), last, then = std::move(then)]() mutable {
+    if (life.is_over()) return;
+    const net::PeerStatus& member = group_.status().member();
+    if (last == raft::Index{}) last = member.last;
+    Health health = now();
+    if (!health.problem().empty() || std::min(last, member.last) <= member.applied) return then(health);
+    const Instant time = group_.loop().now();
+    if (!stall_ || stall_->applied != member.applied) stall_ = {.applied = member.applied, .since = time};
+    if (time - stall_->since >= group_.options().request_time()) {
+      health.leader = member.durable < member.last ? "the disk of this member does not complete its writes"
+                                                   : "writes are not committed: see the disks and links of the others";
+      return then(health);
+    }
+    const Duration pause = std::clamp((time - stall_->since) / 4, write_pause_min, write_pause_max);
+    group_.loop().wake_at(time + pause, [this, life, last, then = std::move(then)]() mutable {
+      if (!life.is_over()) await_writes(last, std::move(then));
+    });
+  });
 }
 
 }  // namespace zraft::etcd

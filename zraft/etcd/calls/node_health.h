@@ -4,6 +4,8 @@
 // the list of alarms all report this same health.
 #pragma once
 
+#include <optional>
+
 #include "zraft/base/move_only_function.h"
 #include "zraft/etcd/group/group_client.h"
 #include "zraft/etcd/transport/probes.h"
@@ -22,11 +24,21 @@ class NodeHealth {
   [[nodiscard]] Health now();
   void refresh(MoveOnlyFunction<void()> then);
   // Reports the health after a linearizable read has succeeded or failed. Without that read, a partitioned node looks
-  // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever.
+  // healthy until its election timeout, and a node whose state machine hangs looks healthy for ever. The writes in the
+  // log of this member must be applied too.
   void confirm(MoveOnlyFunction<void(const Health&)> then);
 
  private:
+  // The member has had further entries, and has not applied one.
+  struct Stall {
+    raft::Index applied;
+    Instant since;
+  };
+
+  void await_writes(raft::Index last, MoveOnlyFunction<void(const Health&)> then);
+
   GroupClient& group_;
+  std::optional<Stall> stall_;
   raft::NodeId caught_up_;  // id of this node's member, once it has known a leader and caught up
   node::Lifetime lifetime_;
 };

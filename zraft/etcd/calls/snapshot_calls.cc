@@ -36,7 +36,6 @@ constexpr std::size_t part_bytes = std::size_t{256} << 10;       // bytes of the
 constexpr std::size_t part_items_max = 1000;                     // items in one answer
 constexpr std::size_t waiting_bytes_max = std::size_t{4} << 20;  // the call pauses at this many unread bytes
 
-constexpr Duration time_for_leader = Duration::seconds(2);  // after this timeout, this member picks the revision
 // The time to live of a placeholder lease, which is in the file but not in the group. Nobody will renew it.
 constexpr std::int64_t seconds_of_stand_in = 5;
 
@@ -148,7 +147,7 @@ void SnapshotCall::on_message(const google::protobuf::Message& /*request*/) {
 // revision is used, because a snapshot is needed most when the majority is lost.
 void SnapshotCall::ask_leader() {
   waits_for_leader_ = true;
-  group_.loop().wake_at(group_.loop().now() + time_for_leader, [this, life = lifetime_.watch()] {
+  group_.loop().wake_at(group_.loop().now() + group_.options().patience() * 2, [this, life = lifetime_.watch()] {
     if (!life.is_over() && std::exchange(waits_for_leader_, false)) ask_member();
   });
   group_.read(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto overview) {

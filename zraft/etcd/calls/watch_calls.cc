@@ -262,7 +262,7 @@ void WatchCall::serve_batch() {
 }
 
 void WatchCall::read_revision() {
-  group_.read_newest(nullptr, kv::ReadOverview{}, [this, life = lifetime_.watch()](auto answer) {
+  group_.read_start_of_watch([this, life = lifetime_.watch()](auto answer) {
     if (life.is_over()) return;
     if (!answer) return only_cancels() ? serve_batch_at(group_.reads().told()) : answers_->finish(answer.error());
     const auto* overview = std::get_if<kv::Overview>(&*answer);

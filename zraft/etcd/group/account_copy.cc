@@ -19,11 +19,12 @@ AccountCopy::AccountCopy(GroupClient& group) : group_(group) {
 void AccountCopy::await(std::uint64_t changes, Then<void> then) {
   if (changes <= table_.accounts().changes) return then({});
   waiting_.push_back({changes, std::move(then)});
-  if (waiting_.size() == 1) read();
+  if (waiting_.size() == 1) read(/*asks_leader=*/false);
 }
 
-void AccountCopy::read() {
-  auto take = [this, life = lifetime_.watch(), asked_for = waiting_.size()](StoreAnswer answer) {
+// The number of changes may come from the leader, and this node's member may not have them yet.
+void AccountCopy::read(bool asks_leader) {
+  auto take = [this, life = lifetime_.watch(), asks_leader, asked_for = waiting_.size()](StoreAnswer answer) {
     if (life.is_over()) return;
     auto* found = answer ? std::get_if<kv::AccountsRead>(&*answer) : nullptr;
     auto table = found == nullptr ? std::nullopt : kv::AccountTable::of(std::move(found->accounts));
@@ -31,13 +32,15 @@ void AccountCopy::read() {
       table_ = std::move(*table);
       for (Reader* reader : readers_) reader->on_accounts_changed();
     }
+    if (!asks_leader && waiting_.front().changes > table_.accounts().changes) return read(/*asks_leader=*/true);
     std::vector<Waiting> all = std::exchange(waiting_, {});
     for (std::size_t at = 0; at < all.size(); ++at) {
-      const bool has_failed = at < asked_for && all[at].changes > table_.accounts().changes;
+      const bool has_failed = asks_leader && at < asked_for && all[at].changes > table_.accounts().changes;
       has_failed ? all[at].then(std::unexpected(statuses::timed_out)) : await(all[at].changes, std::move(all[at].then));
     }
   };
-  group_.read_newest(nullptr, kv::ReadAccounts{}, std::move(take));
+  group_.read_allowed(nullptr, kv::ReadAccounts{}, std::move(take),
+                      asks_leader ? &MemberReads::ask_newest : &MemberReads::ask_here);
 }
 
 Then<kv::RevisionAnswer> AccountCopy::before(Then<kv::RevisionAnswer> then) {

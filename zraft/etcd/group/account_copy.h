@@ -40,7 +40,7 @@ class AccountCopy {
     Then<void> then;
   };
 
-  void read();
+  void read(bool asks_leader);
 
   GroupClient& group_;
   std::uint64_t generation_ = 0;  // of the group

@@ -42,8 +42,8 @@ void Callers::ask_as(const kv::Caller& who, Bytes&& query, Instant deadline, Mem
 }
 
 void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admitted> then) {
-  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), deadline_of(&caller, loop_.now()), &MemberReads::ask_here,
-         [this, then = std::move(then)](StoreAnswer answer) mutable {
+  ask_as(identify(&caller), encode(kv::RevisionQuery(needs)), options_.deadline_of(&caller, loop_.now()),
+         &MemberReads::ask_here, [this, then = std::move(then)](StoreAnswer answer) mutable {
            if (!answer && !lacks_accounts(answer.error())) return then(std::unexpected(std::move(answer.error())));
            const auto* admitted = answer ? std::get_if<kv::Admitted>(&*answer) : nullptr;
            if (admitted != nullptr) reads_.note_authentication(admitted->is_on);
@@ -54,12 +54,12 @@ void Callers::admit(const Answers& caller, const kv::Needs& needs, Then<kv::Admi
 void Callers::admit_to_status(const Answers& caller, Then<kv::Admitted> then) {
   const kv::Caller who = identify(&caller);
   const Bytes query = kv::signed_by(who, encode(kv::RevisionQuery(kv::Needs{.rank = kv::Needs::Rank::user})));
-  reads_.ask_stale(Bytes(query), deadline_of(&caller, loop_.now()),
+  reads_.ask_stale(Bytes(query), options_.deadline_of(&caller, loop_.now()),
                    [this, kind = who.kind, query, then = std::move(then)](StoreAnswer answer) mutable {
                      if (answer || !answer.error().denial) return then(kv::Admitted());
                      if (kind != kv::Caller::Kind::token) return then(std::unexpected(std::move(answer.error())));
                      // This member may lag and not know the token yet, so the leader decides.
-                     reads_.ask_leader(Bytes(query), loop_.now() + request_time,
+                     reads_.ask_leader(Bytes(query), loop_.now() + options_.request_time(),
                                        [then = std::move(then)](StoreAnswer newest) mutable {
                                          newest ? then(kv::Admitted()) : then(std::unexpected(newest.error()));
                                        });

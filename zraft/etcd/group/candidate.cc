@@ -108,9 +108,10 @@ void Candidate::check_rights() {
 // The write continues after the call has ended, because only its outcome tells whether there is a key to delete.
 void Candidate::join(Audited audited) {
   const auto is_answered = std::make_shared<bool>(false);
-  group_.loop().wake_at(group_.loop().now() + request_time, [this, life = lifetime_.watch(), is_answered] {
-    if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
-  });
+  group_.loop().wake_at(group_.loop().now() + group_.options().request_time(),
+                        [this, life = lifetime_.watch(), is_answered] {
+                          if (!life.is_over() && !*is_answered) end(std::unexpected(statuses::timed_out));
+                        });
   kv::Txn joining = if_created(place_.key, 0, put());
   joining.otherwise.emplace_back().what.emplace<kv::RangeOperation>().keys.key = place_.key;
   group_.write_patiently(caller_.get(), std::move(joining),
@@ -129,7 +130,7 @@ void Candidate::join(Audited audited) {
                              return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
                            place_ = place;
                            has_made_ = joined->has_held;
-                           has_made_ ? look() : take_over();
+                           has_made_ ? look(&MemberReads::ask_here) : take_over();
                          });
 }
 
@@ -141,24 +142,25 @@ void Candidate::take_over() {
                          const auto* taken = std::get_if<kv::TxnResult>(&*outcome);
                          if (taken == nullptr) return end(std::unexpected(refusal_of(std::get<kv::Refusal>(*outcome))));
                          // If the comparison failed, the call that created the key has deleted it meanwhile.
-                         taken->has_held ? look() : join(nullptr);
+                         taken->has_held ? look(&MemberReads::ask_here) : join(nullptr);
                        });
 }
 
-// Reads this candidate's key and its predecessor in the queue.
-void Candidate::look() {
+// Reads this candidate's key and its predecessor in the queue. Directly after its own write, a local read is as new.
+void Candidate::look(MemberReads::Ask ask) {
   const kv::Txn reading = only(kv::RangeOperation{.keys = keys_of_candidates(wanted_.name),
                                                   .limit = 2,
                                                   .sorted_by = kv::RangeOperation::SortedBy::create_revision,
                                                   .is_descending = true,
                                                   .without_values = true,
                                                   .max_create_revision = place_.create_revision});
-  group_.read_allowed(caller_.get(), reading, [this, life = lifetime_.watch()](const auto& answer) {
+  auto on_read = [this, life = lifetime_.watch()](const auto& answer) {
     if (life.is_over()) return;
     if (!answer) return end(std::unexpected(answer.error()));
     if (const auto* refusal = std::get_if<kv::Refusal>(&*answer)) return end(std::unexpected(refusal_of(*refusal)));
     on_seen(std::get<kv::RangeResult>(std::get<kv::TxnResult>(*answer).results.at(0).what));
-  });
+  };
+  group_.read_allowed(caller_.get(), reading, std::move(on_read), ask);
 }
 
 void Candidate::on_seen(const kv::RangeResult& found) {
@@ -168,7 +170,7 @@ void Candidate::on_seen(const kv::RangeResult& found) {
   }
   if (found.items.size() == 1) return end(Won{.place = place_, .revision = found.revision});
   next_change_ = std::make_unique<NextChange>(group_, hub_, kv::KeyRange{.key = found.items[1].key}, found.revision,
-                                              [this] { look(); });
+                                              [this] { look(&MemberReads::ask_newest); });
 }
 
 void Candidate::end(std::expected<Won, Status> how) {

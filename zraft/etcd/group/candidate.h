@@ -75,7 +75,7 @@ class Candidate {
   void join(Audited audited);
   void take_over();
   [[nodiscard]] kv::PutOperation put() const;
-  void look();
+  void look(MemberReads::Ask ask);
   void on_seen(const kv::RangeResult& found);
   void end(std::expected<Won, Status> how);
 

@@ -14,7 +14,6 @@ namespace zraft::etcd {
 namespace {
 
 constexpr Duration patient_time = Duration::seconds(600);
-constexpr Duration time_of_doubtful_request = Duration::seconds(1);  // which may have no member that can answer it
 constexpr Duration time_for_change = Duration::seconds(4);
 constexpr Duration pause_until_ready = Duration::milliseconds(100);
 constexpr Duration idle_session_max = Duration::seconds(10);  // an open session writes keep-alives
@@ -42,9 +41,10 @@ GroupClient::GroupClient(node::Loop& loop, node::Network& network, GroupOptions 
               {.hosts = {options_.own_address},
                .group = options_.name,
                .name = net::etcd_front_end,
+               .attempt_timeout = options_.patience(),
                .loaded_tls = options_.tls,
                .learns_hosts = !options_.needs_own_member},
-              random.fork()),
+              random.fork(), client::AsyncClient::Place::inside_first_host),
       writes_(loop, client_, random.fork()),
       random_(random.fork()),
       status_(loop, client_, options_,
@@ -83,26 +83,24 @@ void GroupClient::begin_history(Instant deadline, Then<void> then) {
   const std::uint16_t version = status_.member().version;
   const bool is_old = version != 0 && version < versions::v5;
   // The member may still be behind if the leader has answered instead, or the group may have been upgraded just now.
-  const Instant until = is_old ? std::min(deadline, loop_.now() + time_of_doubtful_request) : deadline;
+  const Instant until = is_old ? std::min(deadline, loop_.now() + options_.patience()) : deadline;
   submit(encode(kv::RevisionCommand(kv::KeepHistory{})), until, /*is_own=*/true,
-         [this, version, is_old, deadline, then = std::move(then)](const client::Outcome& outcome) mutable {
+         [this, version, is_old, then = std::move(then)](const client::Outcome& outcome) mutable {
            if (outcome.error.code != Code::ok) {
              const bool is_sure = is_old && (status_.is_current() || !status_.has_member());
              return then(std::unexpected(status_of(is_sure ? too_old(options_.name, version) : outcome.error)));
            }
            const auto applied = kv::decode_revision_outcome(outcome.data);
-           reads_.await_applied(applied ? revision_in(*applied) : 0, deadline,
-                                [this, then = std::move(then)]() mutable {
-                                  history_ = History::begun;
-                                  then({});
-                                });
+           if (applied) reads_.note_told(revision_in(*applied));
+           history_ = History::begun;
+           then({});
          });
 }
 
 void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   if (history_ == History::replaced) {
     history_ = History::wanted;
-    begin(loop_.now() + request_time, [this](const auto& begun) {
+    begin(loop_.now() + options_.request_time(), [this](const auto& begun) {
       if (begun || begun.error().code != Status::Code::unavailable || history_ == History::begun) return;
       history_ = History::replaced;
       status_.doubt();
@@ -112,7 +110,7 @@ void GroupClient::probe(MoveOnlyFunction<void(bool)> then) {
   // If the store denies this query, this node learns that authentication is on.
   Bytes query = encode(query_of_alarms());
   if (reads_.may_have_authentication()) query = kv::signed_by(callers_.identify(nullptr), query);
-  reads_.ask_member(std::move(query), net::Consistency::bounded, loop_.now() + request_time,
+  reads_.ask_member(std::move(query), net::Consistency::bounded, loop_.now() + options_.patience(),
                     [this, then = std::move(then)](const std::optional<StoreAnswer>& answer) mutable {
                       if (answer && !*answer && answer->error().denial) status_.doubt();  // the alarms are still unread
                       then(answer.has_value());
@@ -145,8 +143,8 @@ void GroupClient::write(const Answers* caller, const kv::RevisionCommand& comman
 
 void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::RevisionOutcome> then) {
   if (!callers_.needs_check(caller)) {
-    return send(caller, callers_.identify(caller), std::move(command), deadline_of(caller, loop_.now()), nullptr,
-                std::move(then));
+    return send(caller, callers_.identify(caller), std::move(command), options_.deadline_of(caller, loop_.now()),
+                nullptr, std::move(then));
   }
   net::Propose wanted{.group = options_.name, .data = command};
   const auto has_left = std::make_shared<bool>(false);
@@ -156,7 +154,7 @@ void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::R
       [this, caller, has_left, data = std::move(command), then = std::move(then)](Result<Audited> may) mutable {
         if (!may) return then(std::unexpected(status_of(may.error())));
         if (!*has_left) {
-          return send(caller, callers_.identify(caller), std::move(data), deadline_of(caller, loop_.now()),
+          return send(caller, callers_.identify(caller), std::move(data), options_.deadline_of(caller, loop_.now()),
                       std::move(*may), std::move(then));
         }
         if (*may) (*may)(caller_has_left());
@@ -166,8 +164,8 @@ void GroupClient::write_encoded(const Answers* caller, Bytes command, Then<kv::R
 
 void GroupClient::write_allowed(const Answers* caller, const kv::RevisionCommand& command, Audited audited,
                                 Then<kv::RevisionOutcome> then) {
-  send(caller, callers_.identify(caller), encode(command), deadline_of(caller, loop_.now()), std::move(audited),
-       std::move(then));
+  send(caller, callers_.identify(caller), encode(command), options_.deadline_of(caller, loop_.now()),
+       std::move(audited), std::move(then));
 }
 
 void GroupClient::write_patiently(const Answers* caller, const kv::RevisionCommand& command,
@@ -239,17 +237,15 @@ void GroupClient::take_outcome(const client::Outcome& outcome, Instant deadline,
   auto result = kv::decode_revision_outcome(outcome.data);
   if (!result) return then(std::unexpected(status_of(result.error())));
   if (const auto* denied = std::get_if<kv::Denied>(&*result)) return then(std::unexpected(reads_.take_denial(*denied)));
-  const kv::Revision revision = revision_in(*result);
+  reads_.note_told(revision_in(*result));
   const auto* refusal = std::get_if<kv::Refusal>(&*result);
   const bool needs_alarm = options_.raises_alarm && refusal != nullptr && refusal->why == kv::Refusal::Why::no_space;
-  if (!needs_alarm && reads_.tell_at_once(revision, deadline)) return then(std::move(*result));
-  auto answer = [result = std::move(*result), then = std::move(then)]() mutable { then(std::move(result)); };
-  if (!needs_alarm) return reads_.await_applied(revision, deadline, std::move(answer));
+  if (!needs_alarm) return then(std::move(*result));
   const kv::SetAlarm alarm{.member = status_.member().self.value, .is_raised = true};
   send(nullptr, callers_.identify(nullptr), encode(kv::RevisionCommand(alarm)), deadline, nullptr,
-       [this, alarm, answer = std::move(answer)](const auto& raised) mutable {
+       [this, alarm, result = std::move(*result), then = std::move(then)](const auto& raised) mutable {
          if (raised) reads_.note_alarm(alarm.member);
-         answer();
+         then(std::move(result));
        });
 }
 
@@ -259,8 +255,9 @@ void GroupClient::read(const Answers* caller, const kv::RevisionQuery& query, Th
   check_and_ask(caller, query, &MemberReads::ask_newest, std::move(then));
 }
 
-void GroupClient::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  begin_and_ask(callers_.identify(caller), encode(query), deadline_of(caller, loop_.now()), &MemberReads::ask_newest,
+void GroupClient::read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                               MemberReads::Ask ask) {
+  begin_and_ask(callers_.identify(caller), encode(query), options_.deadline_of(caller, loop_.now()), ask,
                 std::move(then));
 }
 
@@ -268,19 +265,21 @@ void GroupClient::read_here(const Answers* caller, const kv::RevisionQuery& quer
   check_and_ask(caller, query, &MemberReads::ask_here, std::move(then));
 }
 
-void GroupClient::read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then) {
-  check_and_ask(caller, query, &MemberReads::ask_newest_or_here, std::move(then));
+void GroupClient::read_start_of_watch(Then<kv::RevisionAnswer> then) {
+  begin(loop_.now() + options_.request_time(), [this, then = std::move(then)](auto begun) mutable {
+    begun ? read_here(nullptr, kv::ReadOverview{}, std::move(then)) : then(std::unexpected(std::move(begun.error())));
+  });
 }
 
 void GroupClient::ask_hold(const kv::Hold& hold, Then<kv::RevisionAnswer> then) {
-  const Instant deadline = loop_.now() + (status_.is_current() ? request_time : time_of_doubtful_request);
+  const Instant deadline = loop_.now() + (status_.is_current() ? options_.request_time() : options_.patience());
   callers_.ask_as(callers_.identify(nullptr), encode(kv::RevisionQuery(hold)), deadline, &MemberReads::ask_stale,
                   std::move(then));
 }
 
 void GroupClient::read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then) {
-  callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)), loop_.now() + request_time,
-                  &MemberReads::ask_here, std::move(then));
+  callers_.ask_as(callers_.identify(nullptr), encode_for_any_build(std::move(query)),
+                  loop_.now() + options_.request_time(), &MemberReads::ask_here, std::move(then));
 }
 
 // Reads a known revision without waiting: a restarted member knows no entry with a change, and would wait in vain.
@@ -305,7 +304,7 @@ Bytes GroupClient::encode_for_any_build(kv::ReadChanges query) const {
 void GroupClient::check_and_ask(const Answers* caller, const kv::RevisionQuery& query, MemberReads::Ask ask,
                                 Then<kv::RevisionAnswer> then) {
   Bytes data = encode(query);
-  const Instant deadline = deadline_of(caller, loop_.now());
+  const Instant deadline = options_.deadline_of(caller, loop_.now());
   if (!callers_.needs_check(caller)) {
     return begin_and_ask(callers_.identify(caller), std::move(data), deadline, ask, std::move(then));
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The reads and writes through which the API's calls reach the group. Writes are applied exactly once, even if the
-// leader changes. Three parts help: member_status.h, member_reads.h and callers.h.
+// leader changes. All go to this node's member, which forwards what needs the leader (host/shard_forwarding.cc). Three
+// parts help: member_status.h, member_reads.h and callers.h.
 //
 // The first request begins the history of the store (kv/revisions.h). So a group whose clients do not use this API
 // keeps none.
@@ -34,13 +35,13 @@ class GroupClient {
 
   // Linearizable read: sees every write that was acknowledged before.
   void read(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Like read(), but skips Callers::check().
-  void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // Like read(), or in another way, but skips Callers::check().
+  void read_allowed(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then,
+                    MemberReads::Ask ask = &MemberReads::ask_newest);
   // Local read, which needs no leader: see MemberReads::ask_here().
   void read_here(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
-  // Uses read() if a leader answers at once, otherwise read_here(). Meant for requests that etcd serves locally,
-  // because etcd's members learn of a write sooner than zraft's.
-  void read_newest(const Answers* caller, const kv::RevisionQuery& query, Then<kv::RevisionAnswer> then);
+  // Begins the history, and reads a kv::Overview here.
+  void read_start_of_watch(Then<kv::RevisionAnswer> then);
   // read_here() for this node itself. A node of an older build answers with all keys, and with whole revisions.
   void read_changes(kv::ReadChanges query, Then<kv::RevisionAnswer> then);
   // Like read_changes(), but waits some seconds for the first revision to be applied.

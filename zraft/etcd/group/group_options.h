@@ -9,15 +9,12 @@
 #include <string>
 
 #include "zraft/base/move_only_function.h"
-#include "zraft/client/settings.h"
+#include "zraft/client/async_client.h"
 #include "zraft/etcd/group/answers.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/net/wire.h"
 
 namespace zraft::etcd {
-
-// Request timeout. The request then ends with `Unavailable`, so its client tries another node. etcd uses 7 seconds.
-constexpr Duration request_time = Duration::milliseconds(6'500);
 
 template <class Value>
 using Then = MoveOnlyFunction<void(std::expected<Value, Status>)>;
@@ -30,6 +27,7 @@ struct GroupOptions {
   std::string own_address = {};  // this node's "host:port"
   std::string name = "kv";       // the name of the group
   std::shared_ptr<net::TlsContext> tls = {};
+  Duration election_timeout = Duration::seconds(1);  // of this node; the limits of time follow from it
   bool raises_alarm = false;  // raise NOSPACE when the store refuses a write because of its quota
   // If true, only this node's member is asked for the leader, because other nodes may have started another group.
   bool needs_own_member = false;
@@ -40,11 +38,15 @@ struct GroupOptions {
   // Returns true while reads and writes may skip `authorise`. Null: they never may.
   std::function<bool()> allows_all_keys = {};
   std::function<kv::Caller(const Answers&)> identify = {};  // null: every client is nobody
-};
 
-// Returns when the request of this call ends. Null: the node itself asks.
-[[nodiscard]] inline Instant deadline_of(const Answers* caller, Instant now) {
-  return caller == nullptr ? now + request_time : std::min(now + request_time, caller->deadline());
-}
+  // For a step that needs no election, and no disk.
+  [[nodiscard]] Duration patience() const { return client::patience_for(election_timeout); }
+  // As in etcd. A request then ends with `Unavailable`, so its client tries another node.
+  [[nodiscard]] Duration request_time() const { return Duration::seconds(5) + patience() * 2; }
+  // Returns when the request of this call ends. Null: the node itself asks.
+  [[nodiscard]] Instant deadline_of(const Answers* caller, Instant now) const {
+    return caller == nullptr ? now + request_time() : std::min(now + request_time(), caller->deadline());
+  }
+};
 
 }  // namespace zraft::etcd

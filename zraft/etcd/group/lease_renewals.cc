@@ -13,13 +13,6 @@ namespace zraft::etcd {
 namespace {
 
 constexpr std::size_t renewed_at_once = 10'000;
-constexpr Duration time_to_ask_leader = Duration::seconds(2);
-
-// Subtracts a millisecond, because some time has passed when the client asks, even if the clock has not moved yet.
-std::int64_t seconds_left(const kv::LeaseState& lease, Duration passed) {
-  const Duration left = Duration::seconds(lease.seconds) - passed - Duration::milliseconds(1);
-  return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
-}
 
 }  // namespace
 
@@ -60,21 +53,27 @@ void LeaseRenewals::renew_waiting() {
                });
 }
 
-void LeaseRenewals::ask_left(const kv::LeaseState& lease, MoveOnlyFunction<void(std::int64_t seconds)> then) {
+void LeaseRenewals::ask_passed(std::int64_t lease, MoveOnlyFunction<void(Passed)> then) {
   group_.client().repeat(
-      {.body = net::Query{.group = group_.options().name,
-                          .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease.lease}))},
-       .deadline = group_.loop().now() + time_to_ask_leader,
+      {.body = net::Query{.group = group_.options().name, .data = encode(kv::RevisionQuery(kv::ReadLeaseStart{lease}))},
+       .deadline = group_.loop().now() + group_.options().patience() * 2,
        .refresh = nullptr,
-       .done = [life = lifetime_.watch(), lease, then = std::move(then)](const client::Repeated& told) mutable {
+       .done = [life = lifetime_.watch(), then = std::move(then)](const client::Repeated& told) mutable {
          if (life.is_over()) return;
          const auto* data = std::get_if<net::Data>(&told.reply.body);
          const auto answer = kv::decode_revision_answer(data == nullptr ? BytesView() : BytesView(data->data));
-         if (!answer || data == nullptr) return then(seconds_left(lease, {}));
+         if (!answer || data == nullptr) return then(Duration{});
          const auto* start = std::get_if<kv::LeaseStart>(&*answer);
-         if (start == nullptr) return then(0);  // the lease has ended meanwhile
-         then(seconds_left(lease, Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0))));
+         if (start == nullptr) return then(std::nullopt);
+         then(Duration::nanoseconds(std::max<std::int64_t>(data->time.ns - start->time.ns, 0)));
        }});
+}
+
+// Subtracts a millisecond, because some time has passed when the client asks, even if the clock has not moved yet.
+std::int64_t LeaseRenewals::seconds_left(const kv::LeaseState& lease, Passed passed) {
+  if (!passed) return 0;
+  const Duration left = Duration::seconds(lease.seconds) - *passed - Duration::milliseconds(1);
+  return std::max<std::int64_t>(left.to_milliseconds() / 1'000, 0);
 }
 
 }  // namespace zraft::etcd

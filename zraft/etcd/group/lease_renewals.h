@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "zraft/base/move_only_function.h"
@@ -21,9 +22,12 @@ class LeaseRenewals {
     std::int64_t seconds = 0;   // the time to live; 0: there is no such lease
   };
   void renew(std::int64_t lease, Then<Renewed> then);
-  // Tells the full seconds until the lease ends, if it is not renewed. If the leader does not say when the time began,
-  // as one of version 5, all of it counts.
-  void ask_left(const kv::LeaseState& lease, MoveOnlyFunction<void(std::int64_t seconds)> then);
+  // Asks the leader for the time since the last renewal. Empty: there is no such lease. 0 if the leader does not say
+  // when the time began, as one of version 5.
+  using Passed = std::optional<Duration>;
+  void ask_passed(std::int64_t lease, MoveOnlyFunction<void(Passed)> then);
+  // The full seconds until the lease ends, if it is not renewed.
+  [[nodiscard]] static std::int64_t seconds_left(const kv::LeaseState& lease, Passed passed);
 
  private:
   struct QueuedRenewal {

@@ -11,8 +11,7 @@
 namespace zraft::etcd {
 namespace {
 
-constexpr Duration time_of_current_member = Duration::seconds(1);
-constexpr Duration time_of_lagging_member = Duration::milliseconds(100);
+constexpr std::int64_t share_of_lagging_member = 10;  // of the time that a current one gets
 
 // True for errors that are specific to one node, so that another node may succeed.
 bool is_of_this_node(Code code) { return code == Code::not_found || code == Code::stopped || code == Code::loading; }
@@ -24,9 +23,16 @@ BytesView data_of(const net::Reply& reply) {
 
 }  // namespace
 
+// How long this node's member may try, so that the leader has time to answer instead.
+Instant MemberReads::end_of_try(Instant deadline) const {
+  const Instant now = loop_.now();
+  const Duration time = status_.is_current() ? options_.patience() : options_.patience() / share_of_lagging_member;
+  return now + std::min(time, (deadline - now) / 2);
+}
+
 void MemberReads::ask_newest(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   if (!status_.has_member() || status_.leads()) return ask_leader(std::move(query), deadline, std::move(then));
-  ask_member(Bytes(query), net::Consistency::follower, deadline,
+  ask_member(Bytes(query), net::Consistency::follower, end_of_try(deadline),
              [this, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
                answer ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
              });
@@ -43,17 +49,10 @@ void MemberReads::ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionA
 // A bounded read with the longest bound contacts the leader only once after the member starts. An unknown token is
 // retried at the leader, because the member may lag.
 void MemberReads::ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member(Bytes(query), net::Consistency::bounded, deadline,
+  ask_member(Bytes(query), net::Consistency::bounded, end_of_try(deadline),
              [this, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
                const bool is_final = answer && (*answer || answer->error().denial != kv::Denial::invalid_token);
                is_final ? then(std::move(*answer)) : ask_leader(std::move(query), deadline, std::move(then));
-             });
-}
-
-void MemberReads::ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
-  ask_member(Bytes(query), net::Consistency::follower, deadline,
-             [this, deadline, query, then = std::move(then)](std::optional<StoreAnswer> answer) mutable {
-               answer ? then(std::move(*answer)) : ask_here(std::move(query), deadline, std::move(then));
              });
 }
 
@@ -69,18 +68,18 @@ void MemberReads::ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAn
 void MemberReads::ask_after_change(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then) {
   const net::QueryChanges request{.group = options_.name, .after = shown_.answered_index, .data = std::move(query)};
   const bool cannot_follow = status_.has_member() && !status_.follows();
-  const bool has_leader = !status_.member().leader.empty() && !client_.leader().empty();
+  const bool asks_leader = cannot_follow && !status_.member().leader.empty();
   status_.doubt();
-  client_.ask(cannot_follow && has_leader ? client_.leader() : options_.own_address, request, deadline,
-              [this, request, deadline, then = std::move(then)](const net::Reply& reply) mutable {
-                const std::string leader = client_.leader();
-                const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
-                                          leader != options_.own_address && loop_.now() < deadline;
-                if (!is_elsewhere) return then(take_answer(reply));
-                client_.ask(leader, request, deadline, [this, then = std::move(then)](const net::Reply& other) mutable {
-                  then(take_answer(other));
-                });
-              });
+  (client_.*(asks_leader ? &client::AsyncClient::ask_for_leader : &client::AsyncClient::ask))(
+      options_.own_address, request, deadline,
+      [this, request, deadline, then = std::move(then)](const net::Reply& reply) mutable {
+        const std::string leader = client_.leader();
+        const bool is_elsewhere = is_of_this_node(reply.error.code) && !leader.empty() &&
+                                  leader != options_.own_address && loop_.now() < deadline;
+        if (!is_elsewhere) return then(take_answer(reply));
+        client_.ask(leader, request, deadline,
+                    [this, then = std::move(then)](const net::Reply& other) mutable { then(take_answer(other)); });
+      });
 }
 
 void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
@@ -89,9 +88,7 @@ void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instan
                      .consistency = consistency,
                      .data = std::move(query),
                      .staleness_max_ms = consistency == net::Consistency::bounded ? UINT32_MAX : 0};
-  const Instant now = loop_.now();
-  const Duration time = status_.is_current() ? time_of_current_member : time_of_lagging_member;
-  client_.ask(options_.own_address, std::move(request), now + std::min(time, (deadline - now) / 2),
+  client_.ask(options_.own_address, std::move(request), deadline,
               [this, least = shown_.told, then = std::move(then)](const net::Reply& reply) mutable {
                 // An error of the state machine has Data too, and counts as an answer: every member would agree.
                 std::optional<StoreAnswer> answer;
@@ -102,41 +99,6 @@ void MemberReads::ask_member(Bytes&& query, net::Consistency consistency, Instan
                 answer ? status_.note_current() : status_.doubt();
                 then(std::move(answer));
               });
-}
-
-// --- the revisions of writes ---
-
-bool MemberReads::tell_at_once(kv::Revision revision, Instant deadline) {
-  const bool may_lag = revision > shown_.applied_here && status_.has_member() && !status_.leads();
-  if (may_lag && loop_.now() + time_of_lagging_member < deadline) return false;
-  shown_.told = std::max(shown_.told, revision);
-  return true;
-}
-
-// told() rises only after the wait, so reads at this member need not wait for the revision meanwhile.
-void MemberReads::await_applied(kv::Revision revision, Instant deadline, MoveOnlyFunction<void()> then) {
-  if (tell_at_once(revision, deadline)) return then();
-  unapplied_.push_back({.revision = revision, .then = std::move(then)});
-  if (!is_catching_up_) catch_up();
-}
-
-// A follower learns of a commit with the next heartbeat. This read makes the leader send a heartbeat now.
-void MemberReads::catch_up() {
-  is_catching_up_ = true;
-  ask_member(encode(kv::RevisionQuery(kv::ReadOverview{})), net::Consistency::follower, loop_.now() + request_time,
-             [this, asked_for = unapplied_.size()](const std::optional<StoreAnswer>& answer) {
-               std::vector<Unapplied> all = std::exchange(unapplied_, {});
-               for (std::size_t at = 0; at < all.size(); ++at) {
-                 if (answer && at >= asked_for && all[at].revision > shown_.applied_here) {
-                   unapplied_.push_back(std::move(all[at]));
-                   continue;
-                 }
-                 shown_.told = std::max(shown_.told, all[at].revision);
-                 all[at].then();
-               }
-               is_catching_up_ = false;
-               if (!unapplied_.empty()) catch_up();
-             });
 }
 
 // --- answers ---

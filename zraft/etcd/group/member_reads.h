@@ -3,11 +3,12 @@
 // Chooses the member that answers a query, and remembers what the answers have shown of the store. The revision that
 // clients see at a node never falls, not even when the node restarts:
 //   1. A member answers only after a leader has confirmed its state, once after each start.
-//   2. An answer of the leader waits until this node's member has applied it too, as in etcd. So this member can go on
-//      without a majority.
+//   2. The answer to a write waits until this node's member has applied it too (host::Group::should_await). So this
+//      member can go on without a majority.
 //   3. If this node's member still lags, the leader answers, or the request fails.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <variant>
@@ -39,7 +40,6 @@ class MemberReads {
   void ask_leader(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Sees what this node has applied, and told(). If this node has no member, or its member lags, the leader answers.
   void ask_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
-  void ask_newest_or_here(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Asks this node's member, whatever its state, and nobody else. The revision of the answer does not count as told.
   void ask_stale(Bytes&& query, Instant deadline, Then<kv::RevisionAnswer> then);
   // Waits until halfway to the deadline for a change after answered(). If this node's member lags, waits at the leader.
@@ -48,19 +48,13 @@ class MemberReads {
   void ask_member(Bytes&& query, net::Consistency consistency, Instant deadline,
                   MoveOnlyFunction<void(std::optional<StoreAnswer>)> then);
 
-  // --- the revisions of writes ---
-
-  // Calls `then` when this node's member has applied the revision, or cannot do so soon. It then counts as told.
-  void await_applied(kv::Revision revision, Instant deadline, MoveOnlyFunction<void()> then);
-  // Returns true, and counts the revision as told, if await_applied() would not wait.
-  [[nodiscard]] bool tell_at_once(kv::Revision revision, Instant deadline);
-
   // --- what the answers have shown ---
 
   // The highest revision in any answer, the highest in an answer of this node's member, and that of the last answer.
   [[nodiscard]] kv::Revision told() const { return shown_.told; }
   [[nodiscard]] kv::Revision applied_here() const { return shown_.applied_here; }
   [[nodiscard]] kv::Revision answered() const { return shown_.answered; }
+  void note_told(kv::Revision revision) { shown_.told = std::max(shown_.told, revision); }
   // The members for which the alarm NOSPACE is raised.
   [[nodiscard]] const std::vector<std::uint64_t>& alarms() const { return shown_.alarms; }
   void note_alarm(std::uint64_t member);
@@ -79,23 +73,17 @@ class MemberReads {
     std::vector<std::uint64_t> alarms = {};
     bool may_have_authentication = false;
   };
-  struct Unapplied {
-    kv::Revision revision = 0;
-    MoveOnlyFunction<void()> then;
-  };
 
   [[nodiscard]] StoreAnswer decode(const Error& error, BytesView data);
   [[nodiscard]] StoreAnswer take_answer(const Error& error, BytesView data);
   [[nodiscard]] StoreAnswer take_answer(const net::Reply& reply);
-  void catch_up();
+  [[nodiscard]] Instant end_of_try(Instant deadline) const;
 
   node::Loop& loop_;
   client::AsyncClient& client_;
   const GroupOptions& options_;
   MemberStatus& status_;
   Shown shown_;
-  std::vector<Unapplied> unapplied_;  // answers that wait for this node's member
-  bool is_catching_up_ = false;       // the member is catching up with the leader for `unapplied_`
 };
 
 }  // namespace zraft::etcd

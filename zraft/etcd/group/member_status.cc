@@ -12,9 +12,8 @@ namespace {
 
 constexpr Duration check_pause = Duration::seconds(1);
 constexpr Duration check_pause_while_lagging = Duration::milliseconds(200);
-constexpr Duration time_for_status = Duration::seconds(1);
 constexpr Duration time_for_report = Duration::seconds(120);  // the host answers after half of it
-constexpr Duration silence_max = Duration::seconds(3);
+constexpr std::int64_t silent_requests_max = 3;
 
 }  // namespace
 
@@ -24,7 +23,8 @@ MemberStatus::MemberStatus(node::Loop& loop, client::AsyncClient& client, const 
 }
 
 std::string MemberStatus::leader_problem() const {
-  if (member_.membership.members.empty() || (silent_since_ && loop_.now() - *silent_since_ > silence_max)) {
+  const bool is_silent = silent_since_ && loop_.now() - *silent_since_ > options_.patience() * silent_requests_max;
+  if (member_.membership.members.empty() || is_silent) {
     return "no member of the group " + options_.name + " answers";
   }
   return member_.leader.empty() ? "the group " + options_.name + " has no leader" : "";
@@ -48,7 +48,7 @@ void MemberStatus::tell_listeners() {
 
 void MemberStatus::learn(MoveOnlyFunction<void()> then) {
   const Instant asked = loop_.now();
-  client_.ask(options_.own_address, net::GetStatus{options_.name}, asked + time_for_status,
+  client_.ask(options_.own_address, net::GetStatus{options_.name}, asked + options_.patience(),
               [this, asked, then = std::move(then)](const net::Reply& reply) mutable {
                 const auto* own = std::get_if<net::Status>(&reply.body);
                 absence_ = own == nullptr || own->peers.empty() ? "" : own->peers.front().problem;
@@ -58,7 +58,7 @@ void MemberStatus::learn(MoveOnlyFunction<void()> then) {
                   end_learning(asked, has_member());
                   return then();
                 }
-                client_.ask(node, net::GetStatus{options_.name}, asked + time_for_status,
+                client_.ask(node, net::GetStatus{options_.name}, asked + options_.patience(),
                             [this, asked, then = std::move(then)](const net::Reply& other) mutable {
                               const bool has_answer = take(other);
                               others_failed_ = has_answer ? 0 : others_failed_ + 1;

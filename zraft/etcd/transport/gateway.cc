@@ -87,7 +87,7 @@ void GatewayCall::start(http::HttpRequest raw) {
   }
   set_token(request.token);
   requires_leader_ = request.requires_leader;
-  if (requires_leader_ && service_.has_lost_leader()) return finish(json_no_leader);
+  if (requires_leader_ && service_.lacks_leader()) return finish(json_no_leader);
   begin_in_turn(*method, std::move(request));
 }
 

@@ -46,7 +46,7 @@ void GrpcCall::begin(const Http2Head& head) {
     if (!timeout) return finish({.code = Status::Code::internal, .text = "malformed grpc-timeout"});
     deadline_ = service.now() + *timeout;
   }
-  if (head.requires_leader && service.has_lost_leader()) return finish(no_leader());
+  if (head.requires_leader && service.lacks_leader()) return finish(no_leader());
   requires_leader_ = head.requires_leader;
   if (!head.token.empty()) set_token(head.token);
   reader_.set_encoding(head.encoding);

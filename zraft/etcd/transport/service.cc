@@ -99,9 +99,13 @@ void Service::look_for_leader() {
   leaderless_since_ = is_led ? std::nullopt : std::optional(leaderless_since_.value_or(now()));
 }
 
-bool Service::has_lost_leader() {
+bool Service::lacks_leader() {
   look_for_leader();
-  return !is_held_ && leaderless_since_ && now() - *leaderless_since_ >= limits().time_without_leader;
+  return !is_held_ && leaderless_since_;
+}
+
+bool Service::has_lost_leader() {
+  return lacks_leader() && now() - leaderless_since_.value_or(now()) >= limits().time_without_leader;
 }
 
 bool Service::holds(http::Outlet& outlet) {

@@ -41,8 +41,8 @@ struct Limits : http::Limits {
   node::Allowance admitted_bytes = std::size_t{512} << 20;
   node::Allowance waiting_bytes = std::size_t{512} << 20;  // what these have sent meanwhile; beyond: refused
   std::uint32_t first_window = 1 << 20;                    // of a new stream: what it can send before it is admitted
-  // After this time without a leader, calls with the header `hasleader` end. A normal election takes less time.
-  Duration time_without_leader = Duration::seconds(3);
+  // After this time without a leader, streams with the header `hasleader` end. A normal election takes less time.
+  Duration time_without_leader = Duration::seconds(2);
 };
 
 struct ServiceOptions {
@@ -89,6 +89,7 @@ class Service final : public http::Application {
   // when.
   void look_for_leader();
   [[nodiscard]] bool has_lost_leader();
+  [[nodiscard]] bool lacks_leader();  // for however short a time
 
   // A held service sends nothing in HTTP/2, like an etcd that is not ready, so gRPC clients wait or use other nodes.
   // Returns true while held; release() then flushes the outlet, unless forget() comes first.

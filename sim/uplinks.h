@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The bandwidth of the simulated network. All connections of a machine share its one uplink, packet by packet in turn,
+// as those of TCP do on average. So a frame waits for all earlier ones of its connection, but hardly for the others.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+
+#include "sim/world.h"
+
+namespace zraft::sim {
+
+class Uplinks {
+ public:
+  using Flow = std::uint64_t;  // one direction of a connection
+
+  explicit Uplinks(World& world) : world_(world) {}
+
+  // Also for the frames that wait. 0: no limit.
+  void set_rate(std::int64_t bytes_per_second) { rate_ = bytes_per_second; }
+  // Calls `sent` when the last byte has left the machine.
+  void send(HostId machine, Flow flow, std::size_t size, node::Task sent);
+  [[nodiscard]] bool has_frames(Flow flow) const { return frames_.contains(flow); }
+  // The bytes of long frames that have left so far (node::Link::progress).
+  [[nodiscard]] std::uint64_t progress(Flow flow) const;
+
+ private:
+  struct Frame {
+    std::size_t left = 0;
+    bool is_long = false;
+    node::Task sent;
+  };
+
+  void send_packet(HostId machine);
+  void on_packet_sent(HostId machine, std::size_t size);
+
+  World& world_;
+  std::int64_t rate_ = 0;
+  std::map<HostId, std::deque<Flow>> turns_;  // the first one is sending
+  std::map<Flow, std::deque<Frame>> frames_;  // none is empty
+  std::map<Flow, std::uint64_t> progress_;
+};
+
+}  // namespace zraft::sim

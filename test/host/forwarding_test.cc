@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes of a client inside a node whose member follows: their round trips, and what happens when the leader changes.
+#include <gtest/gtest.h>
+
+#include <optional>
+
+#include "test/host/snapshot_world.h"
+#include "zraft/client/exactly_once.h"
+#include "zraft/kv/messages.h"
+#include "zraft/kv/revisions.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration round_trip = Duration::milliseconds(100);
+
+class Forwarding : public testing::Test {
+ protected:
+  void SetUp() override {
+    world_.each([](test::HostWorld& host) {
+      host.options.heartbeat_interval = Duration::milliseconds(400);
+      host.options.election_timeout = Duration::seconds(2);
+      host.backends["shelf"] = [] { return std::make_unique<machines::MemoryKv>(); };
+    });
+    world_.start();
+    world_.create({1, 2, 3});
+    ASSERT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
+    leader_ = world_.leader();
+    home_ = (leader_ % 3) + 1;
+    while (world_.status(home_).version < versions::v12) {
+      world_.host(leader_).told(net::UpgradeGroup{"kv"});
+      world_.run(round_trip);
+    }
+    test::HostWorld& home = world_.host(home_);
+    home.fabric.set_settings({.distance = round_trip / 2, .peer_frames_in_order = true});
+    client_.emplace(home.loop(), home.network(),
+                    client::Settings{.hosts = {home.options.listen}, .group = "kv", .name = net::etcd_front_end},
+                    Random(1), client::AsyncClient::Place::inside_first_host);
+    writes_.emplace(home.loop(), *client_, Random(2));
+  }
+
+  [[nodiscard]] Instant now() { return world_.host(home_).loop().now(); }
+  void begin(Bytes command) {
+    outcome_.reset();
+    writes_->write(std::move(command), now() + Duration::seconds(30), [this](client::Outcome outcome) {
+      outcome_ = std::move(outcome);
+      ended_ = now();
+      applied_at_end_ = world_.peer(home_)->node().core().applied();
+    });
+  }
+  Code end() {
+    return world_.wait([this] { return outcome_.has_value(); }) ? outcome_->error.code : Code::timeout;
+  }
+  std::int64_t round_trips_of(Bytes command) {
+    const Instant began = now();
+    begin(std::move(command));
+    EXPECT_EQ(end(), Code::ok);
+    return (ended_ - began).ns / round_trip.ns;
+  }
+  static Bytes put() { return kv::encode(kv::Command(kv::Put{"key", "value"})); }
+
+  test::SnapshotWorld world_{3};
+  std::uint64_t leader_ = 0;
+  std::uint64_t home_ = 0;
+  std::optional<client::AsyncClient> client_;
+  std::optional<client::ExactlyOnce> writes_;
+  std::optional<client::Outcome> outcome_;
+  Instant ended_;
+  raft::Index applied_at_end_;
+};
+
+TEST_F(Forwarding, TakesTwoRoundTripsAlsoForTheFirstWriteOfASession) {
+  EXPECT_EQ(round_trips_of(put()), 2);
+  EXPECT_EQ(round_trips_of(put()), 2);
+  writes_->forget_session();
+  world_.run(Duration::seconds(3'600));
+  EXPECT_EQ(round_trips_of(put()), 2);
+}
+
+TEST_F(Forwarding, WithAHistoryTheWriterFindsItsWriteAtItsOwnMember) {
+  round_trips_of(encode(kv::RevisionCommand(kv::KeepHistory{})));
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(round_trips_of(put()), 2);
+  EXPECT_EQ(applied_at_end_, world_.status(leader_).last);
+}
+
+TEST_F(Forwarding, AWriteWhoseLeaderDiesIsAppliedOnce) {
+  begin(kv::encode(kv::Command(kv::CompareAndPut{.key = "key", .expected = {}, .value = "value"})));
+  world_.run(round_trip * 5 / 4);  // the followers have the entry
+  world_.host(leader_).end();
+  ASSERT_EQ(end(), Code::ok);
+  EXPECT_TRUE(std::holds_alternative<kv::Done>(kv::decode_outcome(outcome_->data).value()));
+}
+
+TEST_F(Forwarding, AWriteLeavesALeaderThatIsCutOff) {
+  const sim::HostId cut_off = world_.host(leader_).id;
+  std::vector<sim::Blocked> blocked;
+  for (const std::uint64_t n : {home_, (home_ % 3) + 1}) {
+    blocked.push_back({cut_off, world_.host(n).id});
+    blocked.push_back({world_.host(n).id, cut_off});
+  }
+  world_.host(1).fabric.set_blocked(blocked);
+  EXPECT_LT(round_trips_of(put()), 50) << "one election, and no further timeout";
+}
+
+}  // namespace
+}  // namespace zraft::host

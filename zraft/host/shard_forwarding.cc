@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Requests that a client inside this node has for the leader (net::Request::is_for_leader). A member that follows sends
+// them over the links of Raft. So a node that replicates can also write, and its clients need no sockets, no timers and
+// no search for the leader: they try again at their own member until it succeeds.
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "zraft/host/shard.h"
+#include "zraft/net/peer_mesh.h"
+
+namespace zraft::host {
+namespace {
+
+// The last entry of the writes that a reply reports.
+raft::Index last_written(const net::Reply& reply) {
+  if (const auto* data = std::get_if<net::Data>(&reply.body)) return data->index;
+  const auto* early = std::get_if<net::EarlyResults>(&reply.body);
+  const auto* results = early != nullptr ? &early->results : std::get_if<net::Results>(&reply.body);
+  if (results == nullptr || results->each.empty()) return {};
+  return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
+}
+
+// The client takes some codes to be about the member that it has asked. Returns true if the other one does not lead.
+bool translate_refusal(net::Reply& reply) {
+  if (std::holds_alternative<net::Data>(reply.body)) return false;  // of the state machine
+  Code& code = reply.error.code;
+  if (code == Code::loading) code = Code::busy;
+  if (code != Code::not_found && code != Code::stopped && code != Code::not_leader) return false;
+  code = Code::not_leader;
+  reply.leader.clear();
+  return true;
+}
+
+}  // namespace
+
+void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answer answer) {
+  const std::optional<raft::NodeId> leader = group.node().core().leader();
+  const directories::PeerKey key{group.entry().group_id, group.entry().self};
+  if (!leader || !mesh_->can_forward(key, *leader)) {
+    group.node().wake();
+    return answer(reply_of({Code::not_leader, "this member reaches no leader"}));
+  }
+  const bool is_write = std::holds_alternative<net::SessionWrite>(request.body) ||
+                        std::holds_alternative<net::SessionWrites>(request.body);
+  // Null after the last reply, which may overtake an early one that waits for this member.
+  auto pass_on = [answer = std::make_shared<Answer>(std::move(answer))](net::Reply&& reply) {
+    if (*answer == nullptr) return;
+    reply.is_early() ? (*answer)(std::move(reply)) : std::exchange(*answer, nullptr)(std::move(reply));
+  };
+  auto on_reply = [this, life = lifetime_.watch(), key, is_write, deadline, pass_on](net::Reply reply) {
+    if (life.is_over()) return;
+    Group* const member = find(key);
+    // An idle group does not notice by itself that its leader is gone while the leader's host lives.
+    if (translate_refusal(reply) && member != nullptr) member->node().wake();
+    const raft::Index index = is_write ? last_written(reply) : raft::Index{};
+    if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
+    member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
+  };
+  mesh_->forward(key, *leader, std::move(request), std::move(on_reply));
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A session that its first write opens, which saves the client a round of consensus (docs/sessions.md). The client
+// cannot know the id yet, so it calls the session by an *alias* that it has drawn at random. Requests and entries share
+// these types.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <type_traits>
+
+#include "zraft/node/state_machine.h"
+#include "zraft/raft/numbers.h"
+
+namespace zraft::node {
+
+constexpr std::uint64_t alias_bit = std::uint64_t{1} << 63;  // no id has it
+
+[[nodiscard]] constexpr bool is_alias(SessionId session) { return session.value >= alias_bit; }
+
+// In each write of such a session, until one has been answered.
+struct Opening {
+  raft::Index after;  // was committed before the client drew the alias
+  std::uint32_t timeout_ms = 0;
+  friend bool operator==(const Opening&, const Opening&) = default;
+};
+
+// The flags of a write, and the fields that they announce (base/fields.h).
+template <class Write>
+void list_flags_of_write(Write& write, auto& fields) {
+  constexpr unsigned ephemeral = 1;
+  constexpr unsigned ordered = 2;
+  constexpr unsigned opens = 4;
+  auto flags = static_cast<std::uint8_t>((write.is_ephemeral ? ephemeral : 0) | (write.is_ordered ? ordered : 0) |
+                                         (write.opening ? opens : 0));
+  fields(flags);
+  if constexpr (!std::is_const_v<Write>) {
+    fields.check(flags <= (ephemeral | ordered | opens));
+    write.is_ephemeral = (flags & ephemeral) != 0;
+    write.is_ordered = (flags & ordered) != 0;
+    write.opening = (flags & opens) != 0 ? std::optional(Opening{}) : std::nullopt;
+  }
+  if (write.is_ordered) fields(write.skipped);
+  if (write.opening) fields(write.opening->after, write.opening->timeout_ms);
+}
+
+}  // namespace zraft::node
