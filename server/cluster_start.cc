@@ -246,6 +246,7 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
                                        .group = etcd_group,
                                        .own = std::move(own),
                                        .store = store_settings_of(settings, callbacks.log),
+                                       .election_timeout = settings.host.host.election_timeout,
                                        .on_ready = std::move(callbacks.on_ready),
                                        .log = callbacks.log};
   options.announce = [&host, &it](const std::optional<net::PeerStatus>& forming, const auto& then) {

@@ -13,6 +13,7 @@
 #include "zraft/etcd/cluster/membership_edit.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::etcd {
 namespace {
@@ -209,6 +210,17 @@ TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
   cluster.kill(0);
   cluster.run_ms(4'000);
   EXPECT_EQ(cluster.status(1).problem, "");
+}
+
+TEST(ClusterKeeper, AForcedCopyIsARivalOnlyAtTheAddressOfAMember) {
+  const net::PeerStatus member{.group_id = {7},
+                               .membership = raft::membership_of({{{1}, "n1@n1:1"}, {{2}, "n2@n2:1"}})};
+  net::PeerStatus copy{.group_id = {8}, .peer = "n2@test:1", .leader = "n2@n2:1"};
+  EXPECT_FALSE(is_forced_copy(member, copy));
+  copy.membership.removed = {raft::mark_of(member.group_id)};
+  EXPECT_TRUE(is_forced_copy(member, copy));
+  copy.peer = "n2@n2:1";
+  EXPECT_FALSE(is_forced_copy(member, copy));
 }
 
 TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {

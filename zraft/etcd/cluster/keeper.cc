@@ -33,7 +33,11 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
     : loop_(loop),
       options_(std::move(options)),
       random_(random.fork()),
-      client_(loop, network, {.hosts = {options_.own_address}, .group = options_.group, .name = net::etcd_front_end},
+      client_(loop, network,
+              {.hosts = {options_.own_address},
+               .group = options_.group,
+               .name = net::etcd_front_end,
+               .attempt_timeout = client::patience_for(options_.election_timeout)},
               random.fork()) {
   look_later({});
 }
@@ -182,7 +186,7 @@ void ClusterKeeper::start(net::StartPeer peer) {
 // --- with a member ---
 
 void ClusterKeeper::keep(const net::PeerStatus& member) {
-  if (member.role == "damaged" && loop_.now() - started_at_ > answer_time * 3) {
+  if (member.role == "damaged" && loop_.now() - started_at_ > answer_time() * 3) {
     return take(
         Wait{.why = "its member is damaged. If the others have a majority and it is not repaired soon, move away " +
                     options_.own.places + ", and start this node again. Without them, restore a snapshot",
@@ -193,8 +197,8 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   if (member.leader.empty()) return look_for_rivals(member);
   if (member.role == "leader" && configured_ != std::pair(member.term, member.version)) return configure_store(member);
   if (is_ready_) {
-    const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time : reminder_pause);
-    return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time : reminder_pause);
+    const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time() : reminder_pause);
+    return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time() : reminder_pause);
   }
   if (is_introduced_) return await_ready(member);
   introduce(options_.own_address, member.self, [this](const Changed& changed) {
@@ -213,7 +217,8 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
     std::vector<std::string> addresses = addresses_of_others(member.membership, member.self);
     std::ranges::move(addresses_in_settings(), std::back_inserter(addresses));
     addresses.insert(addresses.end(), callers.hosts.begin(), callers.hosts.end());
-    ask_all(std::move(addresses), [this, member](const Rows& rows, const auto& /*silent*/) {
+    ask_all(std::move(addresses), [this, member](Rows rows, const auto& /*silent*/) {
+      drop_forced_copies(member, rows);
       const net::PeerStatus* rival = rival_of(member, rows);
       if (std::exchange(has_rival_, rival != nullptr) == (rival != nullptr)) return look_later(keeping_pause);
       const std::string problem =
@@ -229,6 +234,17 @@ void ClusterKeeper::compare(const net::PeerStatus& member) {
   });
 }
 
+// Somebody has cloned a member, for a test. This cluster has all its members, so it stays ready.
+void ClusterKeeper::drop_forced_copies(const net::PeerStatus& member, Rows& rows) {
+  const auto is_copy = [&member](const net::PeerStatus& row) { return is_forced_copy(member, row); };
+  const auto copy = std::ranges::find_if(rows, is_copy);
+  if (!std::exchange(has_copy_, copy != rows.end()) && has_copy_) {
+    options_.log(LogLevel::warning, copy->peer + " runs a copy of this cluster, which was forced to go on alone. It " +
+                                        "has the same id, so keep the clients of this cluster away from it");
+  }
+  std::erase_if(rows, is_copy);
+}
+
 // If another group of the same cluster has a leader, this member's group will never elect its first leader. After the
 // words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident gets others.
 void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
@@ -236,7 +252,7 @@ void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
       addresses_of_others(member.membership, member.self), [this, member](const Rows& rows, const auto& /*silent*/) {
         if (is_left_out(member, rows)) return take(removal_of(options_.own.places));
         const net::PeerStatus* rival = rival_of(member, rows, /*is_any_id=*/true);
-        if (rival == nullptr && member.role == "incomplete" && loop_.now() - started_at_ > answer_time * 3) {
+        if (rival == nullptr && member.role == "incomplete" && loop_.now() - started_at_ > answer_time() * 3) {
           return take(Wait{
               .why = "it may have lost data, so it does not vote until the other members have elected a leader. If "
                      "too few of them have their data, restart one that has it with --force-new-cluster",
@@ -269,7 +285,7 @@ void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::
   const auto change = [self, node = options_.own.node](const net::PeerStatus& leader, bool /*was_sent*/) {
     return with_started(leader, self, node);
   };
-  edit_membership(loop_, client_, {.address = address, .deadline = loop_.now() + answer_time * 3, .change = change},
+  edit_membership(loop_, client_, {.address = address, .deadline = loop_.now() + answer_time() * 3, .change = change},
                   std::move(then));
 }
 
@@ -285,7 +301,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
   }
   Bytes command = encode(kv::RevisionCommand(wanted));
   if (member.version >= versions::v10) command = kv::signed_by({kv::Caller::Kind::node}, command);
-  client_.ask(options_.own_address, net::Propose{options_.group, std::move(command)}, loop_.now() + answer_time * 3,
+  client_.ask(options_.own_address, net::Propose{options_.group, std::move(command)}, loop_.now() + answer_time() * 3,
               [this, state](const net::Reply& reply) {
                 const Code code = reply.error.code;
                 const bool is_final = code == Code::unsupported || code == Code::bad_request;
@@ -307,7 +323,7 @@ void ClusterKeeper::await_ready(const net::PeerStatus& member) {
   net::Query read{.group = options_.group,
                   .consistency = net::Consistency::follower,
                   .data = encode(kv::RevisionQuery(kv::ReadOverview{}))};
-  client_.ask(options_.own_address, std::move(read), loop_.now() + answer_time,
+  client_.ask(options_.own_address, std::move(read), loop_.now() + answer_time(),
               [this, member, has_place](const net::Reply& reply) {
                 is_ready_ = has_place && std::holds_alternative<net::Data>(reply.body);
                 if (is_ready_) options_.on_ready(member);

@@ -35,6 +35,7 @@ class ClusterKeeper {
     // The keeper then looks for a second cluster at `members` too.
     Candidacy own = {};
     StoreSettings store = {};
+    Duration election_timeout = Duration::seconds(1);
 
     // Calls Host::set_forming(), and then Host::callers(). `then` must run on the loop of this object.
     std::function<void(std::optional<net::PeerStatus> forming, std::function<void(const Callers&)> then)> announce = {};
@@ -64,6 +65,7 @@ class ClusterKeeper {
   void look_at_change(Duration pause_max);
   void ask_all(std::vector<std::string> addresses, const TakeStatus& then);
   [[nodiscard]] std::vector<std::string> addresses_in_settings() const;
+  [[nodiscard]] Duration answer_time() const { return client_.attempt_timeout(); }
 
   // The steps while this node has no member.
   void form(const Callers& callers);
@@ -76,6 +78,7 @@ class ClusterKeeper {
   // The steps while this node has a member.
   void keep(const net::PeerStatus& member);
   void compare(const net::PeerStatus& member);
+  void drop_forced_copies(const net::PeerStatus& member, Rows& rows);
   void look_for_rivals(const net::PeerStatus& member);
   void introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then);
   void configure_store(const net::PeerStatus& member);
@@ -94,6 +97,7 @@ class ClusterKeeper {
   Instant started_at_ = loop_.now();  // when the member started
   bool is_announced_ = true;          // starts true, because the owner of this object may have announced
   bool has_rival_ = false;
+  bool has_copy_ = false;
   bool is_introduced_ = false;
   bool is_ready_ = false;
   // The term in which this member, as the leader, configured the store, and the version of the group then.

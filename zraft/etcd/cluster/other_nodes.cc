@@ -34,10 +34,13 @@ void ask_for_status(node::Loop& loop, client::AsyncClient& client, const std::st
   const auto round = std::make_shared<Round>();
   round->missing = addresses.size();
   for (const std::string& address : addresses) {
-    client.ask(address, net::GetStatus{group}, loop.now() + answer_time,
+    client.ask(address, net::GetStatus{group}, loop.now() + client.attempt_timeout(),
                [round, address, then](const net::Reply& reply) {
                  if (const auto* status = std::get_if<net::Status>(&reply.body)) {
-                   round->rows.insert(round->rows.end(), status->peers.begin(), status->peers.end());
+                   for (net::PeerStatus row : status->peers) {
+                     if (!row.leader.empty()) row.peer = row.peer.substr(0, row.peer.find('@') + 1) + address;
+                     round->rows.push_back(std::move(row));
+                   }
                  } else if (reply.error.code != Code::not_found) {
                    round->silent.push_back(address);
                  }
@@ -54,6 +57,12 @@ bool is_left_out(const net::PeerStatus& member, const std::vector<net::PeerStatu
     if (row.group_id != member.group_id) return !campaigns && raft::continues(row.membership, member.group_id);
     return row.membership_index <= row.commit && raft::was_removed(row.membership, member.self);
   });
+}
+
+bool is_forced_copy(const net::PeerStatus& member, const net::PeerStatus& row) {
+  const auto is_at_row = [&row](const raft::Member& any) { return row.peer.ends_with("@" + address_of(any)); };
+  return !row.leader.empty() && raft::continues(row.membership, member.group_id) &&
+         std::ranges::none_of(member.membership.members, is_at_row);
 }
 
 const net::PeerStatus* rival_of(const net::PeerStatus& member, const std::vector<net::PeerStatus>& rows,
