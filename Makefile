@@ -154,7 +154,8 @@ fuzz:
 bench-build:
 	@tools/install_deps.sh build bench
 	@$(CONFIGURE)
-	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load example_sqlite
+	@cmake --build --preset release -j $(JOBS) --target zraftd zraft-cli embedded counter_load core_load slow_link \
+		example_sqlite
 
 bench-all: bench-build
 	@$(WITH_GO) bench/run_all.py

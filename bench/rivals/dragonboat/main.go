@@ -52,6 +52,9 @@ type group struct {
 
 type cluster []group
 
+// With PLACE=follower in the environment, the member after the leader gets the commands.
+var afterLeader = map[string]uint64{"follower": 1}[os.Getenv("PLACE")]
+
 // LeaderUpdated is called by all hosts. Only the report of the winner counts.
 func (c cluster) LeaderUpdated(info raftio.LeaderInfo) {
 	if g := &c[info.ClusterID-1]; info.LeaderID == info.NodeID && info.Term > g.term.Load() {
@@ -64,7 +67,8 @@ func (c cluster) LeaderUpdated(info raftio.LeaderInfo) {
 // goroutine for each.
 func (c cluster) Propose(group int, command []byte) *dragonboat.RequestState {
 	g := &c[group]
-	request, _ := g.members[g.leader.Load()].Propose(g.session, command, 10*time.Second) // nil after an error
+	proposer := g.members[(g.leader.Load()+afterLeader)%load.Members]
+	request, _ := proposer.Propose(g.session, command, 10*time.Second) // nil after an error
 	return request
 }
 
