@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
 import pathlib
@@ -21,6 +22,7 @@ from harness import wait
 from harness.etcd_json import Json, encoded
 from harness.nodes import initial_cluster
 from harness.programs import etcd_tools, link_etcd, need
+from harness.slow_links import Link, slow_links
 from runbook_cluster import BALLAST, KEYS, PATIENCE, UNHEALTHY, Cluster, Failure, Member, NoAnswer, prefix
 from runbook_plan import QUOTA, SMALL_QUOTA, Flags
 
@@ -412,7 +414,7 @@ class Operator(Cluster):
 
 
 def main() -> None:
-    run, logs = sys.argv[1], pathlib.Path(sys.argv[2])
+    run, logs, link = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
     steps = json.loads((logs / "plan").read_text())
     place = logs / "data"
     place.mkdir()
@@ -421,12 +423,14 @@ def main() -> None:
     os.environ |= {"GOMAXPROCS": "1", "GOGC": "400"}  # etcd needs less processor time
     wait.PAUSE, wait.PATIENCE = 0.1, PATIENCE
     operator = Operator(run, place, logs)
-    for step in steps:
-        outcome = operator.carry_out(step, step is steps[-1])
-        sizes = {log.name: log.stat().st_size for log in logs.glob("*.log")}
-        print(json.dumps(outcome | {"system": operator.system, "logs": sizes}), flush=True)
-        if "failure" in outcome:
-            break
+    client_ports = [f"{port}-{port + 49}" for port in range(10_000, 15_000, 100)]
+    with slow_links(Link.parse(link), client_ports) if link else contextlib.nullcontext():
+        for step in steps:
+            outcome = operator.carry_out(step, step is steps[-1])
+            sizes = {log.name: log.stat().st_size for log in logs.glob("*.log")}
+            print(json.dumps(outcome | {"system": operator.system, "logs": sizes}), flush=True)
+            if "failure" in outcome:
+                break
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 # side by side (runbook_steps.py): on etcd, on zraft, and with a swap from etcd to zraft. After each step, clients and
 # probes must see the same (runbook_cluster.py), except for what runbook_differences.toml lists.
 #
-#   test/suites/runbooks/runbooks.py [--seed N] [--rounds N] [--jobs N] [--operations N]
+#   test/suites/runbooks/runbooks.py [--seed N] [--rounds N] [--jobs N] [--operations N] [--link MS/MBIT[/LOSS]]
 from __future__ import annotations
 
 import argparse
@@ -24,6 +24,7 @@ from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tools"))
 from harness.programs import ALONE, BIN, BUILT, etcd_tools
+from harness.slow_links import Link
 from runbook_plan import Step, plan
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -35,11 +36,11 @@ LOG_LINES = 8
 Outcome = dict[str, Any]  # a line of runbook_steps.py
 
 
-def run_once(run: str, steps: list[Step], place: pathlib.Path) -> list[Outcome]:
+def run_once(run: str, steps: list[Step], place: pathlib.Path, link: str) -> list[Outcome]:
     shutil.rmtree(place, ignore_errors=True)
     place.mkdir(parents=True)
     (place / "plan").write_text(json.dumps(steps))
-    command = [*ALONE, sys.executable, str(HERE / "runbook_steps.py"), run, str(place)]
+    command = [*ALONE, sys.executable, str(HERE / "runbook_steps.py"), run, str(place), link]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     outcomes = [json.loads(line) for line in ran.stdout.splitlines()]
     if ran.returncode != 0:
@@ -86,11 +87,11 @@ def describe(steps: list[Step], faults: list[str], outcome: Outcome, place: path
     return "\n".join(lines)
 
 
-def compare(steps: list[Step], place: pathlib.Path) -> tuple[list[str], bool, bool]:
+def compare(steps: list[Step], place: pathlib.Path, link: str) -> tuple[list[str], bool, bool]:
     """A report for each run that fails, whether etcd has worked and agreed with itself, and whether only an election
     has left the outcome of a call unknown."""
     with ThreadPoolExecutor(len(RUNS)) as pool:
-        outcomes = dict(zip(RUNS, pool.map(lambda run: run_once(run, steps, place / run), RUNS)))
+        outcomes = dict(zip(RUNS, pool.map(lambda run: run_once(run, steps, place / run, link), RUNS)))
     reports, failed = [], []
     for run in RUNS:
         for number, (expected, found) in enumerate(zip(outcomes["etcd"], outcomes[run])):
@@ -104,17 +105,18 @@ def compare(steps: list[Step], place: pathlib.Path) -> tuple[list[str], bool, bo
     return reports, is_etcd_steady, all(one.get("is_uncertain") for one in failed)
 
 
-def check(seed: int, operations: int) -> bool | None:
+def check(seed: int, operations: int, link: str) -> bool | None:
     """Nothing if etcd itself fails each time, because that says nothing about zraft."""
     steps, place = plan(seed, operations), BUILT / "runbooks" / str(seed)
     began = time.monotonic()
     for attempt in range(1, ATTEMPTS + 1):
-        reports, is_etcd_steady, is_uncertain = compare(steps, place)
+        reports, is_etcd_steady, is_uncertain = compare(steps, place, link)
         if not reports or (is_etcd_steady and not is_uncertain) or attempt == ATTEMPTS:
             break
         print("\n".join([f"seed {seed}: no verdict, so it runs again", *reports]))
     if reports:
         again = f"ZRAFT_BIN={BIN} {os.path.relpath(__file__)} --seed {seed} --operations {operations}"
+        again += f" --link {link}" if link else ""
         print("\n".join(f"seed {seed}: {text}" for text in (*reports, f"to repeat it: {again}")))
         return False if is_etcd_steady else None
     shutil.rmtree(place)
@@ -129,7 +131,13 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=1, help="the number of seeds")
     parser.add_argument("--jobs", type=int, default=3, help="seeds at a time")
     parser.add_argument("--operations", type=int, default=8, help="of each seed")
+    parser.add_argument("--link", default="", help="between the members: round trip in ms/Mbit/loss in %%")
     arguments = parser.parse_args()
+    try:
+        if arguments.link:
+            Link.parse(arguments.link)
+    except ValueError:
+        parser.error("--link must be like 20/100 or 20/100/1")
     if min(arguments.rounds, arguments.jobs) < 1 or not 1 <= arguments.operations <= 40:
         parser.error("--rounds and --jobs must be at least 1, and --operations from 1 to 40")
     if not (BIN / "zraftd").exists():
@@ -138,7 +146,7 @@ def main() -> int:
     etcd_tools()
     seeds = range(arguments.seed, arguments.seed + arguments.rounds)
     with ThreadPoolExecutor(arguments.jobs) as pool:
-        passed = list(pool.map(lambda seed: check(seed, arguments.operations), seeds))
+        passed = list(pool.map(lambda seed: check(seed, arguments.operations, arguments.link), seeds))
     print(f"runbooks: {passed.count(True)} of {len(seeds)} seeds pass")
     for outcome, label in ((False, "these fail"), (None, "etcd itself fails these")):
         if outcome in passed:
