@@ -81,7 +81,7 @@ class SlowLink {
   const Seconds round_trip_;
   const double bytes_per_second_;
   std::bernoulli_distribution is_lost_;
-  std::mt19937 random_{std::random_device()()};
+  std::mt19937 random_;
   std::set<unsigned> listening_;
   std::map<Line, Clock::time_point> free_at_;
   std::multimap<Clock::time_point, std::string> packets_;  // by the time of their arrival

@@ -94,6 +94,14 @@ TEST_F(Forwarding, AWriteWhoseLeaderDiesIsAppliedOnce) {
   EXPECT_TRUE(std::holds_alternative<kv::Done>(kv::decode_outcome(outcome_->data).value()));
 }
 
+TEST_F(Forwarding, AReadWhoseLeaderDiesGoesToTheNextOne) {
+  client_->query(kv::encode(kv::Query(kv::Get{"key"})), {}, now() + Duration::seconds(30),
+                 [this](client::Outcome outcome) { outcome_ = std::move(outcome); });
+  world_.run(round_trip);
+  world_.host(leader_).end();
+  EXPECT_EQ(end(), Code::ok);
+}
+
 TEST_F(Forwarding, AWriteLeavesALeaderThatIsCutOff) {
   const sim::HostId cut_off = world_.host(leader_).id;
   std::vector<sim::Blocked> blocked;

@@ -513,7 +513,7 @@ TEST_F(PeerMeshTest, AFullLaneOfEntriesDelaysNoOtherMessage) {
   transport_->send(append(5'000));
   transport_->send({self, NodeId{2}, Term{3}, raft::Committed{{1}}});
   EXPECT_EQ(entries_of(b()).sent.size(), 3U);
-  entries_of(b()).queued = 10'000;
+  entries_of(b()).queued = 10'001;
   transport_->send(heartbeat(NodeId{2}));
   transport_->send({self, NodeId{2}, Term{3}, raft::Vote{}});
   transport_->send({self, NodeId{2}, Term{3}, raft::Appended{}});
@@ -531,6 +531,24 @@ TEST_F(PeerMeshTest, LanesComeUpAndFailTogether) {
   entries_of(b()).close("reset");
   EXPECT_EQ(b().handler, nullptr);
   EXPECT_EQ(events_, (std::vector<std::string>{"b:1 up", "b:1 down: reset"}));
+}
+
+TEST_F(PeerMeshTest, ReplacesALaneOfEntriesThatIsInUseAndDoesNotAnswer) {
+  connect_to_b();
+  agree(b());
+  const auto survives = [this](const std::function<void()>& between_beats) {
+    for (int count = 0; count < 100 && mesh_->links().at(0).is_up; ++count) {
+      between_beats();
+      static_cast<void>(mesh_->beat());
+    }
+    return mesh_->links().at(0).is_up;
+  };
+  EXPECT_TRUE(survives([] {}));
+  EXPECT_TRUE(survives([this] {
+    entries_of(b()).bring(FrameKind::reply, encode(Reply{}));
+    transport_->send(append(1));
+  }));
+  EXPECT_FALSE(survives([] {}));
 }
 
 TEST_F(PeerMeshTest, LanesMustReachTheSameProcess) {

@@ -50,6 +50,13 @@ TEST_F(Openings, ALateCopyDoesNotOpenAnEndedSessionAgain) {
   EXPECT_EQ(give(first_write(2)).refusal.code, Code::ok);
 }
 
+TEST_F(Openings, ASessionOfANodeIsClosedToClientsWithAName) {
+  const Write first = first_write(1);
+  const SessionId session = give(first).opened.session;
+  EXPECT_FALSE(machine_->table().may_use(session, "alice"));
+  EXPECT_TRUE(machine_->table().may_use(session, ""));
+}
+
 TEST_F(Openings, TheEndOfAnOlderSessionRefusesNobody) {
   const Write older = first_write(1);
   give(older);

@@ -101,7 +101,6 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
 AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
   Request& request = requests_.try_emplace(requests_.end(), ++last_id_, std::move(body), deadline)->second;
   request.is_too_many = requests_.size() > settings_.requests_max;
-  request.is_for_leader = !std::holds_alternative<net::Watch>(request.body);  // events are not forwarded
   arm_sweep();
   if (joins_line(last_id_, request)) return request;
   new_.push_back(last_id_);
@@ -154,7 +153,7 @@ bool AsyncClient::is_usable(const std::string& host) { return connection(host).i
 AsyncClient::Connection* AsyncClient::choose(const Request& request) {
   if (request.is_pinned) return request.host.empty() ? nullptr : &connection(request.host);
   const Instant now = loop_.now();
-  if (has_member_at_home() && (request.is_for_leader || request.is_local)) {
+  if (has_member_at_home()) {
     if (Connection& to = connection(home_); to.is_usable(now)) return &to;
   }
   if (!request.is_local && !leader().empty()) {
@@ -351,8 +350,8 @@ void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply&& re
       return end(id, std::move(reply));
     case Code::timeout_unknown_outcome:
       if (!reply.leader.empty()) hosts_.follow(request.host, reply.leader);
-      if (!request.is_repeatable) return end(id, std::move(reply));
-      request.is_in_doubt = true;
+      if (request.is_write && !request.is_repeatable) return end(id, std::move(reply));
+      request.is_in_doubt = request.is_repeatable;  // otherwise it is a forwarded read
       return try_again(id, std::move(reply.error), pause_after(request.refusals));
     default:
       return end(id, std::move(reply));

@@ -215,7 +215,8 @@ void Host::Inbound::serve(net::Request&& request) {
   Answer done = [this, id, is_query, memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, reply);
+    if (is_query && link_ != nullptr)
+      shed_large_answer(host_.options_, *link_, theirs_->role == net::Hello::Role::host, reply);
     end_request(std::move(reply));
   };
   if (is_audited) {

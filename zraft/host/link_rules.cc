@@ -76,10 +76,14 @@ Result<std::shared_ptr<const void>> take_memory(const Options& options, const ne
   return std::shared_ptr<const void>(memory.get(), [memory, size](const void*) { memory->bytes -= size; });
 }
 
-void shed_large_answer(const Options& options, const node::Link& link, net::Reply& reply) {
+// The link of a host carries Raft too, so forwarded queries must never make it close.
+void shed_large_answer(const Options& options, const node::Link& link, bool is_of_host, net::Reply& reply) {
   const auto* data = std::get_if<net::Data>(&reply.body);
-  if (options.query_queue_bytes_max == 0 || data == nullptr || data->data.size() <= small_message_bytes) return;
-  if (link.queued_bytes() <= options.query_queue_bytes_max) return;
+  if (data == nullptr || data->data.size() <= small_message_bytes) return;
+  const std::size_t queued = link.queued_bytes();
+  const bool is_full = (options.query_queue_bytes_max != 0 && queued > options.query_queue_bytes_max) ||
+                       (is_of_host && queued > 0 && queued + data->data.size() > options.link_queue_bytes_max / 2);
+  if (!is_full) return;
   reply = {.id = reply.id,
            .error = {Code::busy, "too many large answers wait on this connection; ask for fewer at a time"},
            .leader = {},

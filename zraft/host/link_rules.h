@@ -36,8 +36,9 @@ constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_
 [[nodiscard]] Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                               std::size_t in_flight);
 
-// Replaces a large answer to a query by `busy` if the queue is above Options::query_queue_bytes_max.
-void shed_large_answer(const Options& options, const node::Link& link, net::Reply& reply);
+// Replaces a large answer to a query by `busy` if the queue is above Options::query_queue_bytes_max, or if that of a
+// host is half full.
+void shed_large_answer(const Options& options, const node::Link& link, bool is_of_host, net::Reply& reply);
 
 // Sends the reply, or an error if the reply is too large for a frame. `takes_objects`: the client has sent an object.
 void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects);

@@ -154,7 +154,7 @@ bool Host::MovedLink::serve(net::Request& request) {
                  memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, reply);
+    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, known_.is_host, reply);
     end_request(std::move(reply));
   };
   shard_.serve(std::move(request), std::move(done));

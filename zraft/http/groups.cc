@@ -29,7 +29,7 @@ bool belongs_to(const kv::Answer& answer, const kv::Query& query) {
 GroupRequests::GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
     : loop_(loop),
       random_(random),
-      client_(loop, network, settings, random_.fork(), client::AsyncClient::Place::inside_first_host),
+      client_(loop, network, settings, random_.fork()),
       writes_(loop, client_, random_.fork()),
       watches_(loop, client_, random_.fork()),
       members_(settings.hosts, settings.group) {}

@@ -58,6 +58,8 @@ std::optional<raft::Body> before_v12(const raft::Body& body) {
   return std::nullopt;
 }
 
+constexpr Duration lane_patience_min = Duration::seconds(4);  // a client of etcd still waits for its write then
+
 // These keep their order: an empty Append asks for the entries before it, and Committed needs them.
 bool goes_with_entries(const raft::Body& body) {
   return std::holds_alternative<raft::Append>(body) || std::holds_alternative<raft::Committed>(body);
@@ -88,6 +90,10 @@ class PeerMesh::HostLink {
   HostLink& operator=(const HostLink&) = delete;
 
   void send(PeerFrame&& frame);
+  void forward(Forwarder::Sender sender, Request&& request, Forwarder::Answer answer) {
+    doubt_.has_sent = true;
+    forwarder_.send(sender, std::move(request), std::move(answer));
+  }
   [[nodiscard]] Forwarder& forwarder() { return forwarder_; }
   void retry_now();
   // Returns a copy of the name that is valid until drop_user().
@@ -128,6 +134,7 @@ class PeerMesh::HostLink {
   [[nodiscard]] Result<> take_turned_away(const SharedBytes& body);
   [[nodiscard]] bool has_room(const Lane& lane, std::size_t size) const;
   void share(Lane& lane, const PeerFrame& frame, std::size_t size);
+  void probe_entries();
 
   [[nodiscard]] bool is_paused() const { return control_.link == nullptr; }
   [[nodiscard]] std::uint16_t common_version() const { return std::min(version_, mesh_.settings_.version); }
@@ -154,6 +161,11 @@ class PeerMesh::HostLink {
   Lane control_{*this};
   Lane entries_{*this};
   Forwarder forwarder_;
+  struct {
+    bool has_sent = false;   // over the lane of entries, since its last reply
+    std::int64_t beats = 0;  // since then, or since its last progress
+    std::uint64_t progress = 0;
+  } doubt_;
   Duration pause_;                    // base of the next pause
   Instant began_;                     // start of the last attempt
   node::TimerId timer_;
@@ -261,6 +273,7 @@ Result<Hello> PeerMesh::HostLink::check_hello(const Lane& lane, node::FrameKind 
 
 void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body) {
   if (lane.run && (kind == node::FrameKind::turned_away || kind == node::FrameKind::reply)) {
+    if (kind == node::FrameKind::reply) doubt_ = {.progress = doubt_.progress};
     const Result<> taken = kind == node::FrameKind::reply ? forwarder_.take(body) : take_turned_away(body);
     if (!taken) pause(taken.error());
     return;
@@ -280,6 +293,7 @@ void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const Shared
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
   forwarder_.open(*entries_.link, common_version());
+  doubt_ = {};
   for (PeerFrame& frame : std::exchange(early_, {})) send(std::move(frame));
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = true, .why = {}});
 }
@@ -324,6 +338,7 @@ void PeerMesh::HostLink::send(PeerFrame&& frame) {
     ++status_.dropped;
     return;
   }
+  doubt_.has_sent |= &lane == &entries_;
   ++status_.sent;
   status_.sent_bytes += size;
   const bool may_share = is_up() && common_version() >= versions::v11;
@@ -362,6 +377,20 @@ void PeerMesh::HostLink::beat(Beat beat) {
   for (Lane* lane : lanes()) {
     if (has_room(*lane, body.bytes.size())) lane->link->send(node::FrameKind::beat, {body});
   }
+  if (doubt_.has_sent && common_version() >= versions::v12) probe_entries();
+}
+
+// A proxy may stop one connection, and still acknowledge its packets. Heartbeats would then keep a leader whose entries
+// reach nobody. So a lane that is in use must answer an empty request. Beats measure the time, because they stop while
+// this loop is late.
+void PeerMesh::HostLink::probe_entries() {
+  const std::uint64_t progress = entries_.link->progress();
+  if (std::exchange(doubt_.progress, progress) != progress) doubt_.beats = 0;
+  const Duration timeout = mesh_.settings_.lost_after;
+  if (timeout / 3 * doubt_.beats++ >= std::max(lane_patience_min, timeout * 3)) {
+    return pause({Code::timeout, status_.address + " does not answer on the connection for entries"});
+  }
+  forwarder_.send(Forwarder::Sender{}, {.body = CancelWatch{}}, [](const Reply& /*reply*/) {});
 }
 
 bool PeerMesh::HostLink::review() {
@@ -479,7 +508,7 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
 void PeerMesh::GroupTransport::forward(raft::NodeId leader, Request&& request, Forwarder::Answer answer) {
   follow(leader);
   forwarded_to_ = leader;
-  link_to(leader)->forwarder().send(sender_, std::move(request), std::move(answer));
+  link_to(leader)->forward(sender_, std::move(request), std::move(answer));
 }
 
 // The route to the leader may have changed since.

@@ -665,7 +665,8 @@ void Node::give_answer(raft::RequestId id, Result<Queried> answer, raft::Index s
 }
 
 // The next leader may commit the proposals of this one, or drop them, and this member soon learns the outcome. If this
-// member has lost the quorum, it may never learn it, so it answers at once.
+// member has lost the quorum, it may never learn it, so it answers at once. Its own disk may hang, so the reads that
+// wait for it end too.
 void Node::watch_leadership() {
   if (core_.is_leader()) {
     led_ = core_.term();
@@ -675,7 +676,8 @@ void Node::watch_leadership() {
   const bool hears_nobody = *std::exchange(led_, std::nullopt) == core_.term();
   const Instant due = turn_began_ + (hears_nobody ? Duration{} : core_.config().election_timeout / 2);
   for (auto& [place, request] : requests_) {
-    if (place.stage == Stage::accepted) request.deadline = std::min(request.deadline, due);
+    const bool needs_disk = place.stage == Stage::read && !request.is_barrier && core_.durable() < place.index;
+    if (place.stage == Stage::accepted || needs_disk) request.deadline = std::min(request.deadline, due);
   }
   sweep_due_ = std::min(sweep_due_, due);
 }

@@ -282,10 +282,13 @@ Result<> SessionMachine::end(SessionId session, raft::Index index, node::Outcome
   return take(std::move(applied), outcome);
 }
 
+// The writes of a node have no name, and everybody could use a session without an owner.
+constexpr BytesView owner_without_name = "(a node)";
+
 Result<> SessionMachine::on(Write write, BytesView client, const raft::Record& record, node::Outcome& outcome) {
   if (write.opening && table_.may_open(write.session, *write.opening, record.index())) {
     const Open open{.nonce = nonce_of(write.session), .timeout_ms = write.opening->timeout_ms};
-    const auto session = table_.open(open, client, record.index(), record.time());
+    const auto session = table_.open(open, client.empty() ? owner_without_name : client, record.index(), record.time());
     if (!session) {
       outcome.refusal = session.error();
       return {};
