@@ -6,7 +6,9 @@
 #include <optional>
 
 #include "test/host/snapshot_world.h"
+#include "test/net/fake_network.h"
 #include "zraft/client/exactly_once.h"
+#include "zraft/host/link_rules.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -111,6 +113,30 @@ TEST_F(Forwarding, AWriteLeavesALeaderThatIsCutOff) {
   }
   world_.host(1).fabric.set_blocked(blocked);
   EXPECT_LT(round_trips_of(put()), 50) << "one election, and no further timeout";
+}
+
+// Its client tries again, and the member then forwards it.
+TEST_F(Forwarding, AReadThatWaitsForTheDiskOfALeaderEndsWithItsLeadership) {
+  test::HostWorld& leader = world_.host(leader_);
+  leader.disk.gate().close();
+  begin(put());
+  world_.run(round_trip * 3);
+  const Instant began = now();
+  const net::Query read{.group = "kv", .data = kv::encode(kv::Query(kv::Get{"key"}))};
+  EXPECT_EQ(leader.told(read, Duration::seconds(15)).error.code, Code::timeout);
+  EXPECT_LT(now() - began, Duration::seconds(5));
+  leader.disk.gate().open();
+  EXPECT_EQ(end(), Code::ok);
+}
+
+TEST(ForwardedQueries, NeverFillTheLinkOfAHost) {
+  net::test::FakeNetwork network;
+  const auto link = network.connect("b:1", nullptr);
+  const Options options;
+  network.link("b:1").queued = options.link_queue_bytes_max / 2;
+  net::Reply reply{.body = net::Data{.data = Bytes(std::size_t{1} << 20, 'x')}};
+  shed_large_answer(options, *link, /*is_of_host=*/true, reply);
+  EXPECT_EQ(reply.error.code, Code::busy);
 }
 
 }  // namespace
