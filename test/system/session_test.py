@@ -169,7 +169,8 @@ class Locks(WithLeader):
         self.contenders = [Contender(self, self.resource) for _ in range(3)]
 
     def work(self):
-        return [line.split() for line in self.resource.read_text().splitlines()]
+        # The last line may not be complete yet.
+        return [line.split() for line in self.resource.read_text().split("\n")[:-1]]
 
     def tokens(self):
         return {int(token) for token, _, outcome in self.work() if outcome == "accepted"}
