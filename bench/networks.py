@@ -77,7 +77,9 @@ class Caller:
         return answers
 
 
-class Servers(clusters.Etcd):  # type: ignore[misc]
+class Servers(clusters.Etcd):
+    nodes: list[EtcdNode]  # type: ignore[assignment]
+
     def __init__(self, system: str, data: pathlib.Path, ports: list[int]):
         super().__init__(system, data)
         self.ports = iter(ports)
