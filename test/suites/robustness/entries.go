@@ -78,6 +78,36 @@ type sessions struct {
 	repeated int    // writes
 	version  uint16 // of the group
 	offset   uint64 // of the ids; 0: none yet
+	ended    int64  // the newest session with an alias that has ended
+}
+
+// The flag of a write that opens its session. Such a session has a negative alias (zraft/node/opening.h).
+const opensSession = 4
+
+func nonceOf(alias int64) string {
+	return string(append(binary.LittleEndian.AppendUint64(nil, uint64(alias)), make([]byte, 8)...))
+}
+
+// Returns the id of the open session with this alias, and any other number as it is.
+func (all *sessions) resolve(number int64) int64 {
+	for id, s := range all.open {
+		if number < 0 && s.nonce == nonceOf(number) {
+			return id
+		}
+	}
+	return number
+}
+
+func (all *sessions) begin(e entry, nonce string, timeout int64) {
+	all.open[all.idOf(e, []byte(nonce))] = &session{
+		nonce: nonce, timeout: timeout, seen: e.Time, deadline: e.Time + timeout, applied: map[int64]bool{}}
+}
+
+func (all *sessions) end(id int64) {
+	if s := all.open[id]; s != nil && s.nonce[7] >= 0x80 && s.nonce[8:] == string(make([]byte, 8)) {
+		all.ended = max(all.ended, id)
+	}
+	delete(all.open, id)
 }
 
 // The id of the session that this entry opens. Since version 12, the first one draws an offset for all of them
@@ -117,25 +147,30 @@ func (all *sessions) apply(r *reader, e entry) bool {
 		if r.problem != "" {
 			return false
 		}
-		all.open[all.idOf(e, []byte(nonce))] = &session{
-			nonce: nonce, timeout: timeout, seen: e.Time, deadline: e.Time + timeout, applied: map[int64]bool{}}
+		all.begin(e, nonce, timeout)
 	case keepAliveEntry:
 		for _, alive := range listOf(r, func(r *reader) [2]int64 { return [2]int64{r.i64(), r.i64()} }) {
-			if s := all.open[alive[0]]; s != nil {
+			if s := all.open[all.resolve(alive[0])]; s != nil {
 				s.see(e.Time, alive[1])
 			}
 		}
 	case closeEntry:
-		delete(all.open, r.i64())
+		all.end(all.resolve(r.i64()))
 	case expireEntry:
 		id, seen := r.i64(), r.i64()
 		if s := all.open[id]; s != nil && s.seen <= seen && s.deadline <= e.Time {
-			delete(all.open, id)
+			all.end(id)
 		}
 	case writeEntry:
-		id, sequence, acknowledged, isEphemeral := r.i64(), r.i64(), r.i64(), r.boolean()
-		r.check(!isEphemeral, "the model has no ephemeral keys")
-		s := all.open[id]
+		id, sequence, acknowledged, flags := r.i64(), r.i64(), r.i64(), r.u8()
+		r.check(flags&^opensSession == 0, "the model has no ephemeral keys, and no ordered writes")
+		if flags == opensSession {
+			after, timeout := r.i64(), int64(binary.LittleEndian.Uint32(r.take(4)))*int64(time.Millisecond)
+			if all.resolve(id) < 0 && after < int64(e.Index) && all.ended <= int64(all.offset)+after {
+				all.begin(e, nonceOf(id), timeout)
+			}
+		}
+		s := all.open[all.resolve(id)]
 		if s == nil {
 			return false
 		}
