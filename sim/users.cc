@@ -14,6 +14,7 @@ namespace zraft::sim {
 namespace {
 
 constexpr Duration pause_of_user = Duration::milliseconds(30);
+constexpr Duration pause_between_probes = Duration::seconds(10);
 constexpr Duration token_lifetime = Duration::seconds(3'600);
 const kv::KeyRange secret{.key = "secret"};
 
@@ -33,6 +34,7 @@ Users::Users(World& world, Fabric& fabric, HostId id, const std::string& group,
     nodes_.push_back(std::make_unique<etcd::GroupClient>(loop_, network_, options, random_.fork()));
   }
   set_up(0);
+  probe_nodes();
 }
 
 Users::~Users() {
@@ -53,6 +55,14 @@ etcd::GroupClient& Users::any_node() {
   };
   const auto joined = std::ranges::find_if(nodes_, has_joined);
   return has_joined(nodes_[first]) || joined == nodes_.end() ? *nodes_[first] : **joined;
+}
+
+// A real front end dies with its node. These outlive it, and would wait for ever on a link to a node that lost power.
+void Users::probe_nodes() {
+  loop_.wake_at(loop_.now() + pause_between_probes, [this] {
+    for (const auto& node : nodes_) node->client().probe(node->options().own_address);
+    probe_nodes();
+  });
 }
 
 void Users::later(node::Task task) {

@@ -36,6 +36,7 @@ class Users {
 
  private:
   [[nodiscard]] etcd::GroupClient& any_node();
+  void probe_nodes();
   void later(node::Task task);
   void set_up(std::size_t step);
   void administer(const kv::RevisionCommand& command, node::Task then);
