@@ -97,7 +97,8 @@ Result<> start_front_ends(FrontEnds& ends, const server::Settings& given, const 
         {.listen = settings.admin_listen,
          .directories = {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir},
          .log = log,
-         .limits = limits},
+         .limits = limits,
+         .election_timeout = settings.host.host.election_timeout},
         host, recent_log);
     if (!admin) return fail(admin);
     ends.admin = std::move(*admin);

@@ -75,7 +75,7 @@ void FrontEnd::come_up() {
   for (std::size_t i = 0; i < options_.holders; ++i) {
     const std::string name = world_.name_of(host_) + "." + std::to_string(i + 1);
     life_->holders.push_back(
-        std::make_unique<LeaseHolder>(world_, host_, name, options_.lease, life_->group, life_->renewals));
+        std::make_unique<LeaseHolder>(world_, host_, name, options_.lease, life_->group, life_->renewals, checker_));
     if (is_calm_) life_->holders.back()->calm();
     life_->holders.back()->start();
   }

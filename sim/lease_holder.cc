@@ -18,13 +18,14 @@ constexpr Duration retry_pause = Duration::milliseconds(200);
 }  // namespace
 
 LeaseHolder::LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options,
-                         etcd::GroupClient& group, etcd::LeaseRenewals& renewals)
+                         etcd::GroupClient& group, etcd::LeaseRenewals& renewals, const RevisionChecker& checker)
     : world_(world),
       host_(host),
       name_(std::move(name)),
       options_(options),
       group_(group),
       renewals_(renewals),
+      checker_(checker),
       random_(world.fork()) {}
 
 void LeaseHolder::calm() {
@@ -78,9 +79,19 @@ void LeaseHolder::renew() {
   later(time_to_live_ / 3, &LeaseHolder::renew);
 }
 
+// Most renewals are not in the log, so the checker cannot know them. The timer is late if the process was paused.
+void LeaseHolder::expect_until(std::int64_t lease, Instant end) {
+  group_.loop().wake_at(group_.loop().now() + (end - world_.now()) - Duration::milliseconds(10), [this, lease, end] {
+    if (end < world_.now() || checker_.leases().contains(lease)) return;
+    broken_.push_back("I54: lease " + std::to_string(lease) + " has ended within the time of an answered renewal");
+  });
+}
+
 void LeaseHolder::on_renewed(std::int64_t lease, Instant called, std::int64_t seconds) {
+  if (seconds != 0) expect_until(lease, called + Duration::milliseconds(seconds * 999));
   if (lease != lease_) return;
   if (seconds != 0) {
+    ++counts_["leases renewed"];
     say("has renewed");
     renewed_ = std::max(renewed_, called);
     is_kept_ = is_calm_;

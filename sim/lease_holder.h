@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/revision_checker.h"
 #include "sim/world.h"
 #include "zraft/etcd/group/lease_renewals.h"
 
@@ -26,7 +27,7 @@ class LeaseHolder {
  public:
   // Requires: the referenced objects outlive this one.
   LeaseHolder(World& world, HostId host, std::string name, LeaseHolderOptions options, etcd::GroupClient& group,
-              etcd::LeaseRenewals& renewals);
+              etcd::LeaseRenewals& renewals, const RevisionChecker& checker);
 
   void start() { grant(); }
   // To be called after the faults are healed.
@@ -43,6 +44,7 @@ class LeaseHolder {
   void grant();
   void write();
   void renew();
+  void expect_until(std::int64_t lease, Instant end);
   void on_renewed(std::int64_t lease, Instant called, std::int64_t seconds);
 
   World& world_;
@@ -51,6 +53,7 @@ class LeaseHolder {
   const LeaseHolderOptions options_;
   etcd::GroupClient& group_;
   etcd::LeaseRenewals& renewals_;
+  const RevisionChecker& checker_;
   Random random_;
   std::int64_t lease_ = 0;
   Duration time_to_live_;

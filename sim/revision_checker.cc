@@ -183,7 +183,7 @@ void RevisionChecker::on(const kv::RenewLeases& renew, kv::Renewal index, Instan
   for (const std::int64_t lease : renew.leases) {
     const auto found = leases_.find(lease);
     if (found == leases_.end()) continue;
-    ++counts_["leases renewed"];
+    ++counts_["leases renewed by an entry"];
     found->second.renewed = index;
     found->second.seen = now;
   }

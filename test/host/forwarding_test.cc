@@ -129,6 +129,45 @@ TEST_F(Forwarding, AReadThatWaitsForTheDiskOfALeaderEndsWithItsLeadership) {
   EXPECT_EQ(end(), Code::ok);
 }
 
+TEST_F(Forwarding, TheHttpApiDoesNotGetTheRightsOfItsNode) {
+  const auto as_node = [](const kv::RevisionCommand& command) {
+    return kv::signed_by({kv::Caller::Kind::node}, encode(command));
+  };
+  test::HostWorld& home = world_.host(home_);
+  client::AsyncClient http(home.loop(), home.network(),
+                           {.hosts = {home.options.listen}, .group = "kv", .name = net::http_front_end}, Random(3),
+                           client::AsyncClient::Place::inside_first_host);
+  const auto propose = [&] {
+    outcome_.reset();
+    http.propose(as_node(kv::GrantLease{.lease = 7, .seconds = 60}), now() + Duration::seconds(5),
+                 [this](client::Outcome outcome) { outcome_ = std::move(outcome); });
+    return end();
+  };
+  EXPECT_EQ(propose(), Code::ok);
+  for (const kv::ChangeAccounts& change : std::vector<kv::ChangeAccounts>{
+           {kv::AddUser{"root", "hash"}}, {kv::GrantRole{"root", "root"}}, {kv::SetAuthentication{true}}}) {
+    ASSERT_EQ(world_.host(leader_).propose("kv", as_node(change)).error, Error{});
+  }
+  EXPECT_EQ(propose(), Code::denied);
+}
+
+TEST_F(Forwarding, ARenewalPassesTheLargeWritesOfItsNode) {
+  round_trips_of(encode(kv::RevisionCommand(kv::GrantLease{.lease = 7, .seconds = 5})));
+  world_.host(home_).fabric.set_settings(
+      {.distance = round_trip / 2, .uplink_bytes_per_second = 1'000'000, .peer_frames_in_order = true});
+  for (int count = 0; count < 8; ++count) {
+    writes_->write(kv::encode(kv::Command(kv::Put{"key", Bytes(1'000'000, 'v')})), now() + Duration::seconds(60),
+                   [](const client::Outcome&) {});
+  }
+  world_.run(Duration::seconds(1));
+  const Instant began = now();
+  outcome_.reset();
+  client_->query(encode(kv::RevisionQuery(kv::RenewLeases{{7}})), {}, now() + Duration::seconds(30),
+                 [this](client::Outcome outcome) { outcome_ = std::move(outcome); });
+  ASSERT_EQ(end(), Code::ok);
+  EXPECT_LT(now() - began, Duration::seconds(1));
+}
+
 TEST(ForwardedQueries, NeverFillTheLinkOfAHost) {
   net::test::FakeNetwork network;
   const auto link = network.connect("b:1", nullptr);

@@ -45,6 +45,11 @@ class StoreOfThree : public testing::Test {
     const net::Reply reply = leader().told(query);
     return std::get<kv::Leases>(kv::decode_revision_answer(std::get<net::Data>(reply.body).data).value()).count;
   }
+  std::int64_t renew_by_query(std::int64_t lease) {
+    const net::Query query{.group = "kv", .data = as_node(kv::RevisionQuery(kv::RenewLeases{{lease}}))};
+    const net::Reply reply = leader().told(query);
+    return std::get<kv::Renewed>(kv::decode_revision_answer(std::get<net::Data>(reply.body).data).value()).seconds[0];
+  }
   // Sets `is_reported_` when the member reports a change from now on.
   void await_status(std::uint64_t n) {
     const raft::Index stamp = std::get<net::Data>(world_.host(n).told(net::AwaitStatus{"kv", {}}).body).index;
@@ -83,6 +88,30 @@ TEST_F(StoreOfThree, ARenewalStartsTheTimeOfItsLeaseAgain) {
   world_.run(Duration::seconds(4));
   EXPECT_EQ(leases(), 2);
   world_.run(Duration::seconds(2));
+  EXPECT_EQ(leases(), 1);
+}
+
+TEST_F(StoreOfThree, AQueryRenewsALeaseWithoutAnEntry) {
+  write(kv::GrantLease{.lease = 7, .seconds = 5});
+  const raft::Index granted = world_.status(world_.leader()).last;
+  for (int count = 0; count < 3; ++count) {
+    world_.run(Duration::seconds(4));
+    EXPECT_EQ(renew_by_query(7), 5);
+  }
+  world_.run(Duration::milliseconds(4'900));
+  EXPECT_EQ(world_.status(world_.leader()).last, granted);
+  world_.run(Duration::milliseconds(300));
+  EXPECT_EQ(renew_by_query(7), 0);
+}
+
+TEST_F(StoreOfThree, AQueryDoesNotRenewALeaseWhoseEndIsOnItsWay) {
+  write(kv::GrantLease{.lease = 7, .seconds = 2});
+  write(kv::GrantLease{.lease = 8, .seconds = 2});
+  world_.run(Duration::milliseconds(2'050));
+  EXPECT_EQ(renew_by_query(7), kv::Renewed::needs_command);
+  write(kv::RenewLeases{{7}});
+  EXPECT_EQ(renew_by_query(7), 2);
+  world_.run(Duration::seconds(1));
   EXPECT_EQ(leases(), 1);
 }
 

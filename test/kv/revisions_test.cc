@@ -72,6 +72,7 @@ std::vector<std::pair<std::string, RevisionQuery>> revision_queries() {
           {"accounts", ReadAccounts{ReadAccounts::Part::user, "alice"}},
           {"needs", Needs{.rank = Needs::Rank::user, .keys = {{.keys = folder}}, .leases = {{7, true}}}},
           {"hold", Hold{.id = 7, .step = Hold::Step::read, .operations = {.then = {{RangeOperation{.keys = folder}}}}}},
+          {"renew", RenewLeases{{7, 8}}},
           {"store_status", ReadStoreStatus{}}};
 }
 
@@ -86,6 +87,7 @@ std::vector<std::pair<std::string, RevisionAnswer>> revision_answers() {
           {"denied", Denied{.revision = 12, .why = Denial::no_permission}},
           {"admitted", Admitted{.revision = 12, .user = "alice", .is_on = true}},
           {"accounts", AccountsRead{12, {.users = {{"alice", "h", {"app"}}}, .roles = {{"app", {{.keys = folder}}}}}}},
+          {"renewed", Renewed{.revision = 12, .seconds = {5, 0, Renewed::needs_command}}},
           {"alarms", Alarms{.revision = 12, .members = {7}}},
           {"store_status", StoreStatus{.revision = 12, .is_counted = true, .settings = {.default_quota = 600}}}};
 }

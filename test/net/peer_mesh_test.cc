@@ -73,9 +73,11 @@ class PeerMeshTest : public ::testing::Test {
     greet(link, {.role = Hello::Role::host, .name = "b", .run = run});
   }
   // Forwards a request to member 2. The result gets its replies.
-  std::shared_ptr<std::vector<Reply>> forward() {
+  std::shared_ptr<std::vector<Reply>> forward(Forwarder::Lane lane = Forwarder::Lane::entries,
+                                              bool is_of_outsider = false) {
     auto replies = std::make_shared<std::vector<Reply>>();
-    mesh_->forward({group, self}, NodeId{2}, {.body = Propose{"kv", "x"}, .is_for_leader = true},
+    mesh_->forward({group, self}, NodeId{2}, lane,
+                   {.body = Propose{"kv", "x"}, .is_for_leader = true, .is_of_outsider = is_of_outsider},
                    [replies](Reply reply) { replies->push_back(std::move(reply)); });
     return replies;
   }
@@ -618,6 +620,26 @@ TEST_F(PeerMeshTest, RefusesToForwardOverAFullLink) {
   const auto replies = forward();
   loop_.run_posted();
   EXPECT_EQ(replies->at(0).error.code, Code::busy);
+}
+
+TEST_F(PeerMeshTest, AnUrgentRequestDoesNotWaitBehindEntries) {
+  start({.name = "me", .queue_bytes_max = 1000});
+  connect_to_b();
+  agree(b());
+  entries_of(b()).queued = 1001;
+  const auto replies = forward(Forwarder::Lane::control);
+  b().bring(FrameKind::reply, encode(Reply{.id = decode_request(b().sent.at(1).body)->id}));
+  EXPECT_EQ(replies->at(0).error, Error{});
+}
+
+TEST_F(PeerMeshTest, AnOlderHostLearnsWhichRequestsAreOfOutsiders) {
+  connect_to_b();
+  greet(b(), {.version = versions::v11, .role = Hello::Role::host, .name = "b"});
+  for (const bool is_of_outsider : {false, true}) {
+    forward(Forwarder::Lane::entries, is_of_outsider);
+    const FakeLink& link = *network_.attempts.back();
+    EXPECT_EQ(decode_hello(link.sent.at(0).body)->name, is_of_outsider ? http_front_end : etcd_front_end);
+  }
 }
 
 TEST_F(PeerMeshTest, ForwardsToAnOlderHostAsAClient) {

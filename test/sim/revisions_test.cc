@@ -113,6 +113,7 @@ TEST_P(DifferentMember, IsFound) {
   scenario.faults = {};
   scenario.network = {};
   scenario.host.disk = {};
+  scenario.version = versions::v11;  // which writes renewals to the log
   scenario.revisions.front_end.compact_ppm = 100'000;
   scenario.store.distort = [](BytesView command) {
     auto decoded = kv::decode_revision_command(command);

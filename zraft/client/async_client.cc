@@ -75,16 +75,21 @@ RequestNumber AsyncClient::query(Bytes query, net::ReadChoice choice, Instant de
 
 void AsyncClient::ask(const std::string& address, net::RequestBody body, Instant deadline,
                       MoveOnlyFunction<void(net::Reply)> done) {
-  ask_for_leader(address, std::move(body), deadline, std::move(done));
-  requests_.rbegin()->second.is_for_leader = false;
+  begin_pinned(address, std::move(body), deadline, std::move(done)).is_for_leader = false;
 }
 
 void AsyncClient::ask_for_leader(const std::string& address, net::RequestBody body, Instant deadline,
                                  MoveOnlyFunction<void(net::Reply)> done) {
+  begin_pinned(address, std::move(body), deadline, std::move(done));
+}
+
+AsyncClient::Request& AsyncClient::begin_pinned(const std::string& address, net::RequestBody body, Instant deadline,
+                                                MoveOnlyFunction<void(net::Reply)> done) {
   Request& request = begin(std::move(body), deadline);
   request.done = [done = std::move(done)](Repeated&& ended) mutable { done(std::move(ended.reply)); };
   request.is_pinned = true;
   request.host = address;
+  return request;
 }
 
 RequestNumber AsyncClient::repeat(Repeat&& repeat) {
@@ -95,7 +100,8 @@ RequestNumber AsyncClient::repeat(Repeat&& repeat) {
   request.on_early = std::move(repeat.on_early);
   request.is_repeatable = true;
   request.is_in_doubt = repeat.is_in_doubt;
-  return std::holds_alternative<net::Watch>(request.body) ? RequestNumber{} : RequestNumber{last_id_};
+  request.is_for_leader = !std::holds_alternative<net::Watch>(request.body);  // no member forwards a watch
+  return request.is_for_leader ? RequestNumber{last_id_} : RequestNumber{};
 }
 
 AsyncClient::Request& AsyncClient::begin(net::RequestBody&& body, Instant deadline) {
@@ -153,7 +159,7 @@ bool AsyncClient::is_usable(const std::string& host) { return connection(host).i
 AsyncClient::Connection* AsyncClient::choose(const Request& request) {
   if (request.is_pinned) return request.host.empty() ? nullptr : &connection(request.host);
   const Instant now = loop_.now();
-  if (has_member_at_home()) {
+  if (has_member_at_home() && (request.is_for_leader || request.is_local)) {
     if (Connection& to = connection(home_); to.is_usable(now)) return &to;
   }
   if (!request.is_local && !leader().empty()) {

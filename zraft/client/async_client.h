@@ -192,6 +192,8 @@ class AsyncClient {
 
   // Returns a new request, whose first attempt follows when the present task has ended.
   Request& begin(net::RequestBody&& body, Instant deadline);
+  Request& begin_pinned(const std::string& address, net::RequestBody body, Instant deadline,
+                        MoveOnlyFunction<void(net::Reply)> done);
   void attempt_new();
   void attempt(std::uint64_t id);
   void send(std::uint64_t id, Connection& to);

@@ -191,6 +191,7 @@ class Shard {
   void take_rejection(const net::TurnedAwayEvent& event);
 
   // --- shard_forwarding.cc ---
+  [[nodiscard]] bool may_forward(const net::Request& request) const;
   void forward(Group& group, net::Request&& request, Instant deadline, Answer answer);
 
   // --- shard_requests.cc ---

@@ -8,10 +8,13 @@
 #include <utility>
 
 #include "zraft/host/shard.h"
+#include "zraft/kv/revisions.h"
 #include "zraft/net/peer_mesh.h"
 
 namespace zraft::host {
 namespace {
+
+constexpr std::size_t renewals_bytes_max = std::size_t{96} << 10;  // the etcd port sends no more at once
 
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {
@@ -33,7 +36,24 @@ bool translate_refusal(net::Reply& reply) {
   return true;
 }
 
+// Otherwise a lease or a session would expire while its renewal waits behind large writes.
+net::Forwarder::Lane lane_for(const net::RequestBody& request, const node::StateUsage& state) {
+  const auto* query = std::get_if<net::Query>(&request);
+  const bool renews = query != nullptr && state.has_revisions && query->data.size() <= renewals_bytes_max &&
+                      kv::is_renewing_query(kv::split_signed(query->data).message);
+  const bool is_urgent = renews || std::holds_alternative<net::KeepAlive>(request);
+  return is_urgent ? net::Forwarder::Lane::control : net::Forwarder::Lane::entries;
+}
+
 }  // namespace
+
+// A client with a name of its own would lose it on the way. A watch belongs to the connection that has set it.
+bool Shard::may_forward(const net::Request& request) const {
+  const node::Principal* const client = request.outsider.get();
+  const bool is_inside =
+      client == nullptr || (client->common_name.empty() && (client->names.empty() || client->has(options_.name)));
+  return request.is_for_leader && is_inside && !std::holds_alternative<net::Watch>(request.body);
+}
 
 void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answer answer) {
   const std::optional<raft::NodeId> leader = group.node().core().leader();
@@ -58,7 +78,9 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     if (member == nullptr || !member->should_await(index)) return pass_on(std::move(reply));
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
-  mesh_->forward(key, *leader, std::move(request), std::move(on_reply));
+  request.is_of_outsider = request.outsider != nullptr && !request.outsider->may_be_host;
+  const net::Forwarder::Lane lane = lane_for(request.body, group.node().runner().usage());
+  mesh_->forward(key, *leader, lane, std::move(request), std::move(on_reply));
 }
 
 }  // namespace zraft::host

@@ -106,13 +106,19 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   const std::uint32_t timeout_ms = std::min(request.timeout_ms, timeout_ms_max);
   const Duration timeout = timeout_ms == 0 ? options_.request_timeout : Duration::milliseconds(timeout_ms);
   const Instant deadline = seams_.loop.now() + timeout;
-  const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
-  if (request.is_for_leader && (outsider == nullptr || (outsider->may_be_host && outsider->has(options_.name)))) {
+  if (std::exchange(request.is_of_outsider, false)) {
+    node::Principal client = request.outsider == nullptr ? node::Principal() : *request.outsider;
+    client.may_be_host = false;
+    request.outsider = std::make_shared<node::Principal>(std::move(client));
+  }
+  if (may_forward(request)) {
     Group* const own = find(roles::group_of(request.body));
     if (own != nullptr && !own->node().core().is_leader() && !own->node().stopped()) {
       return forward(*own, std::move(request), deadline, std::move(answer));
     }
   }
+  request.is_for_leader = false;  // it may come here again, without its sender
+  const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
   Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
   if (group != nullptr && !is_trusted(group->node(), *outsider, options_.name)) {
     const auto needs = sign_for_store(group->node().runner().usage(), *outsider, request.body);

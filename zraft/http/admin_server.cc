@@ -54,8 +54,12 @@ std::vector<DiskSpace> space_of(const std::vector<std::string>& directories) {
 }
 
 // Of clients that reach the node without a socket.
-client::Settings settings_of(host::EmbeddedHost& host) {
-  return {.hosts = {host.address()}, .group = "", .name = "http", .loaded_tls = host.tls()};
+client::Settings settings_of(host::EmbeddedHost& host, Duration election_timeout) {
+  return {.hosts = {host.address()},
+          .group = "",
+          .name = net::http_front_end,
+          .attempt_timeout = client::patience_for(election_timeout),
+          .loaded_tls = host.tls()};
 }
 
 }  // namespace
@@ -90,8 +94,8 @@ struct AdminServer::State {
   host::EmbeddedNetwork network{host, loop};
   host::EmbeddedAccess access{host, loop};
   Random random{net::seed_of_the_system()};
-  GroupRequests all{loop, network, settings_of(host), random.fork()};  // all groups
-  Groups groups{loop, network, settings_of(host), random.fork(),
+  GroupRequests all{loop, network, settings_of(host, options.election_timeout), random.fork()};  // all groups
+  Groups groups{loop, network, settings_of(host, options.election_timeout), random.fork(),
                 [this](const CallPtr& call, net::RequestBody wanted, auto then) {
                   authorise(call, std::move(wanted), std::move(then));
                 }};

@@ -31,6 +31,7 @@ class AdminServer {
     std::vector<std::string> directories;  // the metrics show their free space
     LogSink log = {};                      // for problems of the port; may be null
     AdminLimits limits = {};
+    Duration election_timeout = {};  // of the host; a long one gives requests more time
   };
 
   // Serves until it is destroyed. Requires: `host` and `log` outlive it. Errors: bad_request (`listen` is not

@@ -14,8 +14,6 @@ namespace zraft::http {
 
 using client::Json;
 
-constexpr Duration request_timeout = Duration::seconds(10);
-
 [[nodiscard]] Response response_of(const Json& json, int status = 200);
 [[nodiscard]] Response refusal_of(const Error& error);
 // Done, or the condition that does not hold.

@@ -29,12 +29,15 @@ bool belongs_to(const kv::Answer& answer, const kv::Query& query) {
 GroupRequests::GroupRequests(node::Loop& loop, node::Network& network, const client::Settings& settings, Random random)
     : loop_(loop),
       random_(random),
-      client_(loop, network, settings, random_.fork()),
+      client_(loop, network, settings, random_.fork(), client::AsyncClient::Place::inside_first_host),
       writes_(loop, client_, random_.fork()),
       watches_(loop, client_, random_.fork()),
       members_(settings.hosts, settings.group) {}
 
-Instant GroupRequests::deadline() const { return loop_.now() + request_timeout; }
+// As at the etcd port, a request outlasts an election.
+Duration GroupRequests::request_time() const {
+  return std::max(Duration::seconds(10), Duration::seconds(5) + client_.attempt_timeout() * 2);
+}
 
 void GroupRequests::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {
   client_.query(kv::encode(query), choice, deadline(),

@@ -40,6 +40,8 @@ class GroupRequests {
               const CallPtr& caller = nullptr);
   void status(Duration timeout, Then<std::vector<client::MemberStatus>> then);
 
+  [[nodiscard]] Duration request_time() const;
+  [[nodiscard]] Instant deadline() const { return loop_.now() + request_time(); }
   [[nodiscard]] node::Loop& loop() { return loop_; }
   [[nodiscard]] client::AsyncClient& client() { return client_; }
   [[nodiscard]] client::Watches& watches() { return watches_; }
@@ -49,7 +51,6 @@ class GroupRequests {
   [[nodiscard]] bool is_idle() const { return presence_.use_count() == 1; }
 
  private:
-  [[nodiscard]] Instant deadline() const;
   void cancel_when_left(std::weak_ptr<Call> caller, std::function<void()> cancel);
 
   node::Loop& loop_;

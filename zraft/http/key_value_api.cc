@@ -150,7 +150,7 @@ void KeyValueApi::watch(const CallPtr& call) {
       call->send_event(json_of(event));
       if (event.what == client::KeyEvent::What::ended) call->end_events();
     };
-    *number = group.watches().watch({.is_persistent = true, .query = wanted.data}, group.loop().now() + request_timeout,
+    *number = group.watches().watch({.is_persistent = true, .query = wanted.data}, group.deadline(),
                                     client::on_event_of(tell));
   });
 }

@@ -19,7 +19,7 @@ constexpr Duration keep_alive_interval = Duration::milliseconds(300);  // a thir
 void read_candidates(GroupRequests& group, const std::string& name,
                      GroupRequests::Then<Result<client::Candidates>> then) {
   const auto ask = [&group](Bytes query, client::Done done) {
-    group.client().query(std::move(query), {}, group.loop().now() + request_timeout, std::move(done));
+    group.client().query(std::move(query), {}, group.deadline(), std::move(done));
   };
   client::Candidates::read(client::Candidates(name), ask, std::move(then));
 }
@@ -55,7 +55,7 @@ void LockRequest::begin() {
   };
   watch_ =
       session_.group().watches().watch({.is_persistent = true, .query = kv::encode(kv::Query(kv::Count{name_ + "/"}))},
-                                       loop_.now() + request_timeout, on_event);
+                                       session_.group().deadline(), on_event);
   enter();
 }
 

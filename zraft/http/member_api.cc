@@ -81,8 +81,8 @@ void MemberApi::transfer(const CallPtr& call, GroupRequests& group, const Json& 
     if (!found->is_string()) return call->refuse({Code::bad_request, "\"to\" must be NAME@HOST:PORT"});
     to = found->get<std::string>();
   }
-  client::transfer_leadership(group.loop(), group.client(), call->request().name, std::move(to),
-                              group.loop().now() + request_timeout, [call](const Result<std::string>& leader) {
+  client::transfer_leadership(group.loop(), group.client(), call->request().name, std::move(to), group.deadline(),
+                              [call](const Result<std::string>& leader) {
                                 leader ? call->answer(Json{{"leader", *leader}}) : call->refuse(leader.error());
                               });
 }

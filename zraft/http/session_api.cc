@@ -75,7 +75,7 @@ void SessionApi::commit(const CallPtr& call, const kv::Command& wanted, kv::Tran
 void SessionApi::list(const CallPtr& call) {
   const std::string group = group_in(call->request());
   groups_.open(call, group, net::GetStatus{.group = group}, [call](GroupRequests& found, net::RequestBody&) {
-    found.status(request_timeout, [call](const std::vector<client::MemberStatus>& members) {
+    found.status(found.request_time(), [call](const std::vector<client::MemberStatus>& members) {
       const auto leader = std::ranges::find(members, "leader", [](const auto& member) { return member.status.role; });
       if (leader == members.end()) return call->refuse({Code::busy, "the group has no leader; try again later"});
       Json sessions = Json::array();

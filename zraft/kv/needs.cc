@@ -90,6 +90,7 @@ Needs needs_of(const RevisionCommand& command) {
 Needs needs_of(const RevisionQuery& query) {
   Needs needs;
   if (const auto* asked = std::get_if<Needs>(&query)) return *asked;
+  if (const auto* renew = std::get_if<RenewLeases>(&query)) return needs_of(RevisionCommand(*renew));
   if (const auto* operations = std::get_if<Txn>(&query)) add_operations(needs, *operations);
   if (const auto* changes = std::get_if<ReadChanges>(&query)) add_read(needs, changes->keys);
   if (const auto* lease = std::get_if<ReadLease>(&query)) {

@@ -155,6 +155,12 @@ bool is_hold(BytesView bytes) {
   return is_revision_query(bytes) && bytes.substr(1).starts_with(hold_number);
 }
 
+bool is_renewing_query(BytesView bytes) {
+  constexpr char renewal_number = 12;
+  static_assert(is_alternative<renewal_number, RevisionQuery, RenewLeases>);
+  return is_revision_query(bytes) && bytes.substr(1).starts_with(renewal_number);
+}
+
 bool is_revision_command(BytesView bytes) { return bytes.starts_with(command_tag); }
 bool is_revision_query(BytesView bytes) { return bytes.starts_with(query_tag); }
 

@@ -229,6 +229,8 @@ struct RevokeLease {
   static void list(auto& self, auto& fields) { fields(self.lease); }
   friend bool operator==(const RevokeLease&, const RevokeLease&) = default;
 };
+// Since group version 12, this is also a query. A leader then restarts the times without an entry, which is enough
+// because the next leader restarts all of them.
 struct RenewLeases {
   std::vector<std::int64_t> leases = {};
   static void list(auto& self, auto& fields) { fields(self.leases); }
@@ -311,6 +313,7 @@ struct Granted {
 };
 // The time to live of each lease, 0 if it does not exist.
 struct Renewed {
+  static constexpr std::int64_t needs_command = -1;  // the query is too late: the end of the lease may be in the log
   Revision revision = 0;
   std::vector<std::int64_t> seconds = {};
   static void list(auto& self, auto& fields) { fields(self.revision, self.seconds); }
@@ -417,7 +420,7 @@ struct Hold {
 };
 // A Txn must not write.
 using RevisionQuery = std::variant<Txn, ReadChanges, ReadLease, ReadLeases, ReadOverview, ReadLeaseStart,
-                                   ReadStoreStatus, ReadAlarms, ReadAccounts, Needs, Hold>;
+                                   ReadStoreStatus, ReadAlarms, ReadAccounts, Needs, Hold, RenewLeases>;
 
 struct ChangeOfKey {
   MvccKeyValue now = {};  // the key after the change; a deletion sets only `key` and `mod_revision`
@@ -502,7 +505,7 @@ struct AccountsRead {
   friend bool operator==(const AccountsRead&, const AccountsRead&) = default;
 };
 using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overview, LeaseStart, StoreStatus, Alarms,
-                                    Denied, Admitted, AccountsRead>;
+                                    Denied, Admitted, AccountsRead, Renewed>;
 
 [[nodiscard]] Bytes encode(const RevisionCommand& command);
 [[nodiscard]] Bytes encode(const RevisionOutcome& outcome);
@@ -516,6 +519,7 @@ using RevisionAnswer = std::variant<Refusal, TxnResult, Changes, Leases, Overvie
 [[nodiscard]] bool is_set_alarm(BytesView bytes);
 [[nodiscard]] bool is_account_command(BytesView bytes);
 [[nodiscard]] bool is_hold(BytesView bytes);
+[[nodiscard]] bool is_renewing_query(BytesView bytes);
 
 // Errors: bad_request for messages from a client, corrupt for messages from a server.
 [[nodiscard]] Result<RevisionCommand> decode_revision_command(BytesView bytes);

@@ -4,8 +4,8 @@
 // They need no timer: the other host answers by the deadline of the request, or the link breaks, or the member learns
 // of another leader. In the last two cases the owner calls give_up().
 //
-// Since version 12, they travel on a link that also carries entries. An older host takes requests only from a client,
-// so it gets a further link, when the first request needs it.
+// Since version 12, they travel on the lanes of the link between the hosts. An older host takes requests only from a
+// client, so it gets a further link for each kind of client, when the first request needs it.
 #pragma once
 
 #include <cstdint>
@@ -20,24 +20,25 @@
 
 namespace zraft::net {
 
-class Forwarder final : private node::LinkHandler {
+class Forwarder {
  public:
-  using Answer = MoveOnlyFunction<void(Reply)>;  // also gets early replies
-  using Sender = std::uint32_t;                  // a number for each member
+  using Answer = MoveOnlyFunction<void(Reply)>;         // also gets early replies
+  using Sender = std::uint32_t;                         // a number for each member
+  enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
 
   // Requires: the loop and the network outlive this object.
   Forwarder(node::Loop& loop, node::Network& network, std::string address, std::size_t queue_bytes_max)
       : loop_(loop), network_(network), address_(std::move(address)), queue_bytes_max_(queue_bytes_max) {}
-  ~Forwarder() override { close("the connection to " + address_ + " is no longer needed"); }
+  ~Forwarder() { close("the connection to " + address_ + " is no longer needed"); }
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
 
-  // `link` reaches the other host, and is valid until close(). Both sides use `version`.
-  void open(node::Link& link, std::uint16_t version);
-  void close(const std::string& why);
+  // The links reach the other host, and outlast each send(). Both sides use `version`.
+  void open(node::Link& entries, node::Link& control, std::uint16_t version);
+  void close(const std::string& why);  // ends all requests
 
   // Errors, besides those of the other host: busy, too_large, timeout_unknown_outcome. Requires: open().
-  void send(Sender sender, Request&& request, Answer answer);
+  void send(Sender sender, Lane lane, Request&& request, Answer answer);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
   // Ends the requests of this member with timeout_unknown_outcome, in a later task.
@@ -46,9 +47,17 @@ class Forwarder final : private node::LinkHandler {
  private:
   using Waiting = std::map<std::uint64_t, Answer>;  // by id, which begins with the sender
 
-  void on_frame(node::FrameKind kind, const SharedBytes& body) override;
-  void on_closed(const Error& why) override;
-  [[nodiscard]] node::Link& link();
+  // A link to an older host.
+  struct AsClient final : node::LinkHandler {
+    explicit AsClient(Forwarder& its_owner) : owner(its_owner) {}
+    void on_frame(node::FrameKind kind, const SharedBytes& body) override;
+    void on_closed(const Error& why) override;
+
+    Forwarder& owner;
+    std::unique_ptr<node::Link> link;
+  };
+
+  [[nodiscard]] node::Link& link_for(const Request& request, Lane lane);
   void end(Waiting::iterator first, Waiting::iterator last, const std::string& why);
   void refuse(Answer answer, Error why);
 
@@ -56,8 +65,10 @@ class Forwarder final : private node::LinkHandler {
   node::Network& network_;
   const std::string address_;
   const std::size_t queue_bytes_max_;
-  node::Link* link_ = nullptr;
-  std::unique_ptr<node::Link> as_client_;  // to an older host
+  node::Link* entries_ = nullptr;
+  node::Link* control_ = nullptr;
+  AsClient as_node_{*this};
+  AsClient as_outsider_{*this};
   std::uint16_t version_ = 0;
   Waiting waiting_;
   std::uint32_t last_number_ = 0;

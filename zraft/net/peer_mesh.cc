@@ -90,11 +90,11 @@ class PeerMesh::HostLink {
   HostLink& operator=(const HostLink&) = delete;
 
   void send(PeerFrame&& frame);
-  void forward(Forwarder::Sender sender, Request&& request, Forwarder::Answer answer) {
-    doubt_.has_sent = true;
-    forwarder_.send(sender, std::move(request), std::move(answer));
+  void forward(Forwarder::Sender sender, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer) {
+    doubt_.has_sent |= lane == Forwarder::Lane::entries;
+    forwarder_.send(sender, lane, std::move(request), std::move(answer));
   }
-  [[nodiscard]] Forwarder& forwarder() { return forwarder_; }
+  void give_up(Forwarder::Sender sender, const char* why) { forwarder_.give_up(sender, why); }
   void retry_now();
   // Returns a copy of the name that is valid until drop_user().
   [[nodiscard]] const std::string* add_user(const std::string& name);
@@ -273,7 +273,7 @@ Result<Hello> PeerMesh::HostLink::check_hello(const Lane& lane, node::FrameKind 
 
 void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const SharedBytes& body) {
   if (lane.run && (kind == node::FrameKind::turned_away || kind == node::FrameKind::reply)) {
-    if (kind == node::FrameKind::reply) doubt_ = {.progress = doubt_.progress};
+    if (kind == node::FrameKind::reply && &lane == &entries_) doubt_ = {.progress = doubt_.progress};
     const Result<> taken = kind == node::FrameKind::reply ? forwarder_.take(body) : take_turned_away(body);
     if (!taken) pause(taken.error());
     return;
@@ -292,7 +292,7 @@ void PeerMesh::HostLink::on_frame(Lane& lane, node::FrameKind kind, const Shared
   version_ = theirs->version;
   pause_ = mesh_.settings_.pause_min;
   told_.reset();
-  forwarder_.open(*entries_.link, common_version());
+  forwarder_.open(*entries_.link, *control_.link, common_version());
   doubt_ = {};
   for (PeerFrame& frame : std::exchange(early_, {})) send(std::move(frame));
   if (mesh_.on_event_) mesh_.on_event_({.address = status_.address, .is_up = true, .why = {}});
@@ -390,7 +390,8 @@ void PeerMesh::HostLink::probe_entries() {
   if (timeout / 3 * doubt_.beats++ >= std::max(lane_patience_min, timeout * 3)) {
     return pause({Code::timeout, status_.address + " does not answer on the connection for entries"});
   }
-  forwarder_.send(Forwarder::Sender{}, {.body = CancelWatch{}}, [](const Reply& /*reply*/) {});
+  forwarder_.send(Forwarder::Sender{}, Forwarder::Lane::entries, {.body = CancelWatch{}},
+                  [](const Reply& /*reply*/) {});
 }
 
 bool PeerMesh::HostLink::review() {
@@ -445,7 +446,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   void follow(raft::NodeId leader) override {
     if (forwarded_to_ != leader) give_up_forwarded("the leader has changed before it answered");
   }
-  void forward(raft::NodeId leader, Request&& request, Forwarder::Answer answer);
+  void forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer);
   [[nodiscard]] HostLink* link_to(raft::NodeId member) const;
   [[nodiscard]] raft::NodeId id() const { return self_.second; }
   [[nodiscard]] const Deliver& deliver() const { return deliver_; }
@@ -505,16 +506,17 @@ void PeerMesh::GroupTransport::send(raft::Message message) {
   link->send({self_.first, std::move(message)});
 }
 
-void PeerMesh::GroupTransport::forward(raft::NodeId leader, Request&& request, Forwarder::Answer answer) {
+void PeerMesh::GroupTransport::forward(raft::NodeId leader, Forwarder::Lane lane, Request&& request,
+                                       Forwarder::Answer answer) {
   follow(leader);
   forwarded_to_ = leader;
-  link_to(leader)->forward(sender_, std::move(request), std::move(answer));
+  link_to(leader)->forward(sender_, lane, std::move(request), std::move(answer));
 }
 
 // The route to the leader may have changed since.
 void PeerMesh::GroupTransport::give_up_forwarded(const char* why) {
   if (!std::exchange(forwarded_to_, std::nullopt)) return;
-  for (const auto& [address, link] : mesh_.links_) link->forwarder().give_up(sender_, why);
+  for (const auto& [address, link] : mesh_.links_) link->give_up(sender_, why);
 }
 
 PeerMesh::HostLink* PeerMesh::GroupTransport::link_to(raft::NodeId member) const {
@@ -618,8 +620,9 @@ bool PeerMesh::can_forward(MemberKey from, raft::NodeId leader) const {
   return link != nullptr && link->is_up();
 }
 
-void PeerMesh::forward(MemberKey from, raft::NodeId leader, Request&& request, Forwarder::Answer answer) {
-  find(from)->forward(leader, std::move(request), std::move(answer));
+void PeerMesh::forward(MemberKey from, raft::NodeId leader, Forwarder::Lane lane, Request&& request,
+                       Forwarder::Answer answer) {
+  find(from)->forward(leader, lane, std::move(request), std::move(answer));
 }
 
 std::optional<std::uint16_t> PeerMesh::version_at(const std::string& address) const {

@@ -5,8 +5,8 @@
 // opened, which `Host` manages. A broken link is retried after a pause that grows to one second, with jitter.
 //
 // A link has two connections, its *lanes*, which are dialled together, and closed together if one fails. One carries
-// entries and the requests that members forward to their leaders (forwarder.h). The other carries all other messages,
-// so that nothing large delays a heartbeat, a vote or an acknowledgement.
+// entries and most requests that members forward to their leaders (forwarder.h). The other carries all other messages,
+// so that nothing large delays a heartbeat, a vote, an acknowledgement or the renewal of a lease.
 //
 // A link that reaches another node than that of its members counts as broken. So its address is resolved again, until
 // DNS has followed a node that got another IP address.
@@ -119,7 +119,7 @@ class PeerMesh {
   [[nodiscard]] bool can_forward(MemberKey from, raft::NodeId leader) const;
   // Sends a request to the host of `leader`. It ends with timeout_unknown_outcome if the link breaks, if the member
   // follows another leader, or if it stops. Requires: can_forward().
-  void forward(MemberKey from, raft::NodeId leader, Request&& request, Forwarder::Answer answer);
+  void forward(MemberKey from, raft::NodeId leader, Forwarder::Lane lane, Request&& request, Forwarder::Answer answer);
 
   // The latest version that the host with this address supports. Empty: no link to it is up.
   [[nodiscard]] std::optional<std::uint16_t> version_at(const std::string& address) const;

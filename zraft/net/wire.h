@@ -34,7 +34,8 @@ constexpr std::uint16_t wire_version_oldest = versions::v4;  // the oldest versi
 constexpr std::size_t cluster_name_max = 8;
 // The names of clients that run in a node, and send what their own clients want.
 constexpr const char* etcd_front_end = "etcd";
-constexpr std::array<std::string_view, 2> front_ends{"http", etcd_front_end};
+constexpr const char* http_front_end = "http";
+constexpr std::array<std::string_view, 2> front_ends{http_front_end, etcd_front_end};
 
 // The first frame of each side of a link. Both sides use the smaller of their versions. If one side no longer
 // supports it, the link is closed with an error.
@@ -281,6 +282,8 @@ struct Request {
   std::shared_ptr<const node::Principal> outsider = {};
   // Of a client inside the node, since version 12: a member that does not lead forwards the request to its leader.
   bool is_for_leader = false;
+  // Of a host that forwards, since version 12: the client there does not speak as a node, like that of the HTTP API.
+  bool is_of_outsider = false;
 };
 
 struct Status {

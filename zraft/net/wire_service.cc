@@ -31,6 +31,7 @@ static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBo
               is_alternative<7, ReplyBody, EarlyResults> && std::variant_size_v<ReplyBody> == 7);
 constexpr std::size_t request_number_offset = 12;
 constexpr std::uint8_t for_leader_bit = 0x80;  // in the number of a request
+constexpr std::uint8_t of_outsider_bit = 0x40;
 
 constexpr std::size_t shared_client_max = 256;  // the name is copied into the entry of each write
 
@@ -228,9 +229,9 @@ Bytes encode(const Request& request, std::uint16_t version) {
   }
   Bytes bytes =
       encode_fields<ServiceFields>(request.id, request.timeout_ms, static_cast<const AnyRequest&>(request.body));
-  if (request.is_for_leader && version >= versions::v12) {
-    bytes[request_number_offset] = static_cast<char>(bytes[request_number_offset] | for_leader_bit);
-  }
+  if (version < versions::v12) return bytes;
+  const int marks = (request.is_for_leader ? for_leader_bit : 0) | (request.is_of_outsider ? of_outsider_bit : 0);
+  bytes[request_number_offset] = static_cast<char>(bytes[request_number_offset] | marks);
   return bytes;
 }
 
@@ -246,8 +247,9 @@ Result<Request> decode_request(BytesView bytes, const std::shared_ptr<const void
   fields(request.id, request.timeout_ms);
   const std::uint8_t number = from.u8();
   if (from.failed()) return fail(Code::corrupt, "request: shorter than its header");
-  request.is_for_leader = number >= for_leader_bit;
-  if (!fields.alternative(number % for_leader_bit, request.body)) {
+  request.is_for_leader = (number & for_leader_bit) != 0;
+  request.is_of_outsider = (number & of_outsider_bit) != 0;
+  if (!fields.alternative(number % of_outsider_bit, request.body)) {
     return fail(Code::corrupt, "request: unknown type " + std::to_string(number));
   }
   if (!from.ok()) return fail(Code::corrupt, "request: invalid format");

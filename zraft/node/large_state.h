@@ -87,7 +87,8 @@ class LargeState {
   [[nodiscard]] virtual LongChanges end_changes() { return nullptr; }
 
   [[nodiscard]] virtual StateUsage usage() const = 0;
-  // The leader answers the entries from `first` on at `now`. Clients count a time to live from its answer.
+  // The leader answers the entries from `first` on, or the next queries, at `now`. Clients count a time to live from
+  // its answer.
   virtual void on_answered(raft::Index first, ClusterTime now) = 0;
   // Returns commands for some of the leases that are overdue at `now`, if no time to live began before `since`. Each
   // ends its lease, unless that is renewed first. May postpone StateUsage::lease_due. Requires: `since` never falls.

@@ -288,6 +288,7 @@ void MachineRunner::pump_once() {
   answered_last_ = !is_turn_of_queue;
   if (is_turn_of_queue) return apply_batch();
   if (may_answer_long()) return answer_long();
+  tell_time();
   may_block_ ? answer_on_worker(questions_, questions_max) : answer_on_loop();
 }
 
@@ -368,9 +369,9 @@ void MachineRunner::apply_batch() {
 void MachineRunner::end_batch(Batch batch) {
   last_batch_.ended = seams_.loop.now();
   is_next_long_ = batch.is_next_long;
-  if (!batch.failure) read_usage();
-  if (usage_.lease_due && !batch.failure) {
-    if (const auto now = owner_.time_of_leader()) large_state_->on_answered(next(applied_), *now);
+  if (!batch.failure) {
+    read_usage();
+    tell_time();
   }
   for (std::size_t at = batch.outcomes.size(); at < batch.records.size(); ++at) {
     queue_[at] = std::move(batch.records[at]);
@@ -386,6 +387,11 @@ void MachineRunner::end_batch(Batch batch) {
   if (life.is_over() || state_ == State::stopped) return;
   if (batch.failure) return broken(*batch.failure);
   is_wanted_ |= may_take() && (is_due(applied_) || wastes_disk());
+}
+
+void MachineRunner::tell_time() {
+  if (!usage_.lease_due) return;
+  if (const auto now = owner_.time_of_leader()) large_state_->on_answered(next(applied_), *now);
 }
 
 void MachineRunner::look() {

@@ -188,6 +188,7 @@ class MachineRunner {
   // Stops the member if its state has failed. Returns false then, and this object may be gone.
   [[nodiscard]] bool is_sound();
   void read_usage();
+  void tell_time();
   void restore();
   [[nodiscard]] std::uint64_t snapshot_work() const;
   [[nodiscard]] bool has_long_log(std::uint64_t log_bytes) const;

@@ -208,7 +208,8 @@ class KeepAliveCall final : public Call {
     for (const Renewal& one : renewals) command.leases.push_back(one.lease);
     return command;
   }
-  // The node renews the leases of all clients in one write under its own name, so it checks each client's rights first.
+  // The node renews the leases of all clients in one request under its own name, so it checks each client's rights
+  // first.
   void check_waiting() {
     const auto next = unchecked_ | std::views::take(checked_at_once);
     const Renewals renewals(next.begin(), next.end());

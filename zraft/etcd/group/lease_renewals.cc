@@ -4,9 +4,11 @@
 #include "zraft/etcd/group/lease_renewals.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <variant>
 
+#include "zraft/base/versions.h"
 #include "zraft/etcd/group/statuses.h"
 
 namespace zraft::etcd {
@@ -15,6 +17,28 @@ namespace {
 constexpr std::size_t renewed_at_once = 10'000;
 
 }  // namespace
+
+kv::RenewLeases LeaseRenewals::request_for(const Renewals& all) {
+  kv::RenewLeases request;
+  for (const QueuedRenewal& one : all) request.leases.push_back(one.lease);
+  return request;
+}
+
+template <class Message>
+LeaseRenewals::Renewals LeaseRenewals::tell(Renewals all, const std::expected<Message, Status>& result) {
+  const auto* renewed = result ? std::get_if<kv::Renewed>(&*result) : nullptr;
+  Renewals late;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (renewed == nullptr || i >= renewed->seconds.size()) {
+      all[i].then(std::unexpected(result ? statuses::timed_out : result.error()));
+    } else if (renewed->seconds[i] == kv::Renewed::needs_command) {
+      late.push_back(std::move(all[i]));
+    } else {
+      all[i].then(Renewed{.revision = renewed->revision, .seconds = renewed->seconds[i]});
+    }
+  }
+  return late;
+}
 
 void LeaseRenewals::renew(std::int64_t lease, Then<Renewed> then) {
   waiting_.push_back({.lease = lease, .then = std::move(then)});
@@ -29,27 +53,27 @@ void LeaseRenewals::renew_waiting() {
   is_renewing_ = !waiting_.empty();
   if (!is_renewing_) return;
   const std::size_t count = std::min(waiting_.size(), renewed_at_once);
-  std::vector<QueuedRenewal> all(std::make_move_iterator(waiting_.begin()),
-                                 std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
+  Renewals all(std::make_move_iterator(waiting_.begin()),
+               std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
-  kv::RenewLeases command;
-  for (const QueuedRenewal& one : all) command.leases.push_back(one.lease);
-  group_.write(nullptr, std::move(command),
-               [this, life = lifetime_.watch(), all = std::move(all)](auto outcome) mutable {
-                 if (life.is_over()) return;
-                 // Fails the waiting renewals too. They would otherwise fail only after a second timeout.
-                 if (!outcome) {
-                   for (QueuedRenewal& one : std::exchange(waiting_, {})) all.push_back(std::move(one));
-                 }
-                 const auto* renewed = outcome ? std::get_if<kv::Renewed>(&*outcome) : nullptr;
-                 for (std::size_t i = 0; i < all.size(); ++i) {
-                   if (renewed != nullptr && i < renewed->seconds.size()) {
-                     all[i].then(Renewed{.revision = renewed->revision, .seconds = renewed->seconds[i]});
-                   } else {
-                     all[i].then(std::unexpected(outcome ? statuses::timed_out : outcome.error()));
-                   }
-                 }
-                 renew_waiting();
+  kv::RenewLeases request = request_for(all);
+  auto then = [this, life = lifetime_.watch(), all = std::move(all)](auto result) mutable {
+    if (life.is_over()) return;
+    // Fails the waiting renewals too. They would otherwise fail only after a second timeout.
+    if (!result) std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(all));
+    write_late(tell(std::move(all), result));
+    renew_waiting();
+  };
+  if (!group_.status().store_has(versions::v12)) return group_.write(nullptr, std::move(request), std::move(then));
+  group_.read_allowed(nullptr, std::move(request), std::move(then), &MemberReads::ask_leader);
+}
+
+void LeaseRenewals::write_late(Renewals late) {
+  if (late.empty()) return;
+  kv::RenewLeases request = request_for(late);
+  group_.write(nullptr, std::move(request),
+               [life = lifetime_.watch(), late = std::move(late)](const auto& outcome) mutable {
+                 if (!life.is_over()) tell(std::move(late), outcome);
                });
 }
 

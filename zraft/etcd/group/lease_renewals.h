@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The time to live of leases, as clients see it. Renewals that arrive while a write is in flight share the next write.
+// The time to live of leases, as clients see it. Renewals that arrive while others are in flight share the next
+// request. Since group version 12 that is a query, so it waits neither for a disk nor behind large entries.
 // The leader ends the leases that nobody renews (host/lease_keeper.h).
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <vector>
 
@@ -35,10 +37,17 @@ class LeaseRenewals {
     Then<Renewed> then;
   };
 
+  using Renewals = std::vector<QueuedRenewal>;
+
+  [[nodiscard]] static kv::RenewLeases request_for(const Renewals& all);
+  // Ends the renewals, and returns those that need the command instead.
+  template <class Message>
+  static Renewals tell(Renewals all, const std::expected<Message, Status>& result);
   void renew_waiting();
+  void write_late(Renewals late);
 
   GroupClient& group_;
-  std::vector<QueuedRenewal> waiting_;
+  Renewals waiting_;
   bool is_renewing_ = false;
   node::Lifetime lifetime_;
 };

@@ -236,6 +236,12 @@ RevisionAnswer answer(const MemoryStore& store, const ReadLease& query) {
   return result;
 }
 
+RevisionAnswer answer(const MemoryStore& store, const RenewLeases& renew) {
+  Renewed renewed{.revision = store.values().revision()};
+  for (const std::int64_t lease : renew.leases) renewed.seconds.push_back(store.leases().restart(lease));
+  return renewed;
+}
+
 RevisionAnswer answer(const MemoryStore& store, const ReadLeaseStart& query) {
   const VersionedMap& values = store.values();
   if (!store.leases().find(query.lease)) {

@@ -47,10 +47,19 @@ std::int64_t LeaseTable::renew(std::int64_t lease, kv::Renewal index, ClusterTim
   digest_ -= digest_of(lease, state.seconds, state.renewed);
   auto place = by_renewal_.extract({state.renewed, lease});
   state.renewed = place.value().first = index;
-  state.renewed_at = time;
+  state.renewed_at = std::max(state.renewed_at, time);
+  state.is_overdue = false;
   by_renewal_.insert(std::move(place));
   digest_ += digest_of(lease, state.seconds, state.renewed);
   return state.seconds;
+}
+
+std::int64_t LeaseTable::restart(std::int64_t lease) const {
+  const auto found = leases_.find(lease);
+  if (found == leases_.end()) return 0;
+  if (found->second.is_overdue) return kv::Renewed::needs_command;
+  found->second.renewed_at = std::max(found->second.renewed_at, now_);
+  return found->second.seconds;
 }
 
 bool LeaseTable::end(std::int64_t lease) {
@@ -73,6 +82,7 @@ std::vector<kv::LeaseState> LeaseTable::after(kv::Renewal index, std::size_t cou
 }
 
 void LeaseTable::count_from(kv::Renewal first, ClusterTime time) {
+  now_ = time;
   for (auto at = by_renewal_.rbegin(); at != by_renewal_.rend() && at->first >= first; ++at) {
     ClusterTime& renewed_at = leases_.at(at->second).renewed_at;
     renewed_at = std::max(renewed_at, time);
@@ -92,6 +102,7 @@ std::vector<kv::LeaseState> LeaseTable::overdue(ClusterTime now, ClusterTime sin
     Lease& lease = leases_.at(place->second);
     const ClusterTime due = end_of(std::max(lease.renewed_at, since), lease.seconds);
     if (due <= now) {
+      lease.is_overdue = true;
       found.push_back({.lease = place->second, .seconds = lease.seconds, .renewed = lease.renewed});
       continue;
     }

@@ -33,6 +33,9 @@ class LeaseTable {
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
   // Returns the time to live in seconds, 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
+  // Like renew(), but changes no replicated state: the time to live begins at the last time that count_from() has got.
+  // Returns kv::Renewed::needs_command if overdue() has listed the lease since its last renew().
+  [[nodiscard]] std::int64_t restart(std::int64_t lease) const;
   bool end(std::int64_t lease);  // false: there is no such lease
   // Returns the leases that were renewed after this index, in that order. After `count` of them, the list ends with the
   // last lease of the same renewal, so that a further call can continue after its index.
@@ -41,7 +44,7 @@ class LeaseTable {
   [[nodiscard]] std::uint64_t digest() const { return digest_; }
 
   // Lets the leases that were granted or renewed from this index on begin their time to live at `time`, if that is
-  // later.
+  // later. A leader also calls this before it answers queries.
   void count_from(kv::Renewal first, ClusterTime time);
   // No lease is overdue before this time. Empty: there are no leases.
   [[nodiscard]] std::optional<ClusterTime> first_due() const;
@@ -53,14 +56,16 @@ class LeaseTable {
   struct Lease {
     std::int64_t seconds = 0;
     kv::Renewal renewed = 0;
-    ClusterTime renewed_at;
+    mutable ClusterTime renewed_at;
     ClusterTime due;  // its place in `by_due_`
+    bool is_overdue = false;
   };
 
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
   // A renewal or a new leader only makes a lease live longer. So a lease keeps its place until overdue() reaches it.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
+  ClusterTime now_;           // from count_from()
   std::uint64_t digest_ = 0;  // a sum over the leases, so their order does not matter
 };
 
