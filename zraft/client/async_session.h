@@ -76,9 +76,8 @@ class Session {
   [[nodiscard]] Instant safe_until() const;
   [[nodiscard]] node::SessionId id() const { return id_; }  // 0: not opened yet
   [[nodiscard]] std::uint64_t last_sequence() const { return last_sequence_; }
-  [[nodiscard]] bool is_unconfirmed() const {
-    return first_writes_.has_value();
-  }  // no write is known to have opened it
+  // No write is known to have opened it.
+  [[nodiscard]] bool is_unconfirmed() const { return first_writes_.has_value(); }
   [[nodiscard]] std::size_t under_way() const { return writes_.size(); }
 
  private:

@@ -24,38 +24,37 @@ class Editing : public std::enable_shared_from_this<Editing> {
 
  private:
   void ask(const std::string& address, bool is_first) {
-    client_.ask_for_leader(address, net::GetStatus{client_.group()},
-                           std::min(edit_.deadline, loop_.now() + client_.attempt_timeout()),
-                           [self = shared_from_this(), address, is_first](const net::Reply& reply) {
-                             const auto* status = std::get_if<net::Status>(&reply.body);
-                             const bool has_member = status != nullptr && !status->peers.empty();
-                             if (has_member && status->peers.back().role == "leader") {
-                               return self->change(address, status->peers.back());
-                             }
-                             // The reply itself names a node to ask if the leader has moved or this node's member was
-                             // removed.
-                             const bool is_named = !reply.leader.empty() || !has_member;
-                             const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
-                             next&& is_first ? self->ask(next->address, /*is_first=*/false) : self->look_later();
-                           });
+    const auto on_status = [self = shared_from_this(), address, is_first](const net::Reply& reply) {
+      const auto* status = std::get_if<net::Status>(&reply.body);
+      const bool has_member = status != nullptr && !status->peers.empty();
+      if (has_member && status->peers.back().role == "leader") return self->change(address, status->peers.back());
+      // The reply itself names a node to ask if the leader has moved or this node's member was removed.
+      const bool is_named = !reply.leader.empty() || !has_member;
+      const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);
+      if (!next || !is_first) return self->look_later();
+      self->ask(next->address, /*is_first=*/false);
+    };
+    const Instant deadline = std::min(edit_.deadline, loop_.now() + client_.attempt_timeout());
+    client_.ask_for_leader(address, net::GetStatus{client_.group()}, deadline, on_status);
   }
 
   void change(const std::string& address, const net::PeerStatus& leader) {
     if (leader.membership.is_joint() || leader.commit < leader.membership_index) return look_later();
     Changed wanted = edit_.change(leader, was_sent_);
     if (!wanted || *wanted == leader.membership) return done_(std::move(wanted));
-    client_.ask_for_leader(address, net::ChangeMembers{client_.group(), leader.membership_index, *wanted},
-                           edit_.deadline, [self = shared_from_this(), wanted](const net::Reply& reply) {
-                             const Code code = reply.error.code;
-                             if (code == Code::ok) return self->done_(wanted);
-                             const bool is_final = code == Code::bad_request || code == Code::too_large ||
-                                                   code == Code::unsupported || code == Code::denied;
-                             if (is_final) return self->done_(std::unexpected(status_of(reply.error)));
-                             const bool is_refused = code == Code::not_leader || code == Code::not_stable ||
-                                                     code == Code::process_prev_change || code == Code::newer_exists;
-                             self->was_sent_ = self->was_sent_ || !is_refused;
-                             self->look_later();
-                           });
+    const auto on_reply = [self = shared_from_this(), wanted](const net::Reply& reply) {
+      const Code code = reply.error.code;
+      if (code == Code::ok) return self->done_(wanted);
+      const bool is_final =
+          code == Code::bad_request || code == Code::too_large || code == Code::unsupported || code == Code::denied;
+      if (is_final) return self->done_(std::unexpected(status_of(reply.error)));
+      const bool is_refused = code == Code::not_leader || code == Code::not_stable ||
+                              code == Code::process_prev_change || code == Code::newer_exists;
+      self->was_sent_ = self->was_sent_ || !is_refused;
+      self->look_later();
+    };
+    const net::ChangeMembers request{client_.group(), leader.membership_index, *wanted};
+    client_.ask_for_leader(address, request, edit_.deadline, on_reply);
   }
 
   void look_later() {

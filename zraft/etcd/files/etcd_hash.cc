@@ -40,8 +40,8 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
     const machines::CowMap::Item* item = values.now().find(record.key());
     if (item != nullptr && item->revision() == bolt::number_at(key) && key.back() != 't') {
       hash = crc32c(record_in_database(*item), crc32c(key, hash));
-    } else if (value.empty() &&
-               key.back() != 't') {  // of `etcdutl snapshot restore --bump-revision`, and current for ever
+    } else if (value.empty() && key.back() != 't') {
+      // Of `etcdutl snapshot restore --bump-revision`, and current for ever.
       hash = crc32c(key, hash);
     }
   });
