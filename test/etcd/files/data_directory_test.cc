@@ -65,12 +65,12 @@ class EtcdDirectory : public testing::Test {
   }
 
   // alice may write the key "a".
-  void turn_on_users() {
+  void turn_on_users(kv::Permission::Type right = kv::Permission::Type::write) {
     const kv::Accounts stored{.is_on = true,
                               .revision = 7,
                               .changes = 1,
                               .users = {{.name = "alice", .roles = {"app"}}, {.name = "root", .roles = {"root"}}},
-                              .roles = {{.name = "app", .permissions = {{kv::Permission::Type::write, {.key = "a"}}}}}};
+                              .roles = {{.name = "app", .permissions = {{right, {.key = "a"}}}}}};
     for (const auto& [bucket, items] : records_of(stored)) {
       for (const bolt::Item& item : items) database_.buckets[bucket][item.key] = item.value;
     }
@@ -387,6 +387,22 @@ TEST_F(EtcdDirectory, TheHashLeavesOutTheDeletionThatEndsASnapshot) {
       R"({"header":{},"compact_revision":4,"hash":)" + std::to_string(crc32c("key" + key + value)) + "}";
   const auto ask = [&answer](std::int64_t) { return Answers{{"etcd", answer}}; };
   EXPECT_TRUE(try_import(saved(), ask, nullptr).value().is_same_as.at("etcd"));
+}
+
+TEST_F(EtcdDirectory, AComparisonOfAnUnknownKindCountsAsInEtcd) {
+  turn_on_users(kv::Permission::Type::read_write);
+  const auto put_if = [this](const std::string& user, const std::string& compare, const std::string& branch) {
+    request("header { user: '" + user + "' rights_revision: 7 } txn { compare { " + compare + " } " + branch +
+            " { request_put { key: '" + (user == "alice" ? "a" : "b") + "' } } }");
+  };
+  put_if("alice", "key: 'a' target: 9 result: GREATER", "failure");
+  put_if("alice", "key: 'forbidden' result: 9", "success");
+  put_if("root", "key: 'b' target: VALUE result: 9", "failure");
+  put_if("root", "key: 'b' target: VALUE result: 9", "success");
+  put_if("root", "key: 'absent' target: 9 result: EQUAL", "success");
+  request("header { user: 'root' rights_revision: 7 } auth_disable {}");
+  ASSERT_TRUE(import());
+  EXPECT_EQ(history(), "2+a 3+b 4+b 5+b ");
 }
 
 TEST_F(EtcdDirectory, AMemberThatEtcdHasFoundCorruptIsNoSource) {

@@ -4,6 +4,7 @@
 #include "zraft/etcd/messages/messages.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <set>
 #include <string_view>
 #include <variant>
@@ -83,16 +84,18 @@ bool collect(const google::protobuf::RepeatedPtrField<pb::RequestOp>& operations
   });
 }
 
-// A comparison that never holds, because the number of writes is never negative.
-const kv::Comparison never{.keys = {.key = "any"}, .is = kv::Comparison::Is::less, .number = 0};
-
-bool has_effect(const pb::Compare& compare) {
-  const bool is_always_true =
-      !pb::Compare::CompareTarget_IsValid(compare.target()) && compare.result() == pb::Compare::EQUAL;
-  return pb::Compare::CompareResult_IsValid(compare.result()) && !is_always_true;
+// etcd takes the operands of an unknown target as equal. An unknown result holds, except for the value of no key. The
+// replacement has the same keys, because the caller needs the right to read them.
+kv::Comparison replacement_of_unknown(const pb::Compare& compare) {
+  kv::Comparison writes{.keys = range_of(compare.key(), compare.range_end()), .is = kv::Comparison::Is::greater};
+  if (compare.target() == pb::Compare::VALUE) return writes;
+  const bool holds = compare.result() == pb::Compare::EQUAL || !pb::Compare::CompareResult_IsValid(compare.result());
+  writes.number = holds ? -1 : INT64_MAX;
+  return writes;
 }
 
 kv::Comparison comparison_of(const pb::Compare& compare) {
+  if (!pb::Compare::CompareResult_IsValid(compare.result())) return replacement_of_unknown(compare);
   kv::Comparison comparison{.keys = range_of(compare.key(), compare.range_end())};
   comparison.is = static_cast<kv::Comparison::Is>(compare.result());
   switch (compare.target()) {
@@ -117,7 +120,7 @@ kv::Comparison comparison_of(const pb::Compare& compare) {
       comparison.number = compare.version();
       break;
     default:  // an unknown target, from a later version of the API
-      comparison = never;
+      return replacement_of_unknown(compare);
   }
   return comparison;
 }
@@ -213,9 +216,7 @@ kv::DeleteOperation operation_of(const pb::DeleteRangeRequest& request) {
 
 kv::Txn operation_of(const pb::TxnRequest& request) {
   kv::Txn operations;
-  for (const pb::Compare& compare : request.compare()) {
-    if (has_effect(compare)) operations.comparisons.push_back(comparison_of(compare));
-  }
+  for (const pb::Compare& compare : request.compare()) operations.comparisons.push_back(comparison_of(compare));
   operations.then = operations_of(request.success());
   operations.otherwise = operations_of(request.failure());
   return operations;
