@@ -389,6 +389,16 @@ TEST_F(EtcdDirectory, TheHashLeavesOutTheDeletionThatEndsASnapshot) {
   EXPECT_TRUE(try_import(saved(), ask, nullptr).value().is_same_as.at("etcd"));
 }
 
+TEST_F(EtcdDirectory, RefusesToGuessWhetherAUserCouldNameARangeWithoutKeys) {
+  turn_on_users();
+  const auto txn = [](const std::string& user, const std::string& end) {
+    return "header { user: '" + user + "' rights_revision: 7 } txn { success { request_delete_range { key: 'a' " +
+           "range_end: '" + end + "' } } success { request_put { key: 'a' } } }";
+  };
+  EXPECT_EQ(replay_of("3.7.0", {txn("alice", "A")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {txn("root", "A")}), Code::ok);
+}
+
 TEST_F(EtcdDirectory, AComparisonOfAnUnknownKindCountsAsInEtcd) {
   turn_on_users(kv::Permission::Type::read_write);
   const auto put_if = [this](const std::string& user, const std::string& compare, const std::string& branch) {

@@ -13,6 +13,7 @@
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/group/operations.h"
 #include "zraft/etcd/messages/messages.h"
+#include "zraft/kv/needs.h"
 #include "zraft/machines/rules/account_rules.h"
 
 namespace zraft::etcd {
@@ -98,6 +99,15 @@ enum class Outcome : std::uint8_t {
   disputed,  // etcd may have done something else than the store would
 };
 
+bool is_without_keys(const kv::KeyRange& keys) {
+  return !keys.end.empty() && keys.end != kv::no_end && keys.end <= keys.key;
+}
+
+// Whether etcd allows such a range depends on the shape of its tree of permissions.
+bool names_range_without_keys(const kv::RevisionCommand& command) {
+  return std::ranges::any_of(kv::needs_of(command).keys, is_without_keys, &kv::KeyUse::keys);
+}
+
 // True if etcd may store other permissions than the store would.
 bool is_disputed(const kv::RevisionCommand& command, const kv::AccountTable& table, bool is_early) {
   const auto* change = std::get_if<kv::ChangeAccounts>(&command);
@@ -106,7 +116,7 @@ bool is_disputed(const kv::RevisionCommand& command, const kv::AccountTable& tab
   if (role == nullptr) return false;
   const kv::Permission& wanted = grant->permission;
   const kv::KeyRange& keys = wanted.keys;
-  if (keys.key.empty() || (!keys.end.empty() && keys.end != kv::no_end && keys.end <= keys.key)) return is_early;
+  if (keys.key.empty() || is_without_keys(keys)) return is_early;
   const auto has_same_key = [&](const kv::Permission& one) { return one.keys.key == keys.key; };
   const auto is_narrowed = [&](const kv::Permission& one) {
     return one.keys == keys && one.type != wanted.type && wanted.type != kv::Permission::Type::read_write;
@@ -132,6 +142,8 @@ Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand&
   }
   if (is_disputed(command, store.accounts(), is_early)) return Outcome::disputed;
   if (lacks_space && growth_of(command) != 0) return Outcome::in_doubt;
+  const bool needs_rights = accounts.is_on && !store.accounts().has_role(caller.name, kv::root_name);
+  if (needs_rights && names_range_without_keys(command)) return Outcome::in_doubt;
   const bool is_outdated = accounts.is_on && caller.revision && *caller.revision < accounts.revision;
   return is_early && is_outdated && request.has_lease_revoke() ? Outcome::in_doubt : Outcome::carried_out;
 }

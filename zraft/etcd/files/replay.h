@@ -13,6 +13,7 @@
 //     roles without the right
 //   a revocation by root, whose rights have just changed           later ones               the first of 3.4, 3.5
 //   a permission for a range without keys                          the first of 3.4, 3.5    later ones
+//   a transaction in which a user names a range without keys       any, or none: the order of the permissions decides
 //
 // etcd's files name at most a minor version. If that leaves a doubt, and the request would change a key or a right, the
 // replay fails: either choice could lose an acknowledged write.
