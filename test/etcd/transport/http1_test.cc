@@ -202,6 +202,12 @@ TEST(Http1, ReportsErrorsAsEtcdDoes) {
   EXPECT_TRUE(answer_to("GET / HTTP/1.1\r\nHost: a\r\n\r\n").starts_with("HTTP/1.1 404 "));
 }
 
+TEST(Http1, TheErrorOfAStreamIsAnObjectAlsoBeforeItsFirstAnswer) {
+  const Bytes body = body_of(answer_to(post("/v3/watch", "{")));
+  EXPECT_TRUE(body.starts_with(R"({"error":{"grpc_code":3,"http_code":400,)")) << body;
+  EXPECT_TRUE(body.contains(R"(},"code":3,"message":")")) << body;
+}
+
 TEST(Http1, RefusesWhatIsNotClear) {
   const auto status = [](const Bytes& input) { return answer_to(input).substr(9, 3); };
   const Bytes line = "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\n";

@@ -90,6 +90,12 @@ std::string stream_error_json(const Status& status) {
          code + "}}";
 }
 
+std::string refused_stream_json(const Status& status) {
+  std::string json = stream_error_json(status);
+  json.pop_back();
+  return json + R"(,"code":)" + std::string(number_of(status.code)) + R"(,"message":)" + quote_json(status.text) + "}";
+}
+
 std::optional<std::string_view> next_json_object(std::string_view& text) {
   skip_space(text);
   std::size_t depth = 0;

@@ -19,6 +19,8 @@ namespace zraft::etcd {
 [[nodiscard]] std::string error_json(const Status& status);
 // Formats the error that ends a stream. Other answers may precede the error.
 [[nodiscard]] std::string stream_error_json(const Status& status);
+// For a stream that has no answer yet. Also has the `code` and `message` of error_json(), which clients may read.
+[[nodiscard]] std::string refused_stream_json(const Status& status);
 
 // A JSON string with its quotes. Bytes that are not valid UTF-8 become question marks.
 [[nodiscard]] std::string quote_json(std::string_view text);

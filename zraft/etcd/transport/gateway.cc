@@ -72,6 +72,7 @@ void GatewayCall::start(http::HttpRequest raw) {
   if (request.method != "POST") return finish({.code = Status::Code::unimplemented, .text = "Method Not Allowed"});
   Method* const method = service_.find(*name);
   if (method == nullptr) return finish(service_.unimplemented(*name));
+  is_stream_ = method->is_stream;
   counted_call_.begin(*method->counts, service_.now());
   call_share_ = service_.take_call(*method, request.token.size(), 0);
   if (call_share_ == nullptr) return finish(too_many_calls());
@@ -150,7 +151,6 @@ void GatewayCall::respond(http::Response response) {
 
 void GatewayCall::begin(Method& method, const http::HttpRequest& request) {
   method_ = &method;
-  is_stream_ = method.is_stream;
   if (!is_stream_) presence_ = service_.presence();
   const auto give = [&](std::string_view text) {
     const std::unique_ptr<google::protobuf::Message> message(method.request->New());
@@ -311,7 +311,7 @@ void GatewayCall::end(Status status) {
     return answer->end_parts();
   }
   if (is_good) return answer->respond(200, {.body = unary_answer_.empty() ? "{}" : std::move(unary_answer_)});
-  answer->respond(http_status_of(status.code), {.body = error_json(status)});
+  answer->respond(http_status_of(status.code), {.body = is_stream_ ? refused_stream_json(status) : error_json(status)});
 }
 
 }  // namespace zraft::etcd
