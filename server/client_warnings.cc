@@ -28,6 +28,9 @@ std::vector<std::string> warnings_for_clients(int minor_version, bool has_logins
   warn(true,
        "under the alarm NOSPACE, a put in a nested transaction will fail like any other. Free space, and run etcdctl "
        "alarm disarm");
+  warn(minor_version <= 5,
+       "a peer URL will no longer serve clients of gRPC. If a client has one as its endpoint, such as the port 2380, "
+       "give it a client URL");
   warn(minor_version <= 4,
        "in JSON, errors with the code 9 will have the HTTP status 400 instead of 412, so clients must read the code. "
        "A permission for a range without keys will be refused, so remove such grants from scripts");

@@ -18,6 +18,8 @@ TEST(ClientWarnings, EndWhenTheirRemedyIsSet) {
   };
   EXPECT_EQ(said(7, true), "");
   EXPECT_FALSE(said(4, false).contains("login"));
+  EXPECT_TRUE(said(5, false).contains("peer URL"));
+  EXPECT_FALSE(said(6, false).contains("peer URL"));
   EXPECT_TRUE(said(6, true).contains("ZRAFT_ETCD_OPEN_CALLS=status"));
   ASSERT_TRUE(find_setting("etcd_open_calls")->set(settings, "status, compaction"));
   EXPECT_FALSE(said(6, true).contains("Patroni"));
