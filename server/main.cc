@@ -337,6 +337,7 @@ int main(int argc, char** argv) {
   const Result<> has_same_files = running ? server::check_same_files(*running, asked.settings) : Result<>();
   if (!has_same_files) return refuse({has_same_files.error().text});
   if (!asked.problems.empty()) return refuse(asked.problems);
+  if (const auto warning = running.and_then(server::warning_of_system_files)) asked.notes.push_back(*warning);
   switch (asked.action) {
     case CommandLine::Action::check_config: print("zraftd: the settings are valid\n"); return 0;
     case CommandLine::Action::print_config: print(server::to_toml(server::in_force(asked.settings))); return 0;

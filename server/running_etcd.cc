@@ -15,8 +15,10 @@
 #include <fstream>
 #include <iterator>
 #include <sstream>
+#include <string_view>
 
 #include "server/memory_limit.h"
+#include "server/start_checks.h"
 #include "zraft/base/printable.h"
 
 namespace zraft::server {
@@ -92,7 +94,10 @@ Result<RunningEtcd> imitate_process(const std::string& pid) {
     return fail(Code::bad_request, "\"" + printable(pid) + "\" is not the process id of an etcd; see pidof etcd");
   }
   RunningEtcd running{.flags = {words.begin() + 1, words.end()}, .memory = usable_memory(number)};
-  const std::vector<std::string> variables = texts_in(process + "/environ");
+  std::vector<std::string> variables = texts_in(process + "/environ");
+  for (char** own = environ; *own != nullptr; ++own) {
+    if (std::string_view(*own).starts_with("ZRAFT_")) variables.emplace_back(*own);
+  }
   running.root = ::open((process + "/root").c_str(), O_PATH | O_CLOEXEC);
   if (running.root < 0 || ::chdir((process + "/cwd").c_str()) != 0 || !join_network_of(process) ||
       !become_user_of(process)) {
@@ -112,16 +117,29 @@ Result<RunningEtcd> imitate_process(const std::string& pid) {
 Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
   const net::TlsFiles& peers = settings.host.tls;
   const net::TlsRules& rules = settings.host.tls_rules;
-  for (const std::string& path :
-       {config_file_of(etcd.flags), settings.cluster.etcd_data, settings.cluster.etcd_wal, peers.cert, peers.key,
-        peers.ca, rules.connect_cert, rules.connect_key, rules.crl, settings.etcd_tls.cert, settings.etcd_tls.key,
-        settings.etcd_tls.ca, settings.etcd_tls_rules.crl, settings.auth.private_key, settings.auth.public_key}) {
+  std::vector<std::string> paths = log_files_of(settings);
+  paths.insert(paths.begin(), {config_file_of(etcd.flags), settings.cluster.etcd_data, settings.cluster.etcd_wal,
+                               peers.cert, peers.key, peers.ca, rules.connect_cert, rules.connect_key, rules.crl,
+                               settings.etcd_tls.cert, settings.etcd_tls.key, settings.etcd_tls.ca,
+                               settings.etcd_tls_rules.crl, settings.auth.private_key, settings.auth.public_key});
+  for (const std::string& path : paths) {
     if (is_same_file(etcd.root, path)) continue;
     return fail(Code::bad_request, "etcd sees other files at " + path +
                                        " than this process, as in a container. Run zraftd inside it, with the flags "
                                        "of etcd: zraftd etcd --rehearse FLAGS");
   }
   return {};
+}
+
+// Nearly every container has its own, and most clusters do not depend on them. So this is no reason to refuse.
+std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd) {
+  for (const std::string path : {"/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"}) {
+    if (is_same_file(etcd.root, path)) continue;
+    return "etcd sees other files at " + path +
+           " than this process, as in a container. If a host name or a CA fails below, run zraftd inside it, with the "
+           "flags of etcd: zraftd etcd --rehearse FLAGS";
+  }
+  return std::nullopt;
 }
 
 void yield_memory_to_etcd() { std::ofstream("/proc/self/oom_score_adj") << 1000; }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,12 +20,15 @@ struct RunningEtcd {
   int root = -1;             // a descriptor of its root directory, which stays open
 };
 
-// Gives this process the variables, the working directory, the network and the user of the other one. Errors:
-// bad_request; the text says what to do.
+// Gives this process the variables, the working directory, the network and the user of the other one. The
+// variables that begin with ZRAFT_ stay, because only zraft will get them. Errors: bad_request, with advice.
 [[nodiscard]] Result<RunningEtcd> imitate_process(const std::string& pid);
 
 // Fails if a path in the flags or settings leads etcd to another file than this process. Errors: bad_request.
 [[nodiscard]] Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings);
+
+// Warns if etcd finds host names or the machine's CAs in other files than this process.
+[[nodiscard]] std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd);
 
 // Makes this process the first that the kernel kills when the memory runs out, so that etcd survives.
 void yield_memory_to_etcd();

@@ -80,13 +80,18 @@ std::vector<std::string> check_listeners(const Settings& settings) {
   return problems;
 }
 
+std::vector<std::string> log_files_of(const Settings& settings) {
+  std::vector<std::string> files = settings.log_outputs;
+  std::erase_if(files, [](const std::string& output) {
+    return output == "stdout" || output == "stderr" || output == "/dev/null" || output.starts_with("/dev/std") ||
+           output.starts_with("/dev/fd/") || output.starts_with("/proc/");
+  });
+  return files;
+}
+
 std::vector<std::string> check_log_files(const Settings& settings) {
   std::vector<std::string> problems;
-  for (const std::string& output : settings.log_outputs) {
-    // These name descriptors, which the node will get from whoever starts it.
-    const bool is_descriptor = output == "stdout" || output == "stderr" || output.starts_with("/dev/std") ||
-                               output.starts_with("/dev/fd/") || output.starts_with("/proc/");
-    if (is_descriptor) continue;
+  for (const std::string& output : log_files_of(settings)) {
     std::error_code ignored;
     const std::filesystem::path folder = std::filesystem::path(output).parent_path() / ".";
     int error = ::access(output.c_str(), W_OK) == 0 ? 0 : errno;

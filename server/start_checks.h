@@ -18,4 +18,7 @@ namespace zraft::server {
 
 [[nodiscard]] std::vector<std::string> check_log_files(const Settings& settings);
 
+// Leaves out /dev/null, and the outputs that name descriptors: the node will get those from whoever starts it.
+[[nodiscard]] std::vector<std::string> log_files_of(const Settings& settings);
+
 }  // namespace zraft::server

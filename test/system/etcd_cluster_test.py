@@ -72,8 +72,8 @@ class Member(Node):
         metrics = self.get(f"{self.url}/metrics")
         return int(re.search(r"^etcd_mvcc_hash_rev_duration_seconds_count (\d+)", metrics, re.MULTILINE)[1])
 
-    def rehearse(self, *flags):
-        command = [BIN / "zraftd", "rehearse", *flags, str(self.process.pid)]
+    def rehearse(self, *flags, variables=()):
+        command = ["env", *variables, BIN / "zraftd", "rehearse", *flags, str(self.process.pid)]
         return subprocess.run(command, capture_output=True, text=True, timeout=wait.PATIENCE, check=False)
 
     def run(self, *words):
@@ -363,6 +363,26 @@ class EtcdClusterTest(SystemTest):
         node.program = ["unshare", "--mount", "sh", "-c", with_volume, "-", REAL_ETCD]
         self.start_all([node])
         self.assertIn(f"etcd sees other files at {node.data}", node.rehearse().stderr)
+        node.stop()
+        (logs := self.place / "logs").mkdir()
+        node.program[4] = f'mount -t tmpfs none {logs} && exec "$@"'
+        node.start("--logger=zap", f"--log-outputs={logs}/etcd.log")
+        wait.until("etcd serves", lambda: node.run("get", "a").returncode == 0)
+        self.assertIn(f"etcd sees other files at {logs}/etcd.log", node.rehearse().stderr)
+        node.stop()
+        node.program[4] = f'mount --bind {shutil.copy("/etc/hosts", self.place)} /etc/hosts && exec "$@"'
+        self.start_all([node])
+        self.assertRegex(node.rehearse().stdout, "(?s)warning +etcd sees other files at /etc/hosts .* will serve")
+
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
+    def test_the_rehearsal_takes_the_variables_of_zraft_from_its_caller(self):
+        (node,) = self.cluster(1)
+        node.program = [REAL_ETCD]
+        node.environment["ZRAFT_ETCD_OPEN_CALLS"] = "typo"
+        self.start_all([node])
+        self.assertIn('invalid value "typo"', node.rehearse().stderr)
+        rehearsed = node.rehearse(variables=["ZRAFT_ETCD_OPEN_CALLS=status", "ETCD_WAL_DIR=/nowhere"])
+        self.assertEqual(rehearsed.returncode, 0, rehearsed.stdout + rehearsed.stderr)
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_a_swapped_minority_rehearses_and_can_go_back(self):
