@@ -77,7 +77,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
     usage.snapshot_work = snapshot_work;
     usage.snapshot_after = snapshot_after;
     usage.stored_bytes = stored_bytes;
-    usage.has_much_unsaved = has_much_unsaved;
+    usage.unsaved_percent = unsaved_percent;
     return usage;
   }
 
@@ -87,7 +87,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   std::optional<std::uint64_t> stored_bytes;
   std::optional<Error> read_error;
   bool has_chore = false;
-  bool has_much_unsaved = false;
+  std::uint64_t unsaved_percent = 0;
 
  private:
   void note(BytesView task) const {
@@ -216,7 +216,7 @@ TEST_F(LongTasks, WritesOutrunOnlyASnapshotThatNobodyHasAskedFor) {
   for (int i = 0; i < 3; ++i) feed_and_run("x");
   ASSERT_TRUE(runner->is_saving());
   EXPECT_FALSE(runner->is_outrun());
-  large_->has_much_unsaved = true;
+  large_->unsaved_percent = 100;
   feed_and_run("x");
   EXPECT_TRUE(runner->is_outrun());
   save_now("operator");
@@ -225,6 +225,30 @@ TEST_F(LongTasks, WritesOutrunOnlyASnapshotThatNobodyHasAskedFor) {
   feed_and_run("x");
   ASSERT_TRUE(runner->is_saving());
   EXPECT_FALSE(runner->is_outrun());
+}
+
+TEST_F(LongTasks, WritesKeepThePaceOfTheLastSnapshot) {
+  rules.bytes = 3 * entry_bytes;
+  snapshots.is_prompt = false;
+  make_runner();
+  for (int i = 0; i < 3; ++i) feed_and_run("x");
+  loop.advance(Duration::seconds(1));
+  snapshots.finish_save();
+  loop.run();
+  for (int i = 0; i < 3; ++i) feed_and_run("x");
+  ASSERT_TRUE(runner->is_saving());
+  const auto pause_at = [this](std::uint64_t percent) {
+    large_->unsaved_percent = percent;
+    feed_and_run("x");
+    int milliseconds = 0;
+    for (; runner->is_ahead_of_snapshot(); ++milliseconds) loop.advance(Duration::milliseconds(1));
+    return milliseconds;
+  };
+  EXPECT_EQ(pause_at(10), 0);
+  EXPECT_EQ(pause_at(20), 100);
+  EXPECT_EQ(pause_at(25), 100);
+  EXPECT_EQ(pause_at(90), 250) << "small writes wait too";
+  EXPECT_EQ(pause_at(100), 0) << "the node refuses only those that add data";
 }
 
 TEST_F(LongTasks, CommandsWaitForALongQueryWithoutACopy) {

@@ -38,7 +38,7 @@ struct StateUsage {
   std::optional<std::uint64_t> snapshot_after;  // with this much log, a snapshot would move enough values to the disk
   std::optional<std::uint64_t> stored_bytes;    // set if a snapshot frees the disk: about the size that it needs
   bool has_waste = false;                       // the last snapshot has left some of that work to the next one
-  bool has_much_unsaved = false;                // values for two snapshots have arrived since the last one began
+  std::uint64_t unsaved_percent = 0;            // of the values that may arrive while a snapshot is written
   std::uint64_t unlogged_bytes = 0;             // of those values, the ones that are not in the log
   std::uint64_t copied_bytes = 0;               // and the ones that have memory of their own
   std::uint64_t keys = 0;

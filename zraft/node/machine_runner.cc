@@ -30,6 +30,9 @@ constexpr std::size_t fetches_max = 2;
 constexpr std::uint64_t fetch_bytes_max = std::uint64_t{4} << 20;
 constexpr std::uint8_t trials_max = 3;
 constexpr std::uint64_t small_waste = std::uint64_t{4} << 20;  // on the disk
+constexpr std::uint64_t unpaced_percent = 15;
+constexpr Duration paced_time_max = Duration::seconds(4);
+constexpr Duration pause_for_snapshot_max = Duration::milliseconds(250);
 constexpr Duration restore_pause = Duration::milliseconds(100);  // before a snapshot is opened again
 
 std::unexpected<Error> fail_at(raft::Index index, const Error& error, bool has_returned) {
@@ -597,6 +600,15 @@ void MachineRunner::on_idle() {
   pump();
 }
 
+// The room for unsaved values opens evenly, so that it lasts for a snapshot that takes nearly twice as long as the
+// last.
+bool MachineRunner::is_ahead_of_snapshot() const {
+  if (!is_saving_routinely() || usage_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
+  const auto percent = static_cast<std::int64_t>(usage_.unsaved_percent - unpaced_percent);
+  const Instant due = saving_since_ + std::min(saving_took_, paced_time_max) * 2 * percent / 100;
+  return seams_.loop.now() < std::min(due, last_batch_.ended + pause_for_snapshot_max);
+}
+
 // A snapshot that becomes due while another one is being written is skipped.
 bool MachineRunner::may_take() const { return !is_saving_ && retry_timer_ == TimerId{}; }
 
@@ -618,7 +630,8 @@ void MachineRunner::take() {
     return;
   }
   is_saving_ = true;
-  usage_.has_much_unsaved = false;
+  saving_since_ = seams_.loop.now();
+  usage_.unsaved_percent = 0;
   usage_.unlogged_bytes = 0;
   saved_usage_ = usage_;
   usage_.copied_bytes = 0;
@@ -662,6 +675,7 @@ void MachineRunner::write(const raft::SnapshotMeta& meta, Result<SnapshotTask> t
 }
 
 void MachineRunner::end_save(const raft::SnapshotMeta& meta, Result<> written) {
+  if (is_saving_routinely()) saving_took_ = seams_.loop.now() - saving_since_;
   is_saving_ = false;
   if (state_ == State::stopped || !is_sound()) return;
   const auto life = lifetime_.watch();

@@ -145,7 +145,9 @@ class MachineRunner {
     return usage_.copied_bytes + (is_saving_ ? saved_usage_.copied_bytes : 0);
   }
   // Writes arrive faster than snapshots take them. Snapshots on request or for a repair take long, and do not count.
-  [[nodiscard]] bool is_outrun() const { return is_saving_ && usage_.has_much_unsaved && served_.empty() && !is_lost_; }
+  [[nodiscard]] bool is_outrun() const { return is_saving_routinely() && usage_.unsaved_percent >= 100; }
+  // At their rate, writes would outrun the snapshot in progress. Short pauses now spare them a long one then.
+  [[nodiscard]] bool is_ahead_of_snapshot() const;
   [[nodiscard]] bool has_stopped() const { return state_ == State::stopped; }
   [[nodiscard]] bool has_snapshots() const { return !no_snapshots_; }  // also true before the first attempt
   // The number of queries without an answer.
@@ -198,6 +200,7 @@ class MachineRunner {
   [[nodiscard]] bool wastes_disk() const;
   [[nodiscard]] bool may_take() const;
   [[nodiscard]] bool must_take() const;
+  [[nodiscard]] bool is_saving_routinely() const { return is_saving_ && served_.empty() && !is_lost_; }
   [[nodiscard]] bool must_sync() const { return is_sync_wanted_ && !is_saving_; }
   void want_one();
   void take();
@@ -236,6 +239,8 @@ class MachineRunner {
   bool answered_last_ = false;  // the next turn processes `queue_`
   std::optional<raft::SnapshotMeta> to_install_;
   bool is_saving_ = false;
+  Instant saving_since_;
+  Duration saving_took_;               // the last routine snapshot
   bool is_wanted_ = false;             // write a snapshot as soon as possible
   bool tidies_ = false;                // see save_now()
   bool is_sync_wanted_ = false;        // sync as soon as possible, although a failed snapshot waits for its retry

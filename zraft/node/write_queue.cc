@@ -134,6 +134,7 @@ void WriteQueue::forget_applied() {
 // A member that does not lead refuses all writes itself.
 std::size_t WriteQueue::room() const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
+  if (node_.runner().is_ahead_of_snapshot()) return 0;
   return allowance_ - std::min(allowance_, unapplied());
 }
 
@@ -224,7 +225,7 @@ void WriteQueue::arm() {
   timer_ = loop_.wake_at(loop_.now() + waiting_sweep_interval, [this] {
     timer_ = {};
     sweep();
-    release();  // room also returns if the node refuses writes, or no longer leads
+    release();  // room also returns with time, if the node refuses writes, or if it no longer leads
     arm();
   });
 }

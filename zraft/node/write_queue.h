@@ -6,6 +6,7 @@
 //
 // The allowance follows the speed of the last batch. It falls at once, and rises with the number of commands that were
 // applied, because a few quick ones say little about the next thousand. A fast machine never reaches it.
+// Writes also pause here while large values arrive faster than a snapshot takes them.
 // Entries that do not come through this queue, such as keep-alives, do not count.
 //
 // Everything runs on the loop. No callback runs before the function that received it returns.

@@ -113,7 +113,6 @@ KvLimits limits_for_etcd(KvLimits limits) {
 
 // --- queries ---
 
-RangeOperation range_of(const Get& get, const KvLimits&) { return {.keys = {.key = get.key}, .without_count = true}; }
 RangeOperation range_of(const Scan& scan, const KvLimits& limits) {
   KeyRange keys = KeyRange::of_prefix(scan.prefix);
   if (!scan.start_after.empty()) keys.key = std::max(keys.key, scan.start_after + '\0');
@@ -124,12 +123,6 @@ RangeOperation range_of(const Count& count, const KvLimits&) {
   return {.keys = KeyRange::of_prefix(count.prefix), .only_count = true};
 }
 
-node::Queried answer_of(Get&& get, RangeResult&& range) {
-  Answer answer = Absent{};
-  for (MvccKeyValue& item : range.items)
-    answer = Found{number_of(item.mod_revision), std::move(item.value), item.owner};
-  return {.result = encode(answer), .watchable = {{.key = std::move(get.key), .is_prefix = false}}};
-}
 node::Queried answer_of(Scan&& scan, RangeResult&& range) {
   Page page{.more = range.has_more || range.is_cut};
   page.items.reserve(range.items.size());
@@ -141,6 +134,25 @@ node::Queried answer_of(Scan&& scan, RangeResult&& range) {
 node::Queried answer_of(Count&& count, RangeResult&& range) {
   const Answer answer = Counted{.count = static_cast<std::uint64_t>(range.count)};
   return {.result = encode(answer), .watchable = {{.key = std::move(count.prefix), .is_prefix = true}}};
+}
+
+Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, Get&& get, const KvLimits&) {
+  Answer answer = Absent{};
+  const auto take = [&](const KvItem& item) {
+    answer = Found{item.revision, Bytes(values.read(item, /*is_sought=*/true).bytes), item.owner};
+    return false;
+  };
+  if (auto ok = store.visit(Keys(get.key), store.revision(), std::ref(take)); !ok) return fail(ok);
+  node::Queried queried{.result = encode(answer)};
+  queried.watchable.push_back({.key = std::move(get.key), .is_prefix = false});
+  return queried;
+}
+
+Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, Is<Scan, Count> auto&& query,
+                                const KvLimits& limits) {
+  Result<RangeResult> range = Evaluator(store, values).read_now(range_of(query, limits), page_item_overhead);
+  if (!range) return fail(range);
+  return answer_of(std::move(query), std::move(*range));
 }
 
 }  // namespace
@@ -219,13 +231,7 @@ Result<node::Applied> expire_session(KvStore& store, raft::Index index, node::Se
 Result<node::Queried> answer_query(const KvStore& store, ValueReader& values, BytesView query, const KvLimits& limits) {
   Result<kv::Query> decoded = decode_query(query);
   if (!decoded) return fail(decoded);
-  return std::visit(
-      [&](auto& any) -> Result<node::Queried> {
-        Result<RangeResult> range = Evaluator(store, values).read_now(range_of(any, limits), page_item_overhead);
-        if (!range) return fail(range);
-        return answer_of(std::move(any), std::move(*range));
-      },
-      *decoded);
+  return std::visit([&](auto& any) { return answer_to(store, values, std::move(any), limits); }, *decoded);
 }
 
 Result<std::uint64_t> digest_of(const KvStore& store) {

@@ -178,8 +178,9 @@ node::StateUsage MemoryStore::usage() const {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
     usage.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
     usage.snapshot_after = snapshot_after(usage.memory_bytes);
-    usage.has_much_unsaved =
-        usage.snapshot_after && unsaved_bytes_ >= std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
+    if (usage.snapshot_after) {
+      usage.unsaved_percent = unsaved_bytes_ * 100 / std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
+    }
     usage.unlogged_bytes = unlogged_bytes_;
     usage.copied_bytes = copied_bytes_;
     usage.held_bytes = contents_.data_memory() + values().held_memory();
