@@ -32,6 +32,7 @@ COMMANDS = {
     "bench/larger_than_memory.py catch_up": "bench/larger_than_memory.py catch_up",
     "bench/swap_pause.py": "bench/swap_pause.py",
     "bench/sqlite_costs.py": "bench/sqlite_costs.py",
+    "bench/networks.py": "bench/networks.py",
 }
 
 

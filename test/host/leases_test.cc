@@ -104,6 +104,23 @@ TEST_F(StoreOfThree, AQueryRenewsALeaseWithoutAnEntry) {
   EXPECT_EQ(renew_by_query(7), 0);
 }
 
+// The cluster's time goes on from the last entry, an hour before the last renewal.
+TEST_F(StoreOfThree, ALeaderThatReturnsDoesNotCountFromItsEarlierTerm) {
+  write(kv::GrantLease{.lease = 7, .seconds = 100});
+  for (int minute = 0; minute < 60; ++minute) {
+    world_.run(Duration::seconds(60));
+    ASSERT_EQ(renew_by_query(7), 100);
+  }
+  for (const std::uint64_t next : {follower(), world_.leader()}) {
+    ASSERT_EQ(leader().told(net::TransferLeadership{"kv", world_.member(next).id}).error, Error{});
+    world_.run(Duration::seconds(1));
+  }
+  world_.run(Duration::seconds(98));
+  EXPECT_EQ(leases(), 1);
+  world_.run(Duration::seconds(2));
+  EXPECT_EQ(leases(), 0);
+}
+
 TEST_F(StoreOfThree, AQueryDoesNotRenewALeaseWhoseEndIsOnItsWay) {
   write(kv::GrantLease{.lease = 7, .seconds = 2});
   write(kv::GrantLease{.lease = 8, .seconds = 2});

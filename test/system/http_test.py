@@ -39,6 +39,20 @@ class Http(AdminTest):
             client.shutdown(socket.SHUT_WR)
             self.assertIn(b"cancelled", client.makefile("rb").read())
 
+    def test_a_follower_needs_no_new_connection_to_the_leader(self):
+        nodes = self.start_with_admin()
+
+        def connections_of_clients():
+            pages = (self.ask(node, "GET", "/metrics")[1] for node in nodes)
+            return sum(int(re.search(r'zraft_connections{from="client"} (\d+)', page)[1]) for page in pages)
+
+        connections_of_clients()  # opens the link of each port to its own node
+        before = connections_of_clients()
+        for node in nodes:
+            self.assertEqual(self.ask(node, "PUT", "/v1/kv/k", node.name)[0], 200)
+            self.assertIn(node.name, self.ask(node, "GET", "/v1/kv/k")[1])
+        self.assertLessEqual(connections_of_clients(), before + len(nodes), "one inside each node, for the group")
+
     def test_readiness_needs_a_majority_and_metrics_show_it(self):
         first, *others = self.start_with_admin()
         for page in ("/livez", "/readyz", "/version", "/status", "/cluster", "/metrics", "/", "/log"):

@@ -32,9 +32,9 @@ std::optional<kv::LeaseState> LeaseTable::find(std::int64_t lease) const {
 }
 
 void LeaseTable::grant(const kv::LeaseState& lease, ClusterTime time) {
-  const ClusterTime due = end_of(time, lease.seconds);
+  const ClusterTime due = end_of(own(time), lease.seconds);
   leases_.emplace(lease.lease,
-                  Lease{.seconds = lease.seconds, .renewed = lease.renewed, .renewed_at = time, .due = due});
+                  Lease{.seconds = lease.seconds, .renewed = lease.renewed, .renewed_at = own(time), .due = due});
   by_due_.emplace(due, lease.lease);
   by_renewal_.emplace(lease.renewed, lease.lease);
   digest_ += digest_of(lease.lease, lease.seconds, lease.renewed);
@@ -47,7 +47,7 @@ std::int64_t LeaseTable::renew(std::int64_t lease, kv::Renewal index, ClusterTim
   digest_ -= digest_of(lease, state.seconds, state.renewed);
   auto place = by_renewal_.extract({state.renewed, lease});
   state.renewed = place.value().first = index;
-  state.renewed_at = std::max(state.renewed_at, time);
+  state.renewed_at = std::max(state.renewed_at, own(time));
   state.is_overdue = false;
   by_renewal_.insert(std::move(place));
   digest_ += digest_of(lease, state.seconds, state.renewed);
@@ -82,18 +82,22 @@ std::vector<kv::LeaseState> LeaseTable::after(kv::Renewal index, std::size_t cou
 }
 
 void LeaseTable::count_from(kv::Renewal first, ClusterTime time) {
-  now_ = time;
+  now_ = std::max(now_, own(time));
   for (auto at = by_renewal_.rbegin(); at != by_renewal_.rend() && at->first >= first; ++at) {
     ClusterTime& renewed_at = leases_.at(at->second).renewed_at;
-    renewed_at = std::max(renewed_at, time);
+    renewed_at = std::max(renewed_at, own(time));
   }
 }
 
+void LeaseTable::begin_term(ClusterTime time) { ahead_ = std::max(ahead_, Duration::nanoseconds(now_.ns - time.ns)); }
+
 std::optional<ClusterTime> LeaseTable::first_due() const {
-  return by_due_.empty() ? std::nullopt : std::optional(by_due_.begin()->first);
+  return by_due_.empty() ? std::nullopt : std::optional(of_cluster(by_due_.begin()->first));
 }
 
 std::vector<kv::LeaseState> LeaseTable::overdue(ClusterTime now, ClusterTime since) {
+  now = own(now);
+  since = own(since);
   std::vector<kv::LeaseState> found;
   std::size_t postponed = 0;
   auto at = by_due_.begin();

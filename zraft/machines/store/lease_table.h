@@ -5,6 +5,8 @@
 // which keys a lease owns.
 //
 // The times in this table are no part of the replicated state. Snapshots omit them, so they are 0 after a restore.
+// A new leader continues the cluster's time from the last entry, which may be long before the last restart(). So the
+// table has a time of its own, which never goes back.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +31,7 @@ class LeaseTable {
   [[nodiscard]] std::size_t size() const { return leases_.size(); }
   [[nodiscard]] std::optional<kv::LeaseState> find(std::int64_t lease) const;
   // Returns the time of the last grant or renewal. Requires: the lease exists.
-  [[nodiscard]] ClusterTime renewed_at(std::int64_t lease) const { return leases_.at(lease).renewed_at; }
+  [[nodiscard]] ClusterTime renewed_at(std::int64_t lease) const { return of_cluster(leases_.at(lease).renewed_at); }
   void grant(const kv::LeaseState& lease, ClusterTime time = {});  // requires: the lease does not exist
   // Returns the time to live in seconds, 0 if there is no such lease.
   std::int64_t renew(std::int64_t lease, kv::Renewal index, ClusterTime time = {});
@@ -46,6 +48,7 @@ class LeaseTable {
   // Lets the leases that were granted or renewed from this index on begin their time to live at `time`, if that is
   // later. A leader also calls this before it answers queries.
   void count_from(kv::Renewal first, ClusterTime time);
+  void begin_term(ClusterTime time);
   // No lease is overdue before this time. Empty: there are no leases.
   [[nodiscard]] std::optional<ClusterTime> first_due() const;
   // Returns some of the leases whose time to live is over at `now`, if none began before `since`. Each call takes a
@@ -61,11 +64,15 @@ class LeaseTable {
     bool is_overdue = false;
   };
 
+  [[nodiscard]] ClusterTime own(ClusterTime time) const { return {time.ns + ahead_.ns}; }
+  [[nodiscard]] ClusterTime of_cluster(ClusterTime time) const { return {time.ns - ahead_.ns}; }
+
   std::map<std::int64_t, Lease> leases_;
   std::set<std::pair<kv::Renewal, std::int64_t>> by_renewal_;
   // A renewal or a new leader only makes a lease live longer. So a lease keeps its place until overdue() reaches it.
   std::set<std::pair<ClusterTime, std::int64_t>> by_due_;
-  ClusterTime now_;           // from count_from()
+  ClusterTime now_;           // the latest of count_from()
+  Duration ahead_;            // of the cluster's time
   std::uint64_t digest_ = 0;  // a sum over the leases, so their order does not matter
 };
 

@@ -54,7 +54,10 @@ MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
 // revisions skip as many, and the earlier ones can no longer be read.
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
   const std::uint64_t step = entry.index.value - std::min(entry.index, std::exchange(entry_, entry).index).value;
-  if (entry.begins_term) term_began_ = entry.time;
+  if (entry.begins_term) {
+    term_began_ = entry.time;
+    leases().begin_term(entry.time);
+  }
   if (entry.version >= versions::v11 && !quota_.has_values_on_disk()) {
     quota_.begin_values_on_disk();
     disk_->set_waste(values().has_had_large_values());  // asks for the snapshot that takes them
