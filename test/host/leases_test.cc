@@ -121,6 +121,19 @@ TEST_F(StoreOfThree, ALeaderThatReturnsDoesNotCountFromItsEarlierTerm) {
   EXPECT_EQ(leases(), 0);
 }
 
+TEST_F(StoreOfThree, OnlyANodeRenewsByAQuery) {
+  write(kv::GrantLease{.lease = 7, .seconds = 5});
+  const kv::RevisionQuery renew = kv::RenewLeases{{7}};
+  std::vector<Code> answers;
+  for (const Bytes& data : {encode(renew), as_node(renew)}) {
+    leader().host().serve(
+        {.body = net::Query{.group = "kv", .data = data}, .outsider = std::make_shared<node::Principal>()},
+        [&answers](const net::Reply& reply) { answers.push_back(reply.error.code); });
+  }
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(answers, std::vector<Code>(2, Code::denied));
+}
+
 TEST_F(StoreOfThree, AQueryDoesNotRenewALeaseWhoseEndIsOnItsWay) {
   write(kv::GrantLease{.lease = 7, .seconds = 2});
   write(kv::GrantLease{.lease = 8, .seconds = 2});

@@ -622,6 +622,39 @@ TEST_F(PeerMeshTest, RefusesToForwardOverAFullLink) {
   EXPECT_EQ(replies->at(0).error.code, Code::busy);
 }
 
+TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTurns) {
+  const auto lane = network_.connect("b:1", nullptr);
+  FakeLink& link = *network_.attempts.back();
+  Forwarder forwarder(loop_, network_, "b:1", SIZE_MAX);
+  forwarder.open(*lane, *lane, wire_version);
+  std::vector<Code> answers;
+  const auto send = [&](Forwarder::Sender sender, const std::string& name, std::uint32_t timeout_ms) {
+    forwarder.send(sender, Forwarder::Lane::entries,
+                   {.timeout_ms = timeout_ms, .body = Propose{name, Bytes(1'000'000, 'x')}},
+                   [&](const Reply& reply) { answers.push_back(reply.error.code); });
+  };
+  const auto sent = [&link] {
+    std::string names;
+    for (const auto& frame : link.sent) {
+      if (frame.kind == FrameKind::request) names += std::get<Propose>(decode_request(frame.body)->body).group;
+    }
+    return names;
+  };
+  link.queued = 10'000'000;
+  send(1, "a", 1'000);
+  send(1, "b", 1'000);
+  for (const char* name : {"c", "d"}) send(1, name, 9'000);
+  send(2, "X", 9'000);
+  loop_.advance(Duration::seconds(2));
+  EXPECT_EQ(sent(), "a") << "entries alone hold nothing up";
+  EXPECT_EQ(answers, std::vector<Code>{Code::timeout});
+  link.queued = 0;
+  loop_.advance(Duration::milliseconds(10));
+  EXPECT_EQ(sent(), "acXd");
+  forwarder.close("the test is over");
+  loop_.run_posted();
+}
+
 TEST_F(PeerMeshTest, AnUrgentRequestDoesNotWaitBehindEntries) {
   start({.name = "me", .queue_bytes_max = 1000});
   connect_to_b();

@@ -83,6 +83,10 @@ Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, c
     replace(Bytes(kv::split_signed(message()).message));
     if (kv::is_signed(message())) return fail(Code::denied, "only a node may send a request in the name of a user");
   }
+  // Whoever may read could otherwise keep any lock.
+  if (has_message && !client.may_be_host && !roles::is_write(request) && kv::is_renewing_query(message())) {
+    return fail(Code::denied, "only a node may renew leases by a query: send the command instead");
+  }
   if (store.account_changes == 0) return std::nullopt;
   const kv::Caller caller = caller_of(client);
   if (caller.kind == kv::Caller::Kind::nobody && roles::is_write(request)) {

@@ -56,7 +56,19 @@ void LockRequest::begin() {
   watch_ =
       session_.group().watches().watch({.is_persistent = true, .query = kv::encode(kv::Query(kv::Count{name_ + "/"}))},
                                        session_.group().deadline(), on_event);
+  keep_alive_later();
   enter();
+}
+
+// Does not depend on the other steps, which may wait behind large writes. They notice if the session has ended.
+void LockRequest::keep_alive_later() {
+  loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->session_.keep_alive([weak](const Result<>& /*kept*/) {
+      if (const auto still = weak.lock()) still->keep_alive_later();
+    });
+  });
 }
 
 // Adds the session to the lock's queue. A session that is in the queue already keeps its place.
@@ -108,8 +120,7 @@ void LockRequest::wait() {
 void LockRequest::wake() {
   if (!std::exchange(is_waiting_, false)) return;
   loop_.cancel(timer_);
-  session_.keep_alive(
-      [self = shared_from_this()](const Result<>& kept) { kept ? self->look() : self->end(refusal_of(kept.error())); });
+  look();
 }
 
 void LockRequest::end(Response response) {

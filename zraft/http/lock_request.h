@@ -26,6 +26,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   void begin();
 
  private:
+  void keep_alive_later();
   void enter();
   void look();
   void decide(const client::Candidates& queue);

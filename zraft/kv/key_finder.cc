@@ -37,8 +37,7 @@ std::vector<KeyAccess> keys_of_command(BytesView bytes) {
 }
 
 std::vector<KeyAccess> keys_of_query(BytesView bytes) {
-  if (is_revision_query(bytes)) return keys_in(decode_revision_query(bytes), is_renewing_query(bytes));
-  return keys_in(decode_query(bytes), false);
+  return is_revision_query(bytes) ? keys_in(decode_revision_query(bytes), false) : keys_in(decode_query(bytes), false);
 }
 
 }  // namespace

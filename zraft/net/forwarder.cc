@@ -11,6 +11,9 @@
 namespace zraft::net {
 namespace {
 
+constexpr std::size_t backlog_max = std::size_t{512} << 10;
+constexpr Duration pause_while_behind = Duration::milliseconds(2);
+
 std::uint64_t id_of(Forwarder::Sender sender, std::uint32_t number) { return (std::uint64_t{sender} << 32U) | number; }
 
 }  // namespace
@@ -24,7 +27,8 @@ void Forwarder::open(node::Link& entries, node::Link& control, std::uint16_t ver
 void Forwarder::close(const std::string& why) {
   as_node_.link.reset();
   as_outsider_.link.reset();
-  end(waiting_.begin(), waiting_.end(), why);
+  loop_.cancel(std::exchange(timer_, {}));
+  end(0, UINT64_MAX, why);
 }
 
 // An older host takes the rights of a client from its name.
@@ -42,31 +46,70 @@ node::Link& Forwarder::link_for(const Request& request, Lane lane) {
 
 void Forwarder::send(Sender sender, Lane lane, Request&& request, Answer answer) {
   node::Link& link = link_for(request, lane);
-  if (link.queued_bytes() > queue_bytes_max_) {
+  if (link.queued_bytes() + (lane == Lane::control ? 0 : held_bytes_) > queue_bytes_max_) {
     return refuse(std::move(answer), {Code::busy, "the connection to " + address_ + " is too slow: send less"});
   }
   request.id = id_of(sender, ++last_number_);
   request.is_for_leader = false;  // a request makes one hop
   Bytes body = encode(request, version_);
   if (body.size() > frame_body_max) return refuse(std::move(answer), too_large_for_frame(body.size()));
-  waiting_.insert_or_assign(request.id, std::move(answer));
-  link.send(node::FrameKind::request, {piece_of(std::move(body))});
+  const Instant deadline =
+      request.timeout_ms == 0 ? Instant::never() : loop_.now() + Duration::milliseconds(request.timeout_ms);
+  Held held{.answer = std::move(answer), .body = std::move(body), .link = &link, .deadline = deadline};
+  if (lane == Lane::control || (held_.empty() && !is_behind(link))) return pass_on(request.id, std::move(held));
+  held_bytes_ += held.body.size();
+  held_.emplace(request.id, std::move(held));
+  release();
+}
+
+// The entries of other groups alone do not hold a request up.
+bool Forwarder::is_behind(const node::Link& link) const {
+  return sent_bytes_ > backlog_max && link.queued_bytes() > backlog_max;
+}
+
+void Forwarder::pass_on(std::uint64_t id, Held request) {
+  sent_bytes_ += request.body.size();
+  sent_.emplace(id, Sent{.answer = std::move(request.answer), .bytes = request.body.size()});
+  request.link->send(node::FrameKind::request, {piece_of(std::move(request.body))});
+}
+
+void Forwarder::release() {
+  while (!held_.empty()) {
+    auto next = held_.upper_bound(released_ | UINT32_MAX);  // the oldest of the next sender
+    if (next == held_.end()) next = held_.begin();
+    const bool is_late = next->second.deadline <= loop_.now();
+    if (!is_late && is_behind(*next->second.link)) break;
+    auto request = held_.extract(next);
+    held_bytes_ -= request.mapped().body.size();
+    if (is_late) {
+      refuse(std::move(request.mapped().answer), {Code::timeout, "the connection to " + address_ + " is too slow"});
+    } else {
+      pass_on(released_ = request.key(), std::move(request.mapped()));
+    }
+  }
+  if (held_.empty() || timer_ != node::TimerId{}) return;
+  timer_ = loop_.wake_at(loop_.now() + pause_while_behind, [this] {
+    timer_ = {};
+    release();
+  });
 }
 
 // An answer may send or end other requests, so it is outside of the list while it runs.
 Result<> Forwarder::take(const SharedBytes& body) {
   auto reply = decode_reply(*body, version_);
   if (!reply) return fail(reply.error().code, address_ + " sent an invalid " + reply.error().text);
-  auto request = waiting_.extract(reply->id);
+  auto request = sent_.extract(reply->id);
   if (request.empty()) return {};
+  sent_bytes_ -= std::exchange(request.mapped().bytes, 0);
   const bool goes_on = reply->is_early();
-  request.mapped()(std::move(*reply));
-  if (goes_on) waiting_.insert(std::move(request));
+  request.mapped().answer(std::move(*reply));
+  if (goes_on) sent_.insert(std::move(request));
+  release();
   return {};
 }
 
 void Forwarder::give_up(Sender sender, const std::string& why) {
-  end(waiting_.lower_bound(id_of(sender, 0)), waiting_.upper_bound(id_of(sender, UINT32_MAX)), why);
+  end(id_of(sender, 0), id_of(sender, UINT32_MAX), why);
 }
 
 void Forwarder::AsClient::on_frame(node::FrameKind kind, const SharedBytes& body) {
@@ -81,9 +124,15 @@ void Forwarder::AsClient::on_frame(node::FrameKind kind, const SharedBytes& body
 
 void Forwarder::AsClient::on_closed(const Error& why) { owner.close(why.text); }
 
-void Forwarder::end(Waiting::iterator first, Waiting::iterator last, const std::string& why) {
-  for (auto at = first; at != last; ++at) refuse(std::move(at->second), {Code::timeout_unknown_outcome, why});
-  waiting_.erase(first, last);
+void Forwarder::end(std::uint64_t first, std::uint64_t last, const std::string& why) {
+  for (auto at = sent_.lower_bound(first); at != sent_.end() && at->first <= last; at = sent_.erase(at)) {
+    sent_bytes_ -= at->second.bytes;
+    refuse(std::move(at->second.answer), {Code::timeout_unknown_outcome, why});
+  }
+  for (auto at = held_.lower_bound(first); at != held_.end() && at->first <= last; at = held_.erase(at)) {
+    held_bytes_ -= at->second.body.size();
+    refuse(std::move(at->second.answer), {Code::timeout_unknown_outcome, why});
+  }
 }
 
 void Forwarder::refuse(Answer answer, Error why) {

@@ -4,6 +4,9 @@
 // They need no timer: the other host answers by the deadline of the request, or the link breaks, or the member learns
 // of another leader. In the last two cases the owner calls give_up().
 //
+// What a link has taken cannot be withdrawn, and delays the entries of other groups. So while the link is behind,
+// requests are *held* here. Their senders take turns, and a request whose deadline passes is never sent.
+//
 // Since version 12, they travel on the lanes of the link between the hosts. An older host takes requests only from a
 // client, so it gets a further link for each kind of client, when the first request needs it.
 #pragma once
@@ -37,7 +40,7 @@ class Forwarder {
   void open(node::Link& entries, node::Link& control, std::uint16_t version);
   void close(const std::string& why);  // ends all requests
 
-  // Errors, besides those of the other host: busy, too_large, timeout_unknown_outcome. Requires: open().
+  // Errors, besides those of the other host: busy, too_large, timeout, timeout_unknown_outcome. Requires: open().
   void send(Sender sender, Lane lane, Request&& request, Answer answer);
   // Call with the replies that arrive on the link. Errors: corrupt.
   [[nodiscard]] Result<> take(const SharedBytes& body);
@@ -45,7 +48,16 @@ class Forwarder {
   void give_up(Sender sender, const std::string& why);
 
  private:
-  using Waiting = std::map<std::uint64_t, Answer>;  // by id, which begins with the sender
+  struct Sent {
+    Answer answer;
+    std::size_t bytes = 0;
+  };
+  struct Held {
+    Answer answer;
+    Bytes body;
+    node::Link* link = nullptr;
+    Instant deadline;
+  };
 
   // A link to an older host.
   struct AsClient final : node::LinkHandler {
@@ -58,7 +70,10 @@ class Forwarder {
   };
 
   [[nodiscard]] node::Link& link_for(const Request& request, Lane lane);
-  void end(Waiting::iterator first, Waiting::iterator last, const std::string& why);
+  [[nodiscard]] bool is_behind(const node::Link& link) const;
+  void pass_on(std::uint64_t id, Held request);
+  void release();
+  void end(std::uint64_t first, std::uint64_t last, const std::string& why);
   void refuse(Answer answer, Error why);
 
   node::Loop& loop_;
@@ -70,7 +85,12 @@ class Forwarder {
   AsClient as_node_{*this};
   AsClient as_outsider_{*this};
   std::uint16_t version_ = 0;
-  Waiting waiting_;
+  std::map<std::uint64_t, Sent> sent_;  // by id, which begins with the sender
+  std::map<std::uint64_t, Held> held_;
+  std::size_t sent_bytes_ = 0;
+  std::size_t held_bytes_ = 0;
+  std::uint64_t released_ = 0;  // the last id
+  node::TimerId timer_;
   std::uint32_t last_number_ = 0;
 };
 
