@@ -5,19 +5,11 @@
 
 #include <gtest/gtest.h>
 
+#include "test/http/no_connection.h"
 #include "zraft/http/http_server.h"
 
 namespace zraft::http {
 namespace {
-
-struct NoConnection final : HttpAnswer {
-  void respond(int /*status*/, HttpContent /*content*/) override { ADD_FAILURE(); }
-  void write_part(Bytes /*part*/) override { ADD_FAILURE(); }
-  void end_parts() override { ADD_FAILURE(); }
-  [[nodiscard]] std::size_t unsent_bytes() const override { return 0; }
-  [[nodiscard]] const node::Principal* principal() const override { return nullptr; }
-  [[nodiscard]] std::string client_address() const override { return "192.0.2.1:5000"; }
-};
 
 // Otherwise a watch would keep its place among the waiting requests for ever.
 TEST(Events, EndIfTheClientHasGoneWhileItsRightsWereChecked) {
