@@ -148,8 +148,8 @@ Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, Get&&
   return queried;
 }
 
-Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, Is<Scan, Count> auto&& query,
-                                const KvLimits& limits) {
+template <class ScanOrCount>
+Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, ScanOrCount query, const KvLimits& limits) {
   Result<RangeResult> range = Evaluator(store, values).read_now(range_of(query, limits), page_item_overhead);
   if (!range) return fail(range);
   return answer_of(std::move(query), std::move(*range));
