@@ -252,16 +252,21 @@ TEST_F(Handles, WithoutAMajorityRequestsTimeOutOrFillTheHandle) {
   let_lead(0);
   auto member = handle(1);
   nodes_[0].reset();
+  EXPECT_EQ(outcome_of(barrier(*member, 1s)), "timeout");  // first, so that the member knows that it has no leader
   EXPECT_EQ(outcome_of(wait_for<Proposed>(*member, &LocalMember::propose, "x", Duration(50ms))), "timeout");
-  EXPECT_EQ(outcome_of(barrier(*member, 1s)), "timeout");
   const auto note = [this](const auto& result) { told_.add(outcome_of(result)); };
-  member->propose(Bytes(LocalMember::bytes_max, 'x'), timeout, note);
+  constexpr std::size_t parts = 64;  // one command of the whole size would be refused as too large
+  for (std::size_t count = 0; count < parts; ++count) {
+    member->propose(Bytes(LocalMember::bytes_max / parts, 'x'), timeout, note);
+  }
   EXPECT_EQ(outcome_of(*member, "x"), "busy");
   member->read_barrier(timeout, note);
-  for (std::size_t count = 2; count < LocalMember::requests_max; ++count) member->propose({}, timeout, nullptr);
+  for (std::size_t count = parts + 1; count < LocalMember::requests_max; ++count) member->propose({}, timeout, nullptr);
   EXPECT_EQ(outcome_of(status_of(*member)), "busy");
   member.reset();
-  EXPECT_EQ(told_.all(), (Lines{"timeout_unknown_outcome", "stopped"}));
+  Lines expected(parts, "timeout_unknown_outcome");
+  expected.emplace_back("stopped");
+  EXPECT_EQ(told_.all(), expected);
 }
 
 TEST_F(Handles, ABarrierAtAFollowerWaitsForALeaderAndForEarlierWrites) {
