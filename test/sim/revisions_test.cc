@@ -97,6 +97,7 @@ TEST(Leases, SurviveALeaderThatStallsOrChanges) {
 struct Distortion {
   const char* name;
   void (*change)(kv::RevisionCommand&);
+  raft::Version version = versions::newest;
 };
 
 void PrintTo(const Distortion& distortion, std::ostream* out) { *out << distortion.name; }
@@ -113,7 +114,7 @@ TEST_P(DifferentMember, IsFound) {
   scenario.faults = {};
   scenario.network = {};
   scenario.host.disk = {};
-  scenario.version = versions::v11;  // which writes renewals to the log
+  scenario.version = GetParam().version;
   scenario.revisions.front_end.compact_ppm = 100'000;
   scenario.store.distort = [](BytesView command) {
     auto decoded = kv::decode_revision_command(command);
@@ -145,7 +146,8 @@ INSTANTIATE_TEST_SUITE_P(Sim, DifferentMember,
                                                     [](kv::RevisionCommand& command) {
                                                       change_if<kv::RenewLeases>(
                                                           command, [](kv::RenewLeases& renew) { renew = {}; });
-                                                    }},
+                                                    },
+                                                    versions::v11},  // which writes all renewals to the log
                                          Distortion{"WithoutACompaction",
                                                     [](kv::RevisionCommand& command) {
                                                       if (std::holds_alternative<kv::Compact>(command))

@@ -77,6 +77,10 @@ class EventSink {
 [[nodiscard]] inline Duration patience_for(Duration election_timeout) {
   return std::max(election_timeout, Duration::seconds(1));
 }
+// How long a request of a node's own clients may take: as in etcd, it outlasts an election.
+[[nodiscard]] inline Duration request_time_for(Duration election_timeout) {
+  return Duration::seconds(5) + patience_for(election_timeout) * 2;
+}
 
 class AsyncClient {
  public:

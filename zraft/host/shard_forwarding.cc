@@ -14,7 +14,8 @@
 namespace zraft::host {
 namespace {
 
-constexpr std::size_t renewals_bytes_max = std::size_t{96} << 10;  // the etcd port sends no more at once
+constexpr std::size_t signature_room = std::size_t{16} << 10;
+constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(std::int64_t)) + signature_room;
 
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {

@@ -34,9 +34,8 @@ GroupRequests::GroupRequests(node::Loop& loop, node::Network& network, const cli
       watches_(loop, client_, random_.fork()),
       members_(settings.hosts, settings.group) {}
 
-// As at the etcd port, a request outlasts an election.
 Duration GroupRequests::request_time() const {
-  return std::max(Duration::seconds(10), Duration::seconds(5) + client_.attempt_timeout() * 2);
+  return std::max(Duration::seconds(10), client::request_time_for(client_.attempt_timeout()));
 }
 
 void GroupRequests::read(const kv::Query& query, net::ReadChoice choice, Then<Result<kv::Answer>> then) {

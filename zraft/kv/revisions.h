@@ -232,6 +232,8 @@ struct RevokeLease {
 // Since group version 12, this is also a query. A leader then restarts the times without an entry, which is enough
 // because the next leader restarts all of them.
 struct RenewLeases {
+  static constexpr std::size_t at_once = 10'000;  // a node sends no more in one request
+
   std::vector<std::int64_t> leases = {};
   static void list(auto& self, auto& fields) { fields(self.leases); }
   friend bool operator==(const RenewLeases&, const RenewLeases&) = default;

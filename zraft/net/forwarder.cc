@@ -101,10 +101,10 @@ Result<> Forwarder::take(const SharedBytes& body) {
   auto request = sent_.extract(reply->id);
   if (request.empty()) return {};
   sent_bytes_ -= std::exchange(request.mapped().bytes, 0);
+  release();
   const bool goes_on = reply->is_early();
   request.mapped().answer(std::move(*reply));
   if (goes_on) sent_.insert(std::move(request));
-  release();
   return {};
 }
 

@@ -36,7 +36,7 @@ class Forwarder {
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
 
-  // The links reach the other host, and outlast each send(). Both sides use `version`.
+  // The links reach the other host, and last until close(). Both sides use `version`.
   void open(node::Link& entries, node::Link& control, std::uint16_t version);
   void close(const std::string& why);  // ends all requests
 

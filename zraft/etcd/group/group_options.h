@@ -41,8 +41,8 @@ struct GroupOptions {
 
   // For a step that needs no election, and no disk.
   [[nodiscard]] Duration patience() const { return client::patience_for(election_timeout); }
-  // As in etcd. A request then ends with `Unavailable`, so its client tries another node.
-  [[nodiscard]] Duration request_time() const { return Duration::seconds(5) + patience() * 2; }
+  // A request then ends with `Unavailable`, so its client tries another node.
+  [[nodiscard]] Duration request_time() const { return client::request_time_for(election_timeout); }
   // Returns when the request of this call ends. Null: the node itself asks.
   [[nodiscard]] Instant deadline_of(const Answers* caller, Instant now) const {
     return caller == nullptr ? now + request_time() : std::min(now + request_time(), caller->deadline());

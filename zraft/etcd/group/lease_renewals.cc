@@ -12,11 +12,6 @@
 #include "zraft/etcd/group/statuses.h"
 
 namespace zraft::etcd {
-namespace {
-
-constexpr std::size_t renewed_at_once = 10'000;
-
-}  // namespace
 
 kv::RenewLeases LeaseRenewals::request_for(const Renewals& all) {
   kv::RenewLeases request;
@@ -52,7 +47,7 @@ void LeaseRenewals::renew(std::int64_t lease, Then<Renewed> then) {
 void LeaseRenewals::renew_waiting() {
   is_renewing_ = !waiting_.empty();
   if (!is_renewing_) return;
-  const std::size_t count = std::min(waiting_.size(), renewed_at_once);
+  const std::size_t count = std::min(waiting_.size(), kv::RenewLeases::at_once);
   Renewals all(std::make_move_iterator(waiting_.begin()),
                std::make_move_iterator(waiting_.begin() + static_cast<std::ptrdiff_t>(count)));
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
