@@ -192,6 +192,7 @@ class Key {
     if (heartbeat_due != now_ && has_clock_) add_age(last_heartbeats);
     if (has_pace_) add(front);
     if (has_long_times_) add(pace), add(std::min(pace.lag(now_), timeout_ * 4)), add_due(handover_pause);
+    if (has_long_times_) put(pace.was_slow());
     if (has_quiescence_) add(disturbed.ns), add_set(agreed);
     if (has_leases_) add(lease_is_void);
   }
@@ -210,7 +211,7 @@ class Key {
     if (has_leases_) put(lease_from.ns, lease);
   }
   void add(const Pace& pace) {
-    const auto& [applied, target, began, keeps_up] = pace;
+    const auto& [applied, target, began, keeps_up, was_slow] = pace;  // `was_slow` counts only for the leader's own
     put(applied, target, keeps_up);
     add_age(began.value_or(Instant{}));
   }

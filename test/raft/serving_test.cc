@@ -115,6 +115,21 @@ TEST(Serving, ALeaderGivesWayOnlyIfAnotherMachineIsFaster) {
   EXPECT_TRUE(run(ms(120), 5));
 }
 
+TEST(Serving, ALeaderWhoseShortBacklogTakesLongAgainAndAgainGivesWay) {
+  OneCore bench = with_two_commands();
+  bench.auto_apply(false);
+  const auto take_three_timeouts = [&bench](std::uint64_t index) {
+    bench.give(Propose{{index}, "takes long"});
+    for (const Instant end = bench.now() + ms(900); bench.now() < end; bench.tick()) {
+      for (const std::uint64_t id : {2, 3}) report(bench, id, index);
+    }
+    bench.give(Applied{{index}});
+    return !bench.sent<TimeoutNow>().empty();
+  };
+  EXPECT_FALSE(take_three_timeouts(5));
+  EXPECT_TRUE(take_three_timeouts(6));
+}
+
 TEST(Serving, ALeaderDoesNotGiveWayForAQueryWhoseCallerWaits) {
   OneCore bench = with_two_commands();
   bench.auto_apply(false);

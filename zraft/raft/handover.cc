@@ -17,9 +17,11 @@ constexpr std::int64_t timeouts_without_service = 4;  // after which a leader gi
 
 bool Core::can_serve(const Progress& progress) const { return can_vote(progress) && progress.pace().keeps_up(); }
 
-// True if the state machine of this leader is far behind that of another voter. It hangs, or replays a long log.
+// True if the state machine of this leader is far behind that of another voter. It hangs, or replays a long log. The
+// node refuses writes to keep the backlog of a slow machine short, so two rounds of half the time count too.
 bool Core::is_late(const Leader& role) const {
-  return config_.election_timeout * timeouts_without_service <= role.pace.lag(now_);
+  const Duration patience = config_.election_timeout * timeouts_without_service;
+  return (role.pace.was_slow() ? patience / 2 : patience) <= role.pace.lag(now_);
 }
 
 // Prefers one that can serve, then room in the log, then a high priority, then a long log. After quiescence, none has

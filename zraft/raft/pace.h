@@ -21,18 +21,21 @@ class Pace {
   void note(Index applied, Index front, Instant now, Duration limit) {
     // The index falls if the member has restarted.
     const bool is_in_time = began_ && now - *began_ < limit && applied_ <= applied;
+    const Duration took = lag(now);
     applied_ = applied;
     if (applied < target_) {
       keeps_up_ = keeps_up_ && is_in_time;
       return;
     }
     keeps_up_ = is_in_time || front <= applied;
+    was_slow_ = limit * 2 <= took;
     target_ = front;
     began_ = now;
   }
 
   [[nodiscard]] Index applied() const { return applied_; }
   [[nodiscard]] bool keeps_up() const { return keeps_up_; }
+  [[nodiscard]] bool was_slow() const { return was_slow_; }  // the last round took twice its limit
   // For how long the member has been working on this round.
   [[nodiscard]] Duration lag(Instant now) const { return began_ && applied_ < target_ ? now - *began_ : Duration{}; }
 
@@ -41,6 +44,7 @@ class Pace {
   Index target_;
   std::optional<Instant> began_;
   bool keeps_up_ = false;
+  bool was_slow_ = false;
 };
 
 }  // namespace zraft::raft
