@@ -8,7 +8,7 @@
 #include "test/host/snapshot_world.h"
 #include "test/net/fake_network.h"
 #include "zraft/client/exactly_once.h"
-#include "zraft/host/link_rules.h"
+#include "zraft/host/large_answers.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
 #include "zraft/machines/memory_kv.h"
@@ -168,14 +168,41 @@ TEST_F(Forwarding, ARenewalPassesTheLargeWritesOfItsNode) {
   EXPECT_LT(now() - began, Duration::seconds(1));
 }
 
-TEST(ForwardedQueries, NeverFillTheLinkOfAHost) {
-  net::test::FakeNetwork network;
-  const auto link = network.connect("b:1", nullptr);
-  const Options options;
-  network.link("b:1").queued = options.link_queue_bytes_max / 2;
-  net::Reply reply{.body = net::Data{.data = Bytes(std::size_t{1} << 20, 'x')}};
-  shed_large_answer(options, *link, /*is_of_host=*/true, reply);
-  EXPECT_EQ(reply.error.code, Code::busy);
+class ForwardedQueries : public testing::Test {
+ protected:
+  void note(const net::Reply& reply) {
+    sent_ += std::to_string(reply.id) + " " + std::string(name_of(reply.error.code)) + ", ";
+  }
+  void answer(std::uint64_t id, std::size_t bytes, std::uint32_t timeout_ms = 0) {
+    answers_.end_query({.id = id, .body = net::Data{.data = Bytes(bytes, 'x')}}, /*is_of_host=*/true,
+                       answers_.deadline_of(timeout_ms));
+  }
+
+  net::test::FakeLoop loop_;
+  const Options options_;
+  std::size_t queued_ = 0;
+  std::string sent_;
+  LargeAnswers answers_{
+      loop_, options_, {[this] { return queued_; }, [this](const net::Reply& reply) { note(reply); }}};
+};
+
+TEST_F(ForwardedQueries, NeverFillTheLinkOfAHost) {
+  queued_ = options_.link_queue_bytes_max / 4;
+  answer(1, queued_);
+  answer(2, 10'000);
+  EXPECT_EQ(sent_, "2 busy, ");
+}
+
+TEST_F(ForwardedQueries, LargeAnswersWaitWhileTheLinkIsBehindAndSmallOnesPass) {
+  queued_ = 1'000'000;
+  answer(1, 1'000'000, 1'000);
+  answer(2, 1'000'000, 9'000);
+  answer(3, 10);
+  loop_.advance(Duration::seconds(2));
+  EXPECT_EQ(sent_, "3 ok, 1 timeout, ");
+  queued_ = 0;
+  loop_.advance(Duration::milliseconds(10));
+  EXPECT_EQ(sent_, "3 ok, 1 timeout, 2 ok, ");
 }
 
 }  // namespace

@@ -628,9 +628,10 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   Forwarder forwarder(loop_, network_, "b:1", SIZE_MAX);
   forwarder.open(*lane, *lane, wire_version);
   std::vector<Code> answers;
-  const auto send = [&](Forwarder::Sender sender, const std::string& name, std::uint32_t timeout_ms) {
+  const auto send = [&](Forwarder::Sender sender, const std::string& name, std::uint32_t timeout_ms,
+                        std::size_t bytes = 1'000'000) {
     forwarder.send(sender, Forwarder::Lane::entries,
-                   {.timeout_ms = timeout_ms, .body = Propose{name, Bytes(1'000'000, 'x')}},
+                   {.timeout_ms = timeout_ms, .body = Propose{name, Bytes(bytes, 'x')}},
                    [&](const Reply& reply) { answers.push_back(reply.error.code); });
   };
   const auto sent = [&link] {
@@ -644,13 +645,13 @@ TEST_F(PeerMeshTest, HoldsRequestsWhileTheLinkIsBehindAndLetsTheirSendersTakeTur
   send(1, "a", 1'000);
   send(1, "b", 1'000);
   for (const char* name : {"c", "d"}) send(1, name, 9'000);
-  send(2, "X", 9'000);
+  for (const char* name : {"X", "Y", "Z"}) send(2, name, 9'000, 10);
   loop_.advance(Duration::seconds(2));
   EXPECT_EQ(sent(), "a") << "entries alone hold nothing up";
   EXPECT_EQ(answers, std::vector<Code>{Code::timeout});
   link.queued = 0;
   loop_.advance(Duration::milliseconds(10));
-  EXPECT_EQ(sent(), "acXd");
+  EXPECT_EQ(sent(), "acXYZd") << "a turn counts bytes";
   forwarder.close("the test is over");
   loop_.run_posted();
 }

@@ -212,12 +212,12 @@ void Host::Inbound::serve(net::Request&& request) {
     return;
   }
   const bool is_query = std::holds_alternative<net::Query>(request.body);
-  Answer done = [this, id, is_query, memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
+  const bool is_of_host = theirs_->role == net::Hello::Role::host;
+  Answer done = [this, id, is_query, is_of_host, deadline = answers_.deadline_of(is_of_host ? request.timeout_ms : 0),
+                 memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    if (is_query && link_ != nullptr)
-      shed_large_answer(host_.options_, *link_, theirs_->role == net::Hello::Role::host, reply);
-    end_request(std::move(reply));
+    is_query ? answers_.end_query(std::move(reply), is_of_host, deadline) : end_request(std::move(reply));
   };
   if (is_audited) {
     done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request.body)](

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "zraft/host/host.h"
+#include "zraft/host/large_answers.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
 #include "zraft/snapshots/inbound_fetch.h"
@@ -88,6 +89,10 @@ class Host::Inbound final : private node::LinkHandler, private LinkWatches::Conn
   std::size_t shard_ = 0;   // where its socket is
   std::optional<std::vector<LinkWatches::Task>> after_move_;  // empty: no move is pending
   LinkWatches watches_{host_, 0, id_, remote_, *this};        // unless it has moved
+  LargeAnswers answers_{host_.seams_.front().loop,
+                        host_.options_,
+                        {.queued_bytes = [this] { return queued_bytes(); },
+                         .end_request = [this](net::Reply&& reply) { end_request(std::move(reply)); }}};
   node::Lifetime lifetime_;
 };
 

@@ -15,8 +15,7 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t request_overhead_bytes = 600;
-constexpr std::size_t write_overhead_bytes = 200;  // of each that shares a request
-constexpr std::size_t small_message_bytes = std::size_t{2} << 10;
+constexpr std::size_t write_overhead_bytes = 200;                    // of each that shares a request
 constexpr std::size_t plenty_for_requests = std::size_t{512} << 20;  // small ones are then not worth counting
 constexpr std::size_t free_requests = 4;  // small ones of a connection, so that its sessions outlast a flood of others
 
@@ -74,20 +73,6 @@ Result<std::shared_ptr<const void>> take_memory(const Options& options, const ne
   if (is_watch ? used + size > half : used > half && used + size > memory->bytes_max) return no_memory(options);
   memory->bytes += size;
   return std::shared_ptr<const void>(memory.get(), [memory, size](const void*) { memory->bytes -= size; });
-}
-
-// The link of a host carries Raft too, so forwarded queries must never make it close.
-void shed_large_answer(const Options& options, const node::Link& link, bool is_of_host, net::Reply& reply) {
-  const auto* data = std::get_if<net::Data>(&reply.body);
-  if (data == nullptr || data->data.size() <= small_message_bytes) return;
-  const std::size_t queued = link.queued_bytes();
-  const bool is_full = (options.query_queue_bytes_max != 0 && queued > options.query_queue_bytes_max) ||
-                       (is_of_host && queued > 0 && queued + data->data.size() > options.link_queue_bytes_max / 2);
-  if (!is_full) return;
-  reply = {.id = reply.id,
-           .error = {Code::busy, "too many large answers wait on this connection; ask for fewer at a time"},
-           .leader = {},
-           .body = {}};
 }
 
 void tie_to_link(net::RequestBody& request, const std::shared_ptr<LinkLoad>& load) {

@@ -25,6 +25,7 @@ struct LinkLoad {
 // Lets a query learn that its connection has closed.
 void tie_to_link(net::RequestBody& request, const std::shared_ptr<LinkLoad>& load);
 
+constexpr std::size_t small_message_bytes = std::size_t{2} << 10;
 constexpr const char* roles_have_changed = "the roles of its client have changed";
 constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_queue_bytes_max is reached)";
 
@@ -35,10 +36,6 @@ constexpr const char* reads_too_slowly = "it reads its answers too slowly (link_
 // not counted. `in_flight`: the other requests of its connection. Errors: busy.
 [[nodiscard]] Result<std::shared_ptr<const void>> take_memory(const Options& options, const net::RequestBody& request,
                                                               std::size_t in_flight);
-
-// Replaces a large answer to a query by `busy` if the queue is above Options::query_queue_bytes_max, or if that of a
-// host is half full.
-void shed_large_answer(const Options& options, const node::Link& link, bool is_of_host, net::Reply& reply);
 
 // Sends the reply, or an error if the reply is too large for a frame. `takes_objects`: the client has sent an object.
 void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, bool takes_objects);

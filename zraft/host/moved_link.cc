@@ -151,11 +151,11 @@ bool Host::MovedLink::serve(net::Request& request) {
   tie_to_link(request.body, known_.load);
   ++known_.load->requests;
   Answer done = [this, id = request.id, is_query = std::holds_alternative<net::Query>(request.body),
-                 memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
+                 deadline = answers_.deadline_of(known_.is_host ? request.timeout_ms : 0), memory = std::move(*memory),
+                 life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    if (is_query && link_ != nullptr) shed_large_answer(host_.options_, *link_, known_.is_host, reply);
-    end_request(std::move(reply));
+    is_query ? answers_.end_query(std::move(reply), known_.is_host, deadline) : end_request(std::move(reply));
   };
   shard_.serve(std::move(request), std::move(done));
   return true;

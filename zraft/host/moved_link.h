@@ -17,6 +17,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/host/host.h"
+#include "zraft/host/large_answers.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
 
@@ -78,6 +79,10 @@ class Host::MovedLink final : private node::LinkHandler, private LinkWatches::Co
   Known known_;
   bool takes_objects_ = false;  // the client has sent an object instead of a frame
   LinkWatches watches_{host_, number_, known_.id, known_.remote, *this};
+  LargeAnswers answers_{shard_.loop(),
+                        host_.options_,
+                        {.queued_bytes = [this] { return queued_bytes(); },
+                         .end_request = [this](net::Reply&& reply) { end_request(std::move(reply)); }}};
   node::TimerId queue_timer_;
   node::Lifetime lifetime_;
 };

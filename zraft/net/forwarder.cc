@@ -11,10 +11,8 @@
 namespace zraft::net {
 namespace {
 
-constexpr std::size_t backlog_max = std::size_t{512} << 10;
-constexpr Duration pause_while_behind = Duration::milliseconds(2);
-
 std::uint64_t id_of(Forwarder::Sender sender, std::uint32_t number) { return (std::uint64_t{sender} << 32U) | number; }
+Forwarder::Sender sender_of(std::uint64_t id) { return static_cast<Forwarder::Sender>(id >> 32U); }
 
 }  // namespace
 
@@ -75,7 +73,7 @@ void Forwarder::pass_on(std::uint64_t id, Held request) {
 
 void Forwarder::release() {
   while (!held_.empty()) {
-    auto next = held_.upper_bound(released_ | UINT32_MAX);  // the oldest of the next sender
+    auto next = held_.lower_bound(id_of(turn_bytes_ < backlog_max ? turn_ : turn_ + 1, 0));
     if (next == held_.end()) next = held_.begin();
     const bool is_late = next->second.deadline <= loop_.now();
     if (!is_late && is_behind(*next->second.link)) break;
@@ -83,9 +81,12 @@ void Forwarder::release() {
     held_bytes_ -= request.mapped().body.size();
     if (is_late) {
       refuse(std::move(request.mapped().answer), {Code::timeout, "the connection to " + address_ + " is too slow"});
-    } else {
-      pass_on(released_ = request.key(), std::move(request.mapped()));
+      continue;
     }
+    const Sender sender = sender_of(request.key());
+    if (std::exchange(turn_, sender) != sender) turn_bytes_ = 0;
+    turn_bytes_ += request.mapped().body.size();
+    pass_on(request.key(), std::move(request.mapped()));
   }
   if (held_.empty() || timer_ != node::TimerId{}) return;
   timer_ = loop_.wake_at(loop_.now() + pause_while_behind, [this] {

@@ -5,7 +5,8 @@
 // of another leader. In the last two cases the owner calls give_up().
 //
 // What a link has taken cannot be withdrawn, and delays the entries of other groups. So while the link is behind,
-// requests are *held* here. Their senders take turns, and a request whose deadline passes is never sent.
+// requests are *held* here. Their senders take turns of `backlog_max` bytes, and a request whose deadline passes is
+// never sent.
 //
 // Since version 12, they travel on the lanes of the link between the hosts. An older host takes requests only from a
 // client, so it gets a further link for each kind of client, when the first request needs it.
@@ -28,6 +29,9 @@ class Forwarder {
   using Answer = MoveOnlyFunction<void(Reply)>;         // also gets early replies
   using Sender = std::uint32_t;                         // a number for each member
   enum class Lane : std::uint8_t { entries, control };  // control: only for small requests that must not wait
+
+  static constexpr std::size_t backlog_max = std::size_t{512} << 10;  // a link with a longer queue is behind
+  static constexpr Duration pause_while_behind = Duration::milliseconds(2);
 
   // Requires: the loop and the network outlive this object.
   Forwarder(node::Loop& loop, node::Network& network, std::string address, std::size_t queue_bytes_max)
@@ -89,7 +93,8 @@ class Forwarder {
   std::map<std::uint64_t, Held> held_;
   std::size_t sent_bytes_ = 0;
   std::size_t held_bytes_ = 0;
-  std::uint64_t released_ = 0;  // the last id
+  Sender turn_ = 0;
+  std::size_t turn_bytes_ = 0;  // that this sender has passed in its turn
   node::TimerId timer_;
   std::uint32_t last_number_ = 0;
 };

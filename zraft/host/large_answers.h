@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The answers to the queries of one incoming connection. A large one is replaced by `busy` while too many wait.
+//
+// The link of a host carries the answers for all its groups and clients, and what a link has taken cannot be withdrawn.
+// So while that link is behind, large answers are *held* here: small ones overtake them, and one whose deadline passes
+// is never sent. net/forwarder.h does the same for the requests.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <utility>
+
+#include "zraft/host/options.h"
+#include "zraft/net/wire.h"
+#include "zraft/node/loop.h"
+
+namespace zraft::host {
+
+class LargeAnswers {
+ public:
+  struct Connection {
+    std::function<std::size_t()> queued_bytes;
+    std::function<void(net::Reply&&)> end_request;
+  };
+
+  // Requires: the loop and the options outlive this object.
+  LargeAnswers(node::Loop& loop, const Options& options, Connection connection)
+      : loop_(loop), options_(options), connection_(std::move(connection)) {}
+  ~LargeAnswers() { loop_.cancel(timer_); }
+  LargeAnswers(const LargeAnswers&) = delete;
+  LargeAnswers& operator=(const LargeAnswers&) = delete;
+
+  // For end_query(). `timeout_ms`: of a request that arrives now.
+  [[nodiscard]] Instant deadline_of(std::uint32_t timeout_ms) const;
+  // Passes the reply to Connection::end_request, now or later.
+  void end_query(net::Reply&& reply, bool is_of_host, Instant deadline);
+
+ private:
+  struct Held {
+    net::Reply reply;
+    Instant deadline;
+  };
+
+  void release();
+
+  node::Loop& loop_;
+  const Options& options_;
+  const Connection connection_;
+  std::deque<Held> held_;
+  std::size_t held_bytes_ = 0;
+  node::TimerId timer_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host
