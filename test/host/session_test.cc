@@ -105,6 +105,19 @@ TEST_F(HostSessions, AKeepAliveDoesNotCancelAWriteThatItPasses) {
   EXPECT_TRUE(has_key("mine"));
 }
 
+TEST_F(HostSessions, OutlastAKeepAliveWhoseCommitTakesLongerThanTheirTimeout) {
+  const node::SessionId session = open(1);
+  world_.disk.gate().close();
+  world_.host().serve({.timeout_ms = 60'000, .body = net::KeepAlive{.group = "kv", .session = session}},
+                      [](const net::Reply&) {});
+  world_.run(Duration::milliseconds(1'500));
+  world_.disk.gate().open();
+  world_.run(Duration::milliseconds(500));
+  EXPECT_EQ(keep_alive(session), Code::ok);
+  world_.run(Duration::milliseconds(1'300));
+  EXPECT_EQ(sessions(), 0U);
+}
+
 TEST_F(HostSessions, AreInTheStatusAsSoonAsTheyAreOpen) {
   world_.run(Duration::seconds(1));
   const node::SessionId session = open(1, 30'000);

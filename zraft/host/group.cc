@@ -380,6 +380,7 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
     changed_ = record.index();
     if (!waiting_.empty()) answer_waiting();
   }
+  keeper_.on_applied(record);
   if (effects.opened.session != node::SessionId{}) keeper_.on_opened(effects.opened);
   if (effects.ended != node::SessionId{}) {
     watches_.on_session_ended(effects.ended);

@@ -60,13 +60,17 @@ void LockRequest::begin() {
   enter();
 }
 
-// Does not depend on the other steps, which may wait behind large writes. They notice if the session has ended.
+// Does not depend on the other steps, which may wait behind large writes. A session of the group's former life still
+// has its key for a while, so only the keep-alive may notice its end.
 void LockRequest::keep_alive_later() {
   loop_.wake_at(loop_.now() + keep_alive_interval, [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
-    self->session_.keep_alive([weak](const Result<>& /*kept*/) {
-      if (const auto still = weak.lock()) still->keep_alive_later();
+    self->session_.keep_alive([weak](const Result<>& kept) {
+      const auto still = weak.lock();
+      if (still == nullptr) return;
+      still->has_expired_ = !kept && kept.error().code == Code::session_expired;
+      if (!still->has_expired_) still->keep_alive_later();
     });
   });
 }
@@ -90,8 +94,9 @@ void LockRequest::look() {
 
 void LockRequest::decide(const client::Candidates& queue) {
   const auto own = queue.find(key_);
-  if (own == queue.all().end()) {
-    if (made_ == 0 && !call_->is_left()) return enter();  // another request had made the key, and has removed it
+  if (own == queue.all().end() || has_expired_) {
+    // Another request had made the key, and has removed it.
+    if (made_ == 0 && !has_expired_ && !call_->is_left()) return enter();
     return end(refusal_of({Code::session_expired, "the session has ended, or has released the lock"}));
   }
   if (own == queue.all().begin()) return end(response_of({{"done", true}, {"token", own->item.version}}));

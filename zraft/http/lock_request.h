@@ -45,6 +45,7 @@ class LockRequest : public std::enable_shared_from_this<LockRequest> {
   client::WatchNumber watch_;
   node::TimerId timer_;
   bool is_waiting_ = false;
+  bool has_expired_ = false;  // the session
   bool has_changed_ = false;  // the queue has changed since look()
 };
 

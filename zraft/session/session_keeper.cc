@@ -4,6 +4,7 @@
 #include "zraft/session/session_keeper.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace zraft::session {
@@ -15,6 +16,7 @@ constexpr Duration look_interval = Duration::milliseconds(100);
 // If a proposed expiry has no effect, it is proposed again after this many checks.
 constexpr std::uint32_t looks_between = 10;
 constexpr Duration expiry_timeout = Duration::seconds(5);
+constexpr Duration spared_max = Duration::seconds(10);  // a client does not wait longer for one answer
 
 }  // namespace
 
@@ -104,6 +106,15 @@ void SessionKeeper::on_ended(session::SessionId session) {
   std::erase_if(first_, [session](const node::OpenSession& one) { return one.session == session; });
 }
 
+// The entries of earlier terms may be of any age. They are applied together with the first one of this term.
+void SessionKeeper::on_applied(const raft::Record& record) {
+  const Instant applied = node_.runner().last_batch().ended;
+  const std::optional<ClusterTime> now = node_.core().cluster_time(applied);
+  if (!now || record.term() != node_.core().term()) return;
+  const Duration took = Duration::nanoseconds(now->ns - record.time().ns);
+  spared_until_ = std::max(spared_until_, applied + std::min(took, spared_max));
+}
+
 void SessionKeeper::arm(Duration after) {
   loop_.cancel(look_timer_);
   look_at_ = loop_.now() + after;
@@ -126,9 +137,11 @@ void SessionKeeper::judge(ClusterTime now, const node::Sessions& sessions) {
   std::map<session::SessionId, Suspect> suspects;
   std::vector<session::Expire> over;
   for (const node::Overdue& overdue : sessions.overdue) {
-    Suspect suspect{.seen = overdue.seen, .looks = 0};
-    if (const auto known = suspects_.find(overdue.session); known != suspects_.end()) {
-      if (known->second.seen == overdue.seen) suspect.looks = known->second.looks + 1;
+    Suspect suspect{.seen = overdue.seen, .spared_until = spared_until_, .looks = 0};
+    if (const auto known = suspects_.find(overdue.session);
+        known != suspects_.end() && known->second.seen == overdue.seen) {
+      suspect = known->second;
+      if (suspect.spared_until <= loop_.now()) ++suspect.looks;
     }
     if (suspect.looks % looks_between == 1) over.push_back({overdue.session, overdue.seen});
     suspects.emplace(overdue.session, suspect);

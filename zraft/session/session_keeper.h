@@ -5,6 +5,9 @@
 // their timeout. A session must be overdue in two checks, some time apart: after a pause, a leader first processes the
 // waiting messages, which may contain keep-alives (P76). The session ends only if it is still overdue when the entry
 // is applied. Without sessions there is no timer.
+//
+// The time of a session counts from when an entry was appended, but a client may wait for its answer before it sends
+// the next keep-alive. So after an entry that took long to be applied, overdue sessions are spared for as long again.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +39,7 @@ class SessionKeeper {
   void on_leadership(bool leads);
   void on_opened(const node::OpenSession& session);
   void on_ended(session::SessionId session);
+  void on_applied(const raft::Record& record);
 
   // The number of open sessions, if this member is the leader. A session counts before its client gets the answer.
   [[nodiscard]] std::size_t open() const { return open_; }
@@ -49,6 +53,7 @@ class SessionKeeper {
   };
   struct Suspect {
     ClusterTime seen;
+    Instant spared_until;
     std::uint32_t looks = 0;
   };
 
@@ -66,6 +71,7 @@ class SessionKeeper {
   Instant waiting_deadline_;  // the latest deadline of all
   node::TimerId flush_timer_;
   std::map<session::SessionId, Suspect> suspects_;
+  Instant spared_until_;  // for the next suspects
   node::TimerId look_timer_;
   Instant look_at_;
   std::size_t open_ = 0;
