@@ -248,6 +248,7 @@ TEST_F(LongTasks, WritesKeepThePaceOfTheLastSnapshot) {
   EXPECT_EQ(pause_at(20), 100);
   EXPECT_EQ(pause_at(25), 100);
   EXPECT_EQ(pause_at(90), 250) << "small writes wait too";
+  EXPECT_EQ(pause_at(90), 0) << "an entry that adds nothing, such as a keep-alive, begins no new pause";
   EXPECT_EQ(pause_at(100), 0) << "the node refuses only those that add data";
 }
 

@@ -404,7 +404,10 @@ void MachineRunner::look() {
 }
 
 void MachineRunner::read_usage() {
-  if (large_state_ != nullptr) usage_ = large_state_->usage();
+  if (large_state_ == nullptr) return;
+  const std::uint64_t unsaved_before = usage_.unsaved_percent;
+  usage_ = large_state_->usage();
+  if (usage_.unsaved_percent > unsaved_before) unsaved_grew_ = seams_.loop.now();
 }
 
 // --- queries ---
@@ -606,7 +609,7 @@ bool MachineRunner::is_ahead_of_snapshot() const {
   if (!is_saving_routinely() || usage_.unsaved_percent <= unpaced_percent || is_outrun()) return false;
   const auto percent = static_cast<std::int64_t>(usage_.unsaved_percent - unpaced_percent);
   const Instant due = saving_since_ + std::min(saving_took_, paced_time_max) * 2 * percent / 100;
-  return seams_.loop.now() < std::min(due, last_batch_.ended + pause_for_snapshot_max);
+  return seams_.loop.now() < std::min(due, unsaved_grew_ + pause_for_snapshot_max);
 }
 
 // A snapshot that becomes due while another one is being written is skipped.

@@ -241,6 +241,7 @@ class MachineRunner {
   bool is_saving_ = false;
   Instant saving_since_;
   Duration saving_took_;               // the last routine snapshot
+  Instant unsaved_grew_;               // StateUsage::unsaved_percent
   bool is_wanted_ = false;             // write a snapshot as soon as possible
   bool tidies_ = false;                // see save_now()
   bool is_sync_wanted_ = false;        // sync as soon as possible, although a failed snapshot waits for its retry
