@@ -179,6 +179,7 @@ class EtcdDirectory : public testing::Test {
 };
 
 TEST_F(EtcdDirectory, ImportsTheDatabaseAndAllLaterEntries) {
+  database_.buckets["cluster"]["clusterVersion"] = "3.6.0";
   database_.put(2, "a", Bytes(3 << 20, 'v'), 2, 1);
   database_.set_applied(1);
   request("put { key: 'a' }");
@@ -268,6 +269,13 @@ TEST_F(EtcdDirectory, FollowsTheChangesOfMembersThatEtcdAllows) {
                                  {.id = 5, .peer_urls = {"http://m5"}, .is_learner = true}}));
 }
 
+TEST_F(EtcdDirectory, TakesAsManyLearnersAsEtcdWasAllowed) {
+  for (const std::uint64_t id : {2U, 3U, 4U}) change(Change::ADD_LEARNER, id, member_json(id, R"(,"isLearner":true)"));
+  DataDirectory directory = saved();
+  directory.learners_max = 2;
+  EXPECT_EQ(std::ranges::count(survey(directory, nullptr).value().members, true, &Member::is_learner), 2);
+}
+
 TEST_F(EtcdDirectory, Before36TheMembersAreThoseOfTheV2Store) {
   database_.buckets["meta"].erase("storageVersion");
   database_.set_applied(9);
@@ -301,20 +309,21 @@ TEST_F(EtcdDirectory, AWriteInTheWalCountsOnlyIfItsUserHadTheRight) {
   as("alice", 7, "grant_role { user: 'alice' role: 'app' }");
   request("put { key: 'c' }");
   as("root", 7, "grant_role { user: 'alice' role: 'app' }");
-  as("alice", 8, "put { key: 'a' }");
   as("root", 8, "user_add { name: 'old' password: 'in clear' }");
-  as("root", 9, "auth_disable {}");
+  as("root", 9, "user_add { name: 'with an empty password' }");
+  as("root", 10, "auth_disable {}");
   request("put { key: 'd' }");
   ASSERT_TRUE(import());
-  EXPECT_EQ(history(), "2+a 3+d ");
+  EXPECT_EQ(history(), "2+d ");
   const Bytes read = host_->query("kv", encode(kv::RevisionQuery(kv::ReadAccounts{})), Duration::seconds(20)).value();
   const kv::Accounts found = std::get<kv::AccountsRead>(kv::decode_revision_answer(read).value()).accounts;
-  EXPECT_EQ(found.revision, 10U);
+  EXPECT_EQ(found.revision, 11U);
   EXPECT_EQ(found.roles, stored.roles);
-  ASSERT_EQ(found.users.size(), 3U);
+  ASSERT_EQ(found.users.size(), 4U);
   EXPECT_EQ(found.users[0], (kv::User{.name = "alice", .hash = "hash", .roles = {"app"}}));
   EXPECT_TRUE(is_password_of("in clear", found.users[1].hash.value()));
   EXPECT_EQ(found.users[2], stored.users[1]);
+  EXPECT_TRUE(is_password_of("", found.users[3].hash.value()));
 }
 
 TEST_F(EtcdDirectory, RefusesToGuessWhetherANestedPutRanUnderTheAlarm) {
@@ -323,6 +332,17 @@ TEST_F(EtcdDirectory, RefusesToGuessWhetherANestedPutRanUnderTheAlarm) {
   EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success { request_txn { success " + put + " } } }"}), Code::unsupported);
   EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success { request_txn { failure " + put + " } } }"}), Code::ok);
   EXPECT_EQ(replay_of("3.7.0", {alarm, "txn { success " + put + " }"}), Code::ok);
+}
+
+TEST_F(EtcdDirectory, RefusesToGuessWhetherAnEarlierEtcdStillHeededAnAlarm) {
+  for (const std::string alarm : {"NOSPACE", "CORRUPT"}) {
+    for (const char* write : {"put { key: 'a' }", "lease_grant { ID: 5 TTL: 60 }"}) {
+      const std::vector<std::string> requests{"alarm { action: ACTIVATE alarm: " + alarm + " }", write};
+      EXPECT_EQ(replay_of("3.5.0", requests), Code::unsupported);
+      EXPECT_EQ(replay_of("3.6.0", requests), Code::ok);
+      EXPECT_EQ(survey(saved(), nullptr).value().lacks_space, alarm == "NOSPACE");
+    }
+  }
 }
 
 TEST_F(EtcdDirectory, RefusesToGuessWhichRightsAnEarlierEtcdChecked) {
@@ -355,7 +375,11 @@ TEST_F(EtcdDirectory, TrustsOnlyTheRightsThatEtcdHasStored) {
     return as("root", 7, "grant_permission { name: 'app' perm { " + permission + " } }");
   };
   const std::string prefix = grant("permType: READWRITE key: 'a' range_end: 'b'");
-  EXPECT_EQ(replay_of("3.7.0", {prefix, prefix, as("alice", 9, "put { key: 'a1' }")}), Code::ok);
+  EXPECT_EQ(replay_of("3.7.0", {prefix, prefix, as("alice", 9, "put { key: 'a1' }")}), Code::unsupported);
+  const std::string without_effect = as("root", 7, "revoke_permission { role: 'app' key: 'of an unknown type' }");
+  EXPECT_EQ(replay_of("3.7.0", {without_effect, as("root", 7, "put { key: 'a' }")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {grant("permType: 3 key: 'a'")}), Code::unsupported);
+  EXPECT_EQ(replay_of("3.7.0", {as("alice", 7, "put { key: 'a' }"), prefix, prefix}), Code::ok);
   EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 8, "put { key: 'b' }")}), Code::unsupported);
   EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 7, "put { key: 'a' }")}), Code::unsupported);
   EXPECT_EQ(replay_of("3.7.0", {prefix, as("alice", 8, "delete_range { key: 'absent' }")}), Code::ok);

@@ -228,11 +228,12 @@ class Users:
 
 
 def write_as_users(users: Users, draw: random.Random, has_disputed: bool) -> None:
+    has_alarms = has_disputed or users.call("root", "maintenance/status")["version"] >= "3.6"
     for _ in range(60):
         path, request = random_request(draw, 1)
         if path == "kv/txn":  # releases differ in whether a range that fails keeps the members from writing
             request["failure"] = request["failure"][1:]
-        if draw.random() < 0.04:
+        if draw.random() < 0.04 and has_alarms:
             path, request = "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
         if has_disputed and path == "kv/put" and draw.random() < 0.3:
             put = {"success": [{"request_put": request | {"prev_kv": True}}]}

@@ -15,8 +15,8 @@ namespace {
 
 // If zraft cannot hash a password, the user cannot log in. The change is still applied, because etcd has applied it.
 template <class Request>
-std::optional<kv::ChangeAccounts> with_hash(const Request& request) {
-  const bool is_in_clear = !request.password().empty() && request.hashedpassword().empty();
+std::optional<kv::ChangeAccounts> with_hash(const Request& request, bool may_be_empty) {
+  const bool is_in_clear = (may_be_empty || !request.password().empty()) && request.hashedpassword().empty();
   std::optional<Bytes> hash = is_in_clear ? hash_password(request.password(), AuthSettings().bcrypt_cost).value_or("")
                                           : decode_base64(request.hashedpassword());
   return hash ? std::optional(change_of(request, std::move(*hash))) : std::nullopt;
@@ -79,9 +79,10 @@ bolt::Buckets records_of(const kv::Accounts& accounts) {
 std::optional<kv::ChangeAccounts> account_change_in(const etcdfiles::Request& request) {
   if (request.has_auth_enable()) return change_of(request.auth_enable());
   if (request.has_auth_disable()) return change_of(request.auth_disable());
-  if (request.has_user_add()) return with_hash(request.user_add());
+  if (request.has_user_add()) return with_hash(request.user_add(), !request.user_add().options().no_password());
   if (request.has_user_delete()) return change_of(request.user_delete());
-  if (request.has_change_password()) return with_hash(request.change_password());
+  // Only 3.4 lets a user log in after a change to the empty password, and the files do not prove that it ran.
+  if (request.has_change_password()) return with_hash(request.change_password(), /*may_be_empty=*/false);
   if (request.has_grant_role()) return change_of(request.grant_role());
   if (request.has_revoke_role()) return change_of(request.revoke_role());
   if (request.has_role_add()) return change_of(request.role_add());

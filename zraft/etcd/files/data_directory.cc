@@ -119,6 +119,7 @@ class MemberFiles {
     Result<MembersAt> members = MembersAt{.list = database->members(), .index = applied};
     if (!database->has_true_members()) members = v2_members(*wal, *members);
     if (!members) return fail(members);
+    members->learners_max = directory_.learners_max;
     return Opened{
         .database = std::move(*database), .wal = std::move(*wal), .applied = applied, .members = std::move(*members)};
   }
@@ -242,6 +243,7 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
                          .store_bytes = size->bytes + end->growth,
                          .store_memory = size->memory + end->growth,
                          .has_corruption = end->guards.has(etcdserverpb::CORRUPT),
+                         .lacks_space = end->guards.has(etcdserverpb::NOSPACE),
                          .may_have_logins = end->may_have_logins,
                          .minor_version = files->database.minor_version()};
 }

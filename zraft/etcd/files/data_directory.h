@@ -28,6 +28,7 @@ struct DataDirectory {
   bool may_be_in_use = false;
   // Is asked before each read, with its size. An error ends the work, so this can limit its memory. May be null.
   std::function<Result<>(std::size_t bytes)> may_read = nullptr;
+  std::size_t learners_max = 1;  // the limit with which etcd has run
 
   [[nodiscard]] std::string wal_folder() const { return wal.empty() ? member + "/wal" : wal; }
   // What to move away so that nothing of the member remains, for messages.
@@ -44,6 +45,7 @@ struct DirectorySurvey {
   std::uint64_t store_bytes = 0;   // of keys, values, leases and history, as the quota counts them
   std::uint64_t store_memory = 0;  // the part of them that an import holds in memory
   bool has_corruption = false;     // etcd has the alarm CORRUPT, for another member or for none in particular
+  bool lacks_space = false;        // etcd has the alarm NOSPACE
   bool may_have_logins = false;    // etcd's authentication
   int minor_version = 0;           // of the cluster, for example 5 for 3.5; 0: unknown
 };

@@ -14,6 +14,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <utility>
 
 #include "zraft/base/checksum.h"
 
@@ -119,7 +120,7 @@ bool MemberList::has_url_of(const Member& other) const {
   });
 }
 
-bool MemberList::apply(const etcdfiles::MemberChange& change, const MemberList& in_database) {
+bool MemberList::apply(const etcdfiles::MemberChange& change, const MemberList& in_database, std::size_t learners_max) {
   using Change = etcdfiles::MemberChange;
   const std::uint64_t id = change.member();
   if (!Change::Type_IsValid(change.type())) return false;
@@ -137,8 +138,9 @@ bool MemberList::apply(const etcdfiles::MemberChange& change, const MemberList& 
   } else if (is_set(field_of(json, "isPromote"))) {
     if (known != members_.end()) known->second.is_learner = false;
   } else if (known == members_.end() && !has_url_of(wanted)) {
-    const bool has_learner = std::ranges::any_of(members_, [](const auto& one) { return one.second.is_learner; });
-    if (!wanted.is_learner || !has_learner || in_database.members_.contains(id)) members_.emplace(id, wanted);
+    const auto learners = std::ranges::count_if(members_, [](const auto& one) { return one.second.is_learner; });
+    const bool has_room = !wanted.is_learner || std::cmp_less(learners, learners_max);
+    if (has_room || in_database.members_.contains(id)) members_.emplace(id, wanted);
   }
   return true;
 }

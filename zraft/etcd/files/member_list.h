@@ -26,9 +26,10 @@ class MemberList {
   [[nodiscard]] bool add_stored(BytesView json);
   [[nodiscard]] bool add_removed(BytesView hexadecimal_id);
 
-  // A change that etcd refuses has no effect. No file records etcd's limit on learners, so a second learner counts only
-  // if the database lists it. Returns false if the change is invalid.
-  [[nodiscard]] bool apply(const etcdfiles::MemberChange& change, const MemberList& in_database);
+  // A change that etcd refuses has no effect. No file records etcd's limit on learners, so one beyond `learners_max`
+  // counts if the database lists it. Returns false if the change is invalid.
+  [[nodiscard]] bool apply(const etcdfiles::MemberChange& change, const MemberList& in_database,
+                           std::size_t learners_max);
   void apply(const etcdfiles::Publication& publication);
   void apply(const etcdfiles::V2Request& request);
 

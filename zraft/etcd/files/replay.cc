@@ -12,6 +12,7 @@
 
 #include "zraft/etcd/files/account_records.h"
 #include "zraft/etcd/group/operations.h"
+#include "zraft/etcd/messages/account_messages.h"
 #include "zraft/etcd/messages/messages.h"
 #include "zraft/kv/needs.h"
 #include "zraft/machines/rules/account_rules.h"
@@ -39,7 +40,7 @@ std::optional<kv::RevisionCommand> command_in(const etcdfiles::Request& request)
   return kv::GrantLease{.lease = grant.id(), .seconds = grant.ttl()};
 }
 
-// True if every etcd refuses the request under the alarm NOSPACE. Both branches count, whichever would run.
+// True if etcd refuses the request under the alarm NOSPACE. Both branches count, whichever would run.
 bool needs_space(const etcdfiles::Request& request) {
   const auto has_put = [](const auto& branch) { return std::ranges::any_of(branch, &pb::RequestOp::has_request_put); };
   return request.has_put() || request.has_lease_grant() || has_put(request.txn().success()) ||
@@ -125,6 +126,10 @@ bool is_disputed(const kv::RevisionCommand& command, const kv::AccountTable& tab
          std::ranges::any_of(role->permissions, is_narrowed);
 }
 
+bool is_barred(const etcdfiles::Request& request, const Guards& guards) {
+  return guards.has(pb::CORRUPT) || (guards.has(pb::NOSPACE) && needs_space(request));
+}
+
 Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand& command, const Replayed& now,
                    const machines::MemoryStore& store, int minor_version) {
   const bool lacks_space = now.guards.has(pb::NOSPACE);
@@ -140,7 +145,11 @@ Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand&
     const bool is_sure = !is_checked_less && !(is_early && lacks_space) && !now.has_changed_rights;
     return is_sure ? Outcome::refused : Outcome::in_doubt;
   }
-  if (is_disputed(command, store.accounts(), is_early)) return Outcome::disputed;
+  const bool is_of_unknown_type = request.has_grant_permission() && !permission_of(request.grant_permission().perm());
+  if (is_of_unknown_type || is_disputed(command, store.accounts(), is_early)) return Outcome::disputed;
+  const bool is_of_accounts = std::holds_alternative<kv::ChangeAccounts>(command);
+  if (!is_of_accounts && is_barred(request, now.guards)) return Outcome::disputed;
+  if (!is_of_accounts && accounts.is_on && now.has_changed_rights) return Outcome::in_doubt;
   if (lacks_space && growth_of(command) != 0) return Outcome::in_doubt;
   const bool needs_rights = accounts.is_on && !store.accounts().has_role(caller.name, kv::root_name);
   if (needs_rights && names_range_without_keys(command)) return Outcome::in_doubt;
@@ -153,7 +162,7 @@ Result<> apply_request(const etcdfiles::Request& request, const Database& databa
   change_guards(now.guards, request);
   now.may_have_logins = now.may_have_logins || request.has_auth_enable();
   std::optional<kv::RevisionCommand> command = command_in(request);
-  if (now.guards.has(pb::CORRUPT) || (now.guards.has(pb::NOSPACE) && needs_space(request))) command.reset();
+  if (database.minor_version() >= 6 && is_barred(request, now.guards)) command.reset();
   if (command) now.growth += growth_of(*command);
   if (store == nullptr) return {};
   if (auto change = account_change_in(request)) command = std::move(*change);
@@ -162,16 +171,15 @@ Result<> apply_request(const etcdfiles::Request& request, const Database& databa
   if (outcome == Outcome::refused) return {};
   const kv::Revision revision = store->store().revision();
   const std::uint64_t rights = store->store().account_changes();
+  now.has_changed_rights = now.has_changed_rights || std::holds_alternative<kv::ChangeAccounts>(*command);
   if (Result<> applied = store->apply(std::move(*command)); !applied) return applied;
-  const bool changes_rights = store->store().account_changes() != rights;
-  now.has_changed_rights = now.has_changed_rights || changes_rights;
-  const bool has_effect = changes_rights || store->store().revision() != revision;
+  const bool has_effect = store->store().account_changes() != rights || store->store().revision() != revision;
   if (outcome == Outcome::carried_out || (outcome == Outcome::in_doubt && !has_effect)) return {};
   return fail(
       Code::unsupported,
       "etcd was stopped before its database had the last requests of its WAL. The effect of one of them depends on "
       "the release of etcd, and the files do not say which one ran here. Nothing was changed. Start "
-      "etcd again on all members, put or delete any key, stop etcd with SIGTERM, and swap again");
+      "etcd again on all members, disarm its alarms, put or delete any key, stop etcd with SIGTERM, and swap again");
 }
 
 }  // namespace
@@ -187,7 +195,7 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         etcdfiles::V2Request old;
         etcdfiles::Request request;
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
-          if (!changes_members || now.members.apply(change, database.members())) return {};
+          if (!changes_members || now.members.apply(change, database.members(), members.learners_max)) return {};
         } else if (entry.type() == etcdfiles::Entry::REQUEST && old.ParseFromString(entry.data())) {
           if (!old.method().empty()) {
             if (changes_members) now.members.apply(old);

@@ -6,6 +6,8 @@
 // The WAL has requests and not their outcomes, and releases of etcd refuse different requests:
 //
 //   request                                                        carried out by           refused by
+//   any write that a stored alarm forbids                          3.4 and 3.5, if another  later ones
+//                                                                    alarm was disarmed
 //   under the alarm NOSPACE, a put in a nested transaction         the first of 3.4 to 3.7  later ones
 //   a transaction whose user lacks a right only for a nested       up to 3.4.43, 3.5.29     later ones
 //     transaction, or for the lease or `prev_kv` of a put            and 3.6.10
@@ -19,8 +21,9 @@
 // replay fails: either choice could lose an acknowledged write.
 //
 // The replay trusts only the rights that etcd has stored. Releases count and apply changes of rights in their own ways,
-// so after such a change in the WAL, each refusal for a lack of rights is in doubt. So is a permission that is granted
-// again beside another with the same first key: etcd may keep the earlier one too.
+// so after a request for such a change in the WAL, each write is in doubt while authentication is on. So is a
+// permission of an unknown type, and one that is granted again beside another with the same first key: etcd may keep
+// the earlier one too.
 #pragma once
 
 #include <functional>
@@ -35,6 +38,7 @@ namespace zraft::etcd {
 struct MembersAt {
   MemberList list = {};
   raft::Index index = {};
+  std::size_t learners_max = 1;  // for the later entries
 };
 
 struct Replayed {
@@ -43,7 +47,7 @@ struct Replayed {
   // An upper bound for the bytes that the writes add, without values that a put keeps. An import holds all in memory.
   std::uint64_t growth = 0;
   bool may_have_logins = false;     // authentication is on, or a request has asked for that
-  bool has_changed_rights = false;  // known only with a store
+  bool has_changed_rights = false;  // a request has asked for that; known only with a store
 };
 
 // Applies the writes after the entry `applied` to `store`, which may be null. Errors: corrupt, unsupported, and those
