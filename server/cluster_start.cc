@@ -15,6 +15,7 @@
 #include "server/memory_limit.h"
 #include "server/memory_settings.h"
 #include "server/rehearsal.h"
+#include "zraft/directories/places.h"
 #include "zraft/directories/stopped_hosts.h"
 #include "zraft/etcd/cluster/initial_cluster.h"
 #include "zraft/etcd/cluster/members_page.h"
@@ -31,15 +32,17 @@ constexpr const char* origin_file = "etcd_origin";
 constexpr std::size_t origin_bytes_max = 4096;
 constexpr Duration wait_before_rehearsal = Duration::seconds(3);  // in a quick swap, it would only take time
 
-// What to move away so that the node has no data.
-std::string places_of(const Settings& settings) {
-  const host::EmbedOptions& host = settings.host;
-  if (settings.is_from_etcd_flags) return etcd_directory_of(settings.cluster).places();
+std::string places_of_zraft(const host::EmbedOptions& host) {
   std::string places = host.data_dir;
   for (const std::string& other : {host.log_dir, host.snapshot_dir}) {
     if (other != host.data_dir) places += ", " + other;
   }
   return places;
+}
+
+// What to move away so that the node has no data.
+std::string places_of(const Settings& settings) {
+  return settings.is_from_etcd_flags ? etcd_directory_of(settings.cluster).places() : places_of_zraft(settings.host);
 }
 
 Result<bool> has_member(const host::EmbedOptions& host) {
@@ -80,12 +83,13 @@ Result<> with_files(const std::string& directory, const std::function<Result<>(s
 }
 
 // Fails if the files of etcd have writes that the member of this node lacks.
-Result<> check_origin(const Settings& settings) {
+Result<> check_origin(const Settings& settings, bool is_beside_etcd = false) {
   return with_files(settings.host.data_dir, [&](storage::Files& files) -> Result<> {
     const auto saved = storage::read_file(files, origin_file, origin_bytes_max);
     if (!saved && saved.error().code != Code::not_found) return fail(saved);
     const etcd::DataDirectory theirs = etcd_directory_of(settings.cluster);
-    const Result<bool> has_run = etcd::has_run_since(theirs, saved.value_or(""));
+    const Result<bool> has_run =
+        is_beside_etcd && etcd::is_in_use(theirs) ? true : etcd::has_run_since(theirs, saved.value_or(""));
     if (!has_run || !*has_run) return has_run ? Result<>() : fail(has_run);
     const host::EmbedOptions& ours = settings.host;
     return fail(Code::conflict, "etcd has run on " + theirs.member +
@@ -187,7 +191,7 @@ etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, c
 }  // namespace
 
 etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster) {
-  return {.member = cluster.etcd_data, .wal = cluster.etcd_wal};
+  return {.member = cluster.etcd_data, .wal = cluster.etcd_wal, .learners_max = cluster.learners_max};
 }
 
 std::string what_stays_in_memory() {
@@ -202,6 +206,29 @@ Result<> check_room_for(std::uint64_t store_memory, const Settings& settings) {
                                   mebibytes_of(memory_for_store(room)) +
                                   ". Nothing was changed. Give it more, or make the data smaller while etcd runs: "
                                   "etcdctl compact");
+}
+
+Result<> check_remains(const Settings& settings) {
+  const host::EmbedOptions& host = settings.host;
+  const auto is_member = has_member(host);
+  if (!is_member) return fail(is_member);
+  if (*is_member) {
+    if (Result<> good = check_origin(settings, /*is_beside_etcd=*/true); !good) return good;
+  }
+  const auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  std::vector<std::unique_ptr<storage::RealFiles>> files;
+  for (const std::string& directory : {host.data_dir, host.log_dir, host.snapshot_dir}) {
+    auto one = storage::RealFiles::look_at(**loop, directory);
+    if (!one) return fail(one);
+    files.push_back(std::move(*one));
+  }
+  const Result<> good =
+      directories::check_claim({.data = *files[0], .log = *files[1], .snapshots = *files[2]}, host.host.name);
+  if (good) return {};
+  return fail(good.error().code, "files of an earlier zraft are in the way: " +
+                                     good.error().text.substr(0, good.error().text.find(". Nothing was changed")) +
+                                     ". If etcd has the data that you want, move away " + places_of_zraft(host));
 }
 
 std::string with_advice(const Error& why, const Settings& settings) {

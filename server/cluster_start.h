@@ -29,6 +29,9 @@ namespace zraft::server {
 // Names what counts for `store_memory`, for messages.
 [[nodiscard]] std::string what_stays_in_memory();
 
+// Fails if what an earlier zraft has left in the directories would end the start. Only reads, and etcd may run.
+[[nodiscard]] Result<> check_remains(const Settings& settings);
+
 // Returns the text of an error with which a node cannot start. If the node's own files are damaged and it finds its
 // cluster by itself, the text names the steps for such a node.
 [[nodiscard]] std::string with_advice(const Error& why, const Settings& settings);

@@ -71,6 +71,7 @@ class Rehearsal {
     const std::optional<etcd::DirectorySurvey> found = read_files();
     check_settings(!found || found->members.size() > 1);
     if (found) {
+      if (options_.is_beside_etcd) check_earlier_zraft();
       check_members(*found);
       check_disk(found->store_bytes);
       if (check_memory(found->store_memory)) check_import(*found);
@@ -153,6 +154,13 @@ class Rehearsal {
 
   [[nodiscard]] bool is_worth_repeating(const Error& why) const { return why.code != Code::no_space && !is_stopped(); }
 
+  void check_earlier_zraft() {
+    const std::vector<std::string> problems = check_rights_to_remains(settings_);
+    for (const std::string& problem : problems) say(Kind::problem, problem);
+    if (!problems.empty()) return;
+    if (const Result<> good = check_remains(settings_); !good) say(Kind::problem, good.error().text);
+  }
+
   // The member's own URL may be unreachable from its own machine, which does no harm.
   void check_own_url(const std::string& url, bool has_peers) {
     const PeerKind kind = kind_of_peer(settings_, url);
@@ -176,8 +184,18 @@ class Rehearsal {
           "etcd has the alarm CORRUPT, and the swap gives all members the data of one. First replace those that differ "
           "in `etcdctl endpoint hashkv --cluster`, and run etcdctl alarm disarm");
     }
+    if (found.lacks_space && found.minor_version <= 5) {
+      say(Kind::problem,
+          "etcd has the alarm NOSPACE, so the import could not tell which of its last writes it has refused. First run "
+          "etcdctl alarm disarm");
+    }
+    raft::Membership membership;
     for (const etcd::Member& member : found.members) {
-      if (member.peer_urls.empty() || is_stopped()) continue;
+      if (is_stopped()) return;
+      if (const Result<> put = etcd::put_member(membership, member, ""); !put) {
+        say(Kind::problem, put.error().text + ". Change it with etcdctl member update " + etcd::text_of_id(member.id));
+        continue;
+      }
       const std::string& url = member.peer_urls.front();
       if (member.id != found.member_id) {
         urls_.push_back(url);

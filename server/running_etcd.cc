@@ -5,10 +5,13 @@
 
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/openat2.h>
 #include <sched.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <charconv>
 #include <cstdlib>
 #include <filesystem>
@@ -72,13 +75,34 @@ std::string config_file_of(const std::vector<std::string>& flags) {
   return variable == nullptr ? "" : variable;
 }
 
-// A relative path begins in the working directory of etcd, and so is among its mounts.
-bool is_same_file(int root, const std::string& path) {
-  if (!path.starts_with('/')) return true;
+std::string working_directory_of(const std::string& process) {
+  std::error_code ignored;
+  const std::string root = std::filesystem::read_symlink(process + "/root", ignored);
+  const std::string directory = std::filesystem::read_symlink(process + "/cwd", ignored);
+  return "/" + directory.substr(directory.starts_with(root) ? root.size() : 0);
+}
+
+// Returns errno, or 0.
+int stat_at(int folder, const std::string& path, std::uint64_t resolve, struct stat& found) {
+  const open_how how{.flags = O_PATH | O_CLOEXEC, .mode = 0, .resolve = resolve};
+  const auto file = static_cast<int>(::syscall(SYS_openat2, folder, path.c_str(), &how, sizeof how));
+  const int error = file >= 0 && ::fstat(file, &found) == 0 ? 0 : errno;
+  if (file >= 0) ::close(file);
+  return error;
+}
+
+// A relative path begins in the working directory of etcd, and so is among its mounts. But a link to an absolute path
+// leads each process to its own root. Kernels before 5.6 cannot follow it as etcd would.
+bool is_same_file(const RunningEtcd& etcd, const std::string& path) {
   struct stat ours{};
   struct stat theirs{};
+  const bool is_absolute = path.starts_with('/');
+  if (!is_absolute && stat_at(AT_FDCWD, path, RESOLVE_NO_SYMLINKS, theirs) != ELOOP) return true;
+  const std::string from_root = is_absolute ? path : etcd.directory + "/" + path;
+  const int error = stat_at(etcd.root, from_root, RESOLVE_IN_ROOT, theirs);
+  const bool has_theirs =
+      error == 0 || (error != ENOENT && ::fstatat(etcd.root, ("." + from_root).c_str(), &theirs, 0) == 0);
   const bool has_ours = ::stat(path.c_str(), &ours) == 0;
-  const bool has_theirs = ::fstatat(root, ("." + path).c_str(), &theirs, 0) == 0;
   return has_ours == has_theirs && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
 }
 
@@ -98,6 +122,7 @@ Result<RunningEtcd> imitate_process(const std::string& pid) {
   for (char** own = environ; *own != nullptr; ++own) {
     if (std::string_view(*own).starts_with("ZRAFT_")) variables.emplace_back(*own);
   }
+  running.directory = working_directory_of(process);
   running.root = ::open((process + "/root").c_str(), O_PATH | O_CLOEXEC);
   if (running.root < 0 || ::chdir((process + "/cwd").c_str()) != 0 || !join_network_of(process) ||
       !become_user_of(process)) {
@@ -123,7 +148,7 @@ Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
                                settings.etcd_tls.cert, settings.etcd_tls.key, settings.etcd_tls.ca,
                                settings.etcd_tls_rules.crl, settings.auth.private_key, settings.auth.public_key});
   for (const std::string& path : paths) {
-    if (is_same_file(etcd.root, path)) continue;
+    if (is_same_file(etcd, path)) continue;
     return fail(Code::bad_request, "etcd sees other files at " + path +
                                        " than this process, as in a container. Run zraftd inside it, with the flags "
                                        "of etcd: zraftd etcd --rehearse FLAGS");
@@ -134,7 +159,7 @@ Result<> check_same_files(const RunningEtcd& etcd, const Settings& settings) {
 // Nearly every container has its own, and most clusters do not depend on them. So this is no reason to refuse.
 std::optional<std::string> warning_of_system_files(const RunningEtcd& etcd) {
   for (const std::string path : {"/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs"}) {
-    if (is_same_file(etcd.root, path)) continue;
+    if (is_same_file(etcd, path)) continue;
     return "etcd sees other files at " + path +
            " than this process, as in a container. If a host name or a CA fails below, run zraftd inside it, with the "
            "flags of etcd: zraftd etcd --rehearse FLAGS";

@@ -16,8 +16,9 @@ namespace zraft::server {
 
 struct RunningEtcd {
   std::vector<std::string> flags = {};
-  std::uint64_t memory = 0;  // that it may use
-  int root = -1;             // a descriptor of its root directory, which stays open
+  std::uint64_t memory = 0;    // that it may use
+  int root = -1;               // a descriptor of its root directory, which stays open
+  std::string directory = {};  // its working directory, as a path from that root
 };
 
 // Gives this process the variables, the working directory, the network and the user of the other one. The

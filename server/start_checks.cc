@@ -104,4 +104,23 @@ std::vector<std::string> check_log_files(const Settings& settings) {
   return problems;
 }
 
+std::vector<std::string> check_rights_to_remains(const Settings& settings) {
+  namespace fs = std::filesystem;
+  const auto is_denied = [](const fs::path& path) {
+    return ::access(path.c_str(), R_OK | W_OK) != 0 && errno != ENOENT;
+  };
+  const auto problem_of = [](const fs::path& path, const std::string& directory) {
+    return "this user cannot change " + path.string() + ", which an earlier zraft has left. Give " + directory +
+           " to the user of etcd, with chown -R";
+  };
+  for (const std::string& directory : {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir}) {
+    if (is_denied(directory)) return {problem_of(directory, directory)};
+    std::error_code error;
+    for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
+      if (is_denied(at->path())) return {problem_of(at->path(), directory)};
+    }
+  }
+  return {};
+}
+
 }  // namespace zraft::server

@@ -365,14 +365,41 @@ class EtcdClusterTest(SystemTest):
         self.assertIn(f"etcd sees other files at {node.data}", node.rehearse().stderr)
         node.stop()
         (logs := self.place / "logs").mkdir()
-        node.program[4] = f'mount -t tmpfs none {logs} && exec "$@"'
-        node.start("--logger=zap", f"--log-outputs={logs}/etcd.log")
-        wait.until("etcd serves", lambda: node.run("get", "a").returncode == 0)
-        self.assertIn(f"etcd sees other files at {logs}/etcd.log", node.rehearse().stderr)
-        node.stop()
+        (link := self.place / "link").symlink_to(logs)
+        node.program[4] = f'mount -t tmpfs none {logs} && cd {self.place} && exec "$@"'
+        for folder in (logs, link, link.name):
+            node.start("--logger=zap", f"--log-outputs={folder}/etcd.log")
+            wait.until("etcd serves", lambda: node.run("get", "a").returncode == 0)
+            self.assertIn(f"etcd sees other files at {folder}/etcd.log", node.rehearse().stderr)
+            node.stop()
         node.program[4] = f'mount --bind {shutil.copy("/etc/hosts", self.place)} /etc/hosts && exec "$@"'
         self.start_all([node])
         self.assertRegex(node.rehearse().stdout, "(?s)warning +etcd sees other files at /etc/hosts .* will serve")
+
+    @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
+    def test_the_rehearsal_objects_to_what_would_end_the_start(self):
+        (node,) = self.cluster(1)
+        wal = self.place / "wal"
+        node.environment["ETCD_WAL_DIR"] = str(wal)
+        for node.program in ([REAL_ETCD], ZRAFT):
+            self.start_all([node])
+            node.ask("put", "a", "1")
+            node.stop()
+        for folder in (node.data / "member", node.data / "member/snap"):
+            shutil.rmtree(folder / ".touch")
+        for folder in (node.data / "member/snap", wal):
+            shutil.copytree(folder / "before-zraft", folder, dirs_exist_ok=True)
+        node.program = [REAL_ETCD]
+        self.start_all([node])
+        self.assertRegex(node.rehearse().stdout, "PROBLEM +etcd has run on")
+        shutil.rmtree(node.data / "member/zraft")
+        self.assertRegex(node.rehearse().stdout, "PROBLEM +files of an earlier zraft are in the way")
+        shutil.rmtree(wal / "zraft")
+        self.assertIn("will serve", node.rehearse().stdout)
+        self.assertFalse((node.data / "member/zraft").exists() or (wal / "zraft").exists())
+        own = f"{node.ask('member', 'list')['members'][0]['ID']:x}"
+        node.ask("member", "update", own, f"--peer-urls={node.peer_url},http://localhost:0")
+        self.assertRegex(node.rehearse().stdout, f"PROBLEM +invalid peer URL .* member update {own}")
 
     @unittest.skipUnless(REAL_ETCD, "REAL_ETCD names no program")
     def test_the_rehearsal_takes_the_variables_of_zraft_from_its_caller(self):

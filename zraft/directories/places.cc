@@ -113,9 +113,14 @@ Result<> write_missing(const Places& places, const Identities& found, const stor
   return write(places.snapshots, found.snapshots);
 }
 
-}  // namespace
+struct Checked {
+  Identities found;
+  Claimed claimed;
+  bool has_catalogue = false;
+  bool is_older = false;
+};
 
-Result<Claimed> claim(const Places& places, const std::string& owner, std::uint64_t new_id) {
+Result<Checked> read_and_check(const Places& places, const std::string& owner, std::uint64_t new_id) {
   const auto found = read_identities(places, owner);
   if (!found) return fail(found);
   const auto has_catalogue = places.data.exists(catalogue_path);
@@ -137,11 +142,28 @@ Result<Claimed> claim(const Places& places, const std::string& owner, std::uint6
   } else if (!*is_older) {
     if (Result<> good = check_new(places, *found, *catalogue); !good) return fail(good);
   }
-  if (!*has_catalogue) {
+  return Checked{.found = *found,
+                 .claimed = {.id = id, .catalogue = std::move(*catalogue)},
+                 .has_catalogue = *has_catalogue,
+                 .is_older = *is_older};
+}
+
+}  // namespace
+
+Result<> check_claim(const Places& places, const std::string& owner) {
+  const Result<Checked> checked = read_and_check(places, owner, 0);
+  return checked ? Result<>() : fail(checked);
+}
+
+Result<Claimed> claim(const Places& places, const std::string& owner, std::uint64_t new_id) {
+  Result<Checked> checked = read_and_check(places, owner, new_id);
+  if (!checked) return fail(checked);
+  if (!checked->has_catalogue) {
     if (Result<> written = write_catalogue(places.data, {}); !written) return fail(written);
   }
-  if (Result<> written = write_missing(places, *found, {id, owner}, *is_older); !written) return fail(written);
-  return Claimed{.id = id, .catalogue = std::move(*catalogue)};
+  const Result<> written = write_missing(places, checked->found, {checked->claimed.id, owner}, checked->is_older);
+  if (!written) return fail(written);
+  return std::move(checked->claimed);
 }
 
 }  // namespace zraft::directories

@@ -36,5 +36,7 @@ struct Claimed {
 // Blocking. Errors that leave everything unchanged: corrupt (a directory is missing, damaged, or belongs to other
 // data), wrong_owner, unsupported. Other errors: io, no_space.
 [[nodiscard]] Result<Claimed> claim(const Places& places, const std::string& owner, std::uint64_t new_id);
+// Only reads, and fails where claim() would before it writes.
+[[nodiscard]] Result<> check_claim(const Places& places, const std::string& owner);
 
 }  // namespace zraft::directories

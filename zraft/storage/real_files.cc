@@ -392,6 +392,10 @@ RealFiles::~RealFiles() {
 
 Result<std::unique_ptr<RealFiles>> RealFiles::make(node::Loop& loop, const std::string& root, Method method) {
   if (auto made = make_directories(root); !made) return fail(made);
+  return look_at(loop, root, method);
+}
+
+Result<std::unique_ptr<RealFiles>> RealFiles::look_at(node::Loop& loop, const std::string& root, Method method) {
   std::string name;
   auto io = choose(loop, method, name);
   if (!io) return fail(io);

@@ -28,6 +28,9 @@ class RealFiles final : public Files {
   // io_uring and the kernel does not support it.
   static Result<std::unique_ptr<RealFiles>> make(node::Loop& loop, const std::string& root,
                                                  Method method = Method::automatic);
+  // Creates nothing, so a `root` that is missing looks empty. For checks that only read.
+  static Result<std::unique_ptr<RealFiles>> look_at(node::Loop& loop, const std::string& root,
+                                                    Method method = Method::thread);
   ~RealFiles() override;  // waits for writes in progress; their `done` is not called
 
   [[nodiscard]] std::string_view method() const { return method_; }  // for log messages
