@@ -173,9 +173,9 @@ class ForwardedQueries : public testing::Test {
   void note(const net::Reply& reply) {
     sent_ += std::to_string(reply.id) + " " + std::string(name_of(reply.error.code)) + ", ";
   }
-  void answer(std::uint64_t id, std::size_t bytes, std::uint32_t timeout_ms = 0) {
-    answers_.end_query({.id = id, .body = net::Data{.data = Bytes(bytes, 'x')}}, /*is_of_host=*/true,
-                       answers_.deadline_of(timeout_ms));
+  void answer(std::uint64_t id, std::size_t bytes, std::uint32_t timeout_ms = 0, net::RequestBody body = net::Query{}) {
+    answers_.answer(answers_.note({.timeout_ms = timeout_ms, .body = std::move(body)}, /*is_of_host=*/true),
+                    {.id = id, .body = net::Data{.data = Bytes(bytes, 'x')}});
   }
 
   net::test::FakeLoop loop_;
@@ -190,13 +190,14 @@ TEST_F(ForwardedQueries, NeverFillTheLinkOfAHost) {
   queued_ = options_.link_queue_bytes_max / 4;
   answer(1, queued_);
   answer(2, 10'000);
-  EXPECT_EQ(sent_, "2 busy, ");
+  answer(3, 10'000, 0, net::SessionWrite{});
+  EXPECT_EQ(sent_, "2 busy, 3 ok, ");
 }
 
 TEST_F(ForwardedQueries, LargeAnswersWaitWhileTheLinkIsBehindAndSmallOnesPass) {
   queued_ = 1'000'000;
   answer(1, 1'000'000, 1'000);
-  answer(2, 1'000'000, 9'000);
+  answer(2, 1'000'000, 1'000, net::SessionWrite{});
   answer(3, 10);
   loop_.advance(Duration::seconds(2));
   EXPECT_EQ(sent_, "3 ok, 1 timeout, ");

@@ -110,12 +110,12 @@ TEST_F(HostSessions, OutlastAKeepAliveWhoseCommitTakesLongerThanTheirTimeout) {
   world_.disk.gate().close();
   world_.host().serve({.timeout_ms = 60'000, .body = net::KeepAlive{.group = "kv", .session = session}},
                       [](const net::Reply&) {});
-  world_.run(Duration::milliseconds(1'500));
+  world_.run(Duration::seconds(3));
   world_.disk.gate().open();
   world_.run(Duration::milliseconds(500));
   EXPECT_EQ(keep_alive(session), Code::ok);
   world_.run(Duration::milliseconds(1'300));
-  EXPECT_EQ(sessions(), 0U);
+  EXPECT_EQ(sessions(), 0U) << "the second keep-alive was quick";
 }
 
 TEST_F(HostSessions, AreInTheStatusAsSoonAsTheyAreOpen) {

@@ -211,13 +211,11 @@ void Host::Inbound::serve(net::Request&& request) {
     watch(std::move(request), std::move(*memory));
     return;
   }
-  const bool is_query = std::holds_alternative<net::Query>(request.body);
-  const bool is_of_host = theirs_->role == net::Hello::Role::host;
-  Answer done = [this, id, is_query, is_of_host, deadline = answers_.deadline_of(is_of_host ? request.timeout_ms : 0),
+  Answer done = [this, id, asked = answers_.note(request, theirs_->role == net::Hello::Role::host),
                  memory = std::move(*memory), life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    is_query ? answers_.end_query(std::move(reply), is_of_host, deadline) : end_request(std::move(reply));
+    answers_.answer(asked, std::move(reply));
   };
   if (is_audited) {
     done = [answer = std::move(done), audited = host_.audited(*link_->principal(), remote_, request.body)](

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The answers to the queries of one incoming connection. A large one is replaced by `busy` while too many wait.
+// The answers of one incoming connection. A large answer to a query is replaced by `busy` while too many wait.
 //
 // The link of a host carries the answers for all its groups and clients, and what a link has taken cannot be withdrawn.
-// So while that link is behind, large answers are *held* here: small ones overtake them, and one whose deadline passes
-// is never sent. net/forwarder.h does the same for the requests.
+// So while that link is behind, large answers are *held* here: small ones overtake them, and that of a query is dropped
+// at its deadline. net/forwarder.h does the same for the requests.
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <functional>
 #include <utility>
@@ -33,14 +32,20 @@ class LargeAnswers {
   LargeAnswers(const LargeAnswers&) = delete;
   LargeAnswers& operator=(const LargeAnswers&) = delete;
 
-  // For end_query(). `timeout_ms`: of a request that arrives now.
-  [[nodiscard]] Instant deadline_of(std::uint32_t timeout_ms) const;
+  struct Asked {
+    bool is_of_host = false;
+    bool is_query = false;
+    Instant deadline = Instant::never();
+  };
+  // For a request that arrives now.
+  [[nodiscard]] Asked note(const net::Request& request, bool is_of_host) const;
   // Passes the reply to Connection::end_request, now or later.
-  void end_query(net::Reply&& reply, bool is_of_host, Instant deadline);
+  void answer(const Asked& asked, net::Reply&& reply);
 
  private:
   struct Held {
     net::Reply reply;
+    std::size_t bytes = 0;
     Instant deadline;
   };
 

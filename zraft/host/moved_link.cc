@@ -150,12 +150,11 @@ bool Host::MovedLink::serve(net::Request& request) {
   request.outsider = known_.outsider;
   tie_to_link(request.body, known_.load);
   ++known_.load->requests;
-  Answer done = [this, id = request.id, is_query = std::holds_alternative<net::Query>(request.body),
-                 deadline = answers_.deadline_of(known_.is_host ? request.timeout_ms : 0), memory = std::move(*memory),
+  Answer done = [this, id = request.id, asked = answers_.note(request, known_.is_host), memory = std::move(*memory),
                  life = lifetime_.watch()](net::Reply&& reply) {
     if (life.is_over()) return;
     reply.id = id;
-    is_query ? answers_.end_query(std::move(reply), known_.is_host, deadline) : end_request(std::move(reply));
+    answers_.answer(asked, std::move(reply));
   };
   shard_.serve(std::move(request), std::move(done));
   return true;

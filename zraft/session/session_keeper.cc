@@ -112,7 +112,10 @@ void SessionKeeper::on_applied(const raft::Record& record) {
   const std::optional<ClusterTime> now = node_.core().cluster_time(applied);
   if (!now || record.term() != node_.core().term()) return;
   const Duration took = Duration::nanoseconds(now->ns - record.time().ns);
-  spared_until_ = std::max(spared_until_, applied + std::min(took, spared_max));
+  const Instant until = applied + std::min(took, spared_max);
+  if (until <= spared_until_) return;
+  spared_until_ = until;
+  spared_seen_ = *now;
 }
 
 void SessionKeeper::arm(Duration after) {
@@ -137,7 +140,7 @@ void SessionKeeper::judge(ClusterTime now, const node::Sessions& sessions) {
   std::map<session::SessionId, Suspect> suspects;
   std::vector<session::Expire> over;
   for (const node::Overdue& overdue : sessions.overdue) {
-    Suspect suspect{.seen = overdue.seen, .spared_until = spared_until_, .looks = 0};
+    Suspect suspect{.seen = overdue.seen, .spared_until = overdue.seen <= spared_seen_ ? spared_until_ : Instant{}};
     if (const auto known = suspects_.find(overdue.session);
         known != suspects_.end() && known->second.seen == overdue.seen) {
       suspect = known->second;

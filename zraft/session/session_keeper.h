@@ -7,7 +7,8 @@
 // is applied. Without sessions there is no timer.
 //
 // The time of a session counts from when an entry was appended, but a client may wait for its answer before it sends
-// the next keep-alive. So after an entry that took long to be applied, overdue sessions are spared for as long again.
+// the next keep-alive. So after an entry that took long to be applied, the sessions of then are spared for as long
+// again.
 #pragma once
 
 #include <cstdint>
@@ -71,7 +72,8 @@ class SessionKeeper {
   Instant waiting_deadline_;  // the latest deadline of all
   node::TimerId flush_timer_;
   std::map<session::SessionId, Suspect> suspects_;
-  Instant spared_until_;  // for the next suspects
+  Instant spared_until_;     // for the next suspects
+  ClusterTime spared_seen_;  // if they were last seen by then
   node::TimerId look_timer_;
   Instant look_at_;
   std::size_t open_ = 0;
