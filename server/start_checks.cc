@@ -116,6 +116,9 @@ std::vector<std::string> check_rights_to_remains(const Settings& settings) {
   for (const std::string& directory : {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir}) {
     if (is_denied(directory)) return {problem_of(directory, directory)};
     std::error_code error;
+    if (fs::is_symlink(directory, error) && !fs::exists(directory, error)) {
+      return {directory + " is a link that leads nowhere. Mount its disk, or remove it"};
+    }
     for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
       if (is_denied(at->path())) return {problem_of(at->path(), directory)};
     }

@@ -4,7 +4,9 @@
 #include "server/start_checks.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -19,7 +21,8 @@ std::string problems_at_start(std::vector<std::string> flags) {
   const CommandLine asked = parse_command_line(flags);
   EXPECT_EQ(asked.problems, std::vector<std::string>());
   const Settings settings = in_force(asked.settings);
-  return net::join_list(check_listeners(settings)) + net::join_list(check_log_files(settings));
+  return net::join_list(check_listeners(settings)) + net::join_list(check_log_files(settings)) +
+         net::join_list(check_rights_to_remains(settings));
 }
 
 TEST(StartChecks, NoTwoAddressesMayClaimOnePort) {
@@ -41,6 +44,15 @@ TEST(StartChecks, TheLogMustBeWritable) {
   for (const std::string path : {"/absent/etcd.log", "/dev/null/etcd.log", "/"}) {
     EXPECT_TRUE(problems_at_start({"--log-outputs=" + path}).starts_with("cannot write the log to " + path));
   }
+}
+
+TEST(StartChecks, TheDirectoryOfZraftMayBeMissingButNoDeadLink) {
+  const std::filesystem::path data = testing::TempDir() + "zraft_start_checks_test." + std::to_string(::getpid());
+  std::filesystem::create_directories(data / "member");
+  EXPECT_EQ(problems_at_start({"--data-dir=" + data.string()}), "");
+  std::filesystem::create_symlink(data / "absent", data / "member/zraft");
+  EXPECT_TRUE(problems_at_start({"--data-dir=" + data.string()}).contains("leads nowhere"));
+  std::filesystem::remove_all(data);
 }
 
 }  // namespace

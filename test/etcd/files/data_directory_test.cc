@@ -271,9 +271,17 @@ TEST_F(EtcdDirectory, FollowsTheChangesOfMembersThatEtcdAllows) {
 
 TEST_F(EtcdDirectory, TakesAsManyLearnersAsEtcdWasAllowed) {
   for (const std::uint64_t id : {2U, 3U, 4U}) change(Change::ADD_LEARNER, id, member_json(id, R"(,"isLearner":true)"));
-  DataDirectory directory = saved();
-  directory.learners_max = 2;
-  EXPECT_EQ(std::ranges::count(survey(directory, nullptr).value().members, true, &Member::is_learner), 2);
+  const auto learners = [this](const char* version) {
+    database_.buckets["cluster"]["clusterVersion"] = version;
+    DataDirectory directory = saved();
+    directory.learners_max = 2;
+    return std::ranges::count(survey(directory, nullptr).value().members, true, &Member::is_learner);
+  };
+  for (const char* version : {"", "3.6.0"}) EXPECT_EQ(learners(version), 2);
+  database_.buckets["meta"].erase("storageVersion");
+  EXPECT_EQ(learners("3.4.0"), 1);
+  database_.set_applied(index_);
+  EXPECT_EQ(learners("3.5.0"), 1) << "the database shows that etcd has refused the others";
 }
 
 TEST_F(EtcdDirectory, Before36TheMembersAreThoseOfTheV2Store) {

@@ -140,7 +140,8 @@ bool MemberList::apply(const etcdfiles::MemberChange& change, const MemberList& 
   } else if (known == members_.end() && !has_url_of(wanted)) {
     const auto learners = std::ranges::count_if(members_, [](const auto& one) { return one.second.is_learner; });
     const bool has_room = !wanted.is_learner || std::cmp_less(learners, learners_max);
-    if (has_room || in_database.members_.contains(id)) members_.emplace(id, wanted);
+    if (has_room || in_database.members_.contains(id) || in_database.removed_.contains(id))
+      members_.emplace(id, wanted);
   }
   return true;
 }

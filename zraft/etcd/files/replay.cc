@@ -142,7 +142,7 @@ Outcome outcome_of(const etcdfiles::Request& request, const kv::RevisionCommand&
   if (!is_allowed(command)) {
     const bool is_checked_less =
         request.has_txn() && minor_version <= 6 && is_allowed(always_checked(std::get<kv::Txn>(command)));
-    const bool is_sure = !is_checked_less && !(is_early && lacks_space) && !now.has_changed_rights;
+    const bool is_sure = !is_checked_less && (!is_early || now.guards.alarms.empty()) && !now.has_changed_rights;
     return is_sure ? Outcome::refused : Outcome::in_doubt;
   }
   const bool is_of_unknown_type = request.has_grant_permission() && !permission_of(request.grant_permission().perm());
@@ -178,8 +178,9 @@ Result<> apply_request(const etcdfiles::Request& request, const Database& databa
   return fail(
       Code::unsupported,
       "etcd was stopped before its database had the last requests of its WAL. The effect of one of them depends on "
-      "the release of etcd, and the files do not say which one ran here. Nothing was changed. Start "
-      "etcd again on all members, disarm its alarms, put or delete any key, stop etcd with SIGTERM, and swap again");
+      "the release of etcd, and the files do not say which one ran here. Nothing was changed. If the other members "
+      "serve with zraft, start this node again: it then gets the data from them. Otherwise start etcd again on all "
+      "members, disarm its alarms, put or delete any key, stop etcd with SIGTERM, and swap again");
 }
 
 }  // namespace
@@ -195,7 +196,10 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         etcdfiles::V2Request old;
         etcdfiles::Request request;
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
-          if (!changes_members || now.members.apply(change, database.members(), members.learners_max)) return {};
+          // The database shows what etcd has decided. The setting may have changed since, and 3.4 has none.
+          const bool is_undecided = entry.index() > applied.value && database.minor_version() != 4;
+          const std::size_t learners_max = is_undecided ? members.learners_max : 1;
+          if (!changes_members || now.members.apply(change, database.members(), learners_max)) return {};
         } else if (entry.type() == etcdfiles::Entry::REQUEST && old.ParseFromString(entry.data())) {
           if (!old.method().empty()) {
             if (changes_members) now.members.apply(old);

@@ -38,7 +38,7 @@ namespace zraft::etcd {
 struct MembersAt {
   MemberList list = {};
   raft::Index index = {};
-  std::size_t learners_max = 1;  // for the later entries
+  std::size_t learners_max = 1;  // for the entries that the database lacks
 };
 
 struct Replayed {
