@@ -107,10 +107,17 @@ bool Cluster::serves_everybody(Duration limit) {
   }
   // The users of etcd wait without a deadline at some node, whose front end is frozen when the node is.
   const bool is_frozen = std::ranges::any_of(hosts_, [this](const auto& host) { return world_.is_paused(host->id()); });
+  // A removed member never learns of that if all members that it knows are removed too.
+  const auto is_left_behind = [this](const Group& group) {
+    const host::Group* leader = leader_of(hosts_, group.id);
+    const raft::NodeId member = group.users->member();
+    return leader != nullptr && member != raft::NodeId{} && leader->node().core().membership().find(member) == nullptr;
+  };
   return run_until(limit, [&] {
     return all_groups([&](const Group& group) {
       if (group.session_clients && !group.session_clients->is_served()) return false;
-      if (group.users && !is_frozen && group.users->steps() <= before[group.users.get()] + 1) return false;
+      const bool users_wait = group.users && !is_frozen && group.users->steps() <= before[group.users.get()] + 1;
+      if (users_wait && !is_left_behind(group)) return false;
       return std::all_of(group.clients.begin(), group.clients.end(),
                          [&](const auto& client) { return client->counts().done > before[client.get()] + 1; });
     });

@@ -43,7 +43,7 @@ Users::~Users() {
 }
 
 // Prefers the nodes that know a leader, as clients do. A patient write at a node that has never joined would not end.
-etcd::GroupClient& Users::any_node() {
+etcd::GroupClient& Users::choose_node() {
   const std::size_t first = draw_index(random_, nodes_.size());
   for (std::size_t tried = 0; tried < nodes_.size(); ++tried) {
     etcd::GroupClient& node = *nodes_[(first + tried) % nodes_.size()];
@@ -55,6 +55,10 @@ etcd::GroupClient& Users::any_node() {
   };
   const auto joined = std::ranges::find_if(nodes_, has_joined);
   return has_joined(nodes_[first]) || joined == nodes_.end() ? *nodes_[first] : **joined;
+}
+
+raft::NodeId Users::member() const {
+  return used_->status().has_member() ? used_->status().member().self : raft::NodeId{};
 }
 
 // A real front end dies with its node. These outlive it, and would wait for ever on a link to a node that lost power.

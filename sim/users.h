@@ -31,11 +31,14 @@ class Users {
 
   // The steps that have ended since authentication is on.
   [[nodiscard]] std::uint64_t steps() const { return steps_; }
+  // The member at whose node the last request was made. 0: that node has none.
+  [[nodiscard]] raft::NodeId member() const;
   void count(std::map<std::string, std::uint64_t>& counts) const;
   [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
 
  private:
-  [[nodiscard]] etcd::GroupClient& any_node();
+  [[nodiscard]] etcd::GroupClient& any_node() { return *(used_ = &choose_node()); }
+  [[nodiscard]] etcd::GroupClient& choose_node();
   void probe_nodes();
   void later(node::Task task);
   void set_up(std::size_t step);
@@ -54,6 +57,7 @@ class Users {
   SimLoop loop_;
   SimNetwork network_;
   std::vector<std::unique_ptr<etcd::GroupClient>> nodes_;
+  etcd::GroupClient* used_ = nullptr;
   SilentCaller user_;
 
   Bytes password_ = "0";
