@@ -107,11 +107,17 @@ bool Cluster::serves_everybody(Duration limit) {
   }
   // The users of etcd wait without a deadline at some node, whose front end is frozen when the node is.
   const bool is_frozen = std::ranges::any_of(hosts_, [this](const auto& host) { return world_.is_paused(host->id()); });
-  // A removed member never learns of that if all members that it knows are removed too.
+  // A removed member cannot learn of that if all members that it knows are removed too, or are down.
   const auto is_left_behind = [this](const Group& group) {
     const host::Group* leader = leader_of(hosts_, group.id);
-    const raft::NodeId member = group.users->member();
-    return leader != nullptr && member != raft::NodeId{} && leader->node().core().membership().find(member) == nullptr;
+    const host::Group* own = find_peer(hosts_, group.id, group.users->member());
+    if (leader == nullptr || own == nullptr) return false;
+    const raft::Membership& present = leader->node().core().membership();
+    const auto could_tell = [&](const raft::Member& known) {
+      return present.find(known.id) != nullptr && find_peer(hosts_, group.id, known.id) != nullptr;
+    };
+    return present.find(group.users->member()) == nullptr &&
+           std::ranges::none_of(own->node().core().membership().members, could_tell);
   };
   return run_until(limit, [&] {
     return all_groups([&](const Group& group) {
