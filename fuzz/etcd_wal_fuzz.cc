@@ -21,7 +21,7 @@ Result<machines::StoreImport> replayed(const std::vector<Bytes>& segments) {
   const Result<etcd::WalReader> wal = etcd::WalReader::open(std::move(inputs));
   if (!wal) return fail(wal);
   Result<machines::StoreImport> store = database.load();
-  const auto end = etcd::replay(*wal, database, {}, {.list = database.members()}, &*store);
+  const auto end = etcd::replay(*wal, database, {}, {.list = database.members()}, /*learners_max=*/1, &*store);
   if (!end) return fail(end);
   return store;
 }

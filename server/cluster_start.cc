@@ -188,6 +188,9 @@ etcd::ClusterKeeper::StoreSettings store_settings_of(const Settings& settings, c
   return {.now = wanted, .before_etcd_rules = earlier};
 }
 
+// The text without its advice.
+std::string cause_of(const Error& error) { return error.text.substr(0, error.text.find(". Nothing was changed")); }
+
 }  // namespace
 
 etcd::DataDirectory etcd_directory_of(const etcd::ClusterSettings& cluster) {
@@ -226,15 +229,14 @@ Result<> check_remains(const Settings& settings) {
   const Result<> good =
       directories::check_claim({.data = *files[0], .log = *files[1], .snapshots = *files[2]}, host.host.name);
   if (good) return {};
-  return fail(good.error().code, "files of an earlier zraft are in the way: " +
-                                     good.error().text.substr(0, good.error().text.find(". Nothing was changed")) +
+  return fail(good.error().code, "files of an earlier zraft are in the way: " + cause_of(good.error()) +
                                      ". If etcd has the data that you want, move away " + places_of_zraft(host));
 }
 
 std::string with_advice(const Error& why, const Settings& settings) {
   const bool is_damage = why.code == Code::corrupt || why.code == Code::wrong_owner;
   if (!is_damage || settings.cluster.initial_cluster.empty() || why.text.contains("etcdutl")) return why.text;
-  return why.text.substr(0, why.text.find(". Nothing was changed")) +
+  return cause_of(why) +
          ". Nothing was changed. Check that the disks are mounted, and that log_dir is as at the last start. If files "
          "are lost or damaged and the other members have a majority, move away " +
          places_of(settings) +
@@ -296,9 +298,8 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
     it.rehearsal_.request_stop();
     const Result<> staged = etcd::stage_import(import, etcd_group);
     if (staged || staged.error().code == Code::cancelled) return;
-    const std::string& why = staged.error().text;
     import.log(LogLevel::warning, "this node will fetch all data from the others, because its own import has failed: " +
-                                      why.substr(0, why.find(". Nothing was changed")));
+                                      cause_of(staged.error()));
   };
   if (!settings.cluster.etcd_data.empty()) {
     options.on_formed = [settings, import] {

@@ -155,9 +155,7 @@ class Rehearsal {
   [[nodiscard]] bool is_worth_repeating(const Error& why) const { return why.code != Code::no_space && !is_stopped(); }
 
   void check_earlier_zraft() {
-    const std::vector<std::string> problems = check_rights_to_remains(settings_);
-    for (const std::string& problem : problems) say(Kind::problem, problem);
-    if (!problems.empty()) return;
+    if (const auto problem = check_directories(settings_)) return say(Kind::problem, *problem);
     if (const Result<> good = check_remains(settings_); !good) say(Kind::problem, good.error().text);
   }
 

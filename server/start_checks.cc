@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <set>
 #include <system_error>
 
 #include "zraft/net/tcp_socket.h"
@@ -104,7 +105,7 @@ std::vector<std::string> check_log_files(const Settings& settings) {
   return problems;
 }
 
-std::vector<std::string> check_rights_to_remains(const Settings& settings) {
+std::optional<std::string> check_directories(const Settings& settings) {
   namespace fs = std::filesystem;
   const auto is_denied = [](const fs::path& path) {
     return ::access(path.c_str(), R_OK | W_OK) != 0 && errno != ENOENT;
@@ -113,17 +114,18 @@ std::vector<std::string> check_rights_to_remains(const Settings& settings) {
     return "this user cannot change " + path.string() + ", which an earlier zraft has left. Give " + directory +
            " to the user of etcd, with chown -R";
   };
-  for (const std::string& directory : {settings.host.data_dir, settings.host.log_dir, settings.host.snapshot_dir}) {
-    if (is_denied(directory)) return {problem_of(directory, directory)};
+  const host::EmbedOptions& host = settings.host;
+  for (const std::string& directory : std::set{host.data_dir, host.log_dir, host.snapshot_dir}) {
+    if (is_denied(directory)) return problem_of(directory, directory);
     std::error_code error;
     if (fs::is_symlink(directory, error) && !fs::exists(directory, error)) {
-      return {directory + " is a link that leads nowhere. Mount its disk, or remove it"};
+      return directory + " is a link that leads nowhere. Mount its disk, or remove it";
     }
     for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
-      if (is_denied(at->path())) return {problem_of(at->path(), directory)};
+      if (is_denied(at->path())) return problem_of(at->path(), directory);
     }
   }
-  return {};
+  return std::nullopt;
 }
 
 }  // namespace zraft::server

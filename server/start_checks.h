@@ -5,6 +5,7 @@
 // do. Requires: the settings are those in force.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,8 +19,9 @@ namespace zraft::server {
 
 [[nodiscard]] std::vector<std::string> check_log_files(const Settings& settings);
 
-// This user must be able to change what an earlier zraft has left in its directories.
-[[nodiscard]] std::vector<std::string> check_rights_to_remains(const Settings& settings);
+// No directory of zraft may be a dead link, and this user must be able to change what an earlier zraft has left in
+// them. Returns only the first problem.
+[[nodiscard]] std::optional<std::string> check_directories(const Settings& settings);
 
 // Leaves out /dev/null, and the outputs that name descriptors: the node will get those from whoever starts it.
 [[nodiscard]] std::vector<std::string> log_files_of(const Settings& settings);

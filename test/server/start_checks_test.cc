@@ -22,7 +22,7 @@ std::string problems_at_start(std::vector<std::string> flags) {
   EXPECT_EQ(asked.problems, std::vector<std::string>());
   const Settings settings = in_force(asked.settings);
   return net::join_list(check_listeners(settings)) + net::join_list(check_log_files(settings)) +
-         net::join_list(check_rights_to_remains(settings));
+         check_directories(settings).value_or("");
 }
 
 TEST(StartChecks, NoTwoAddressesMayClaimOnePort) {

@@ -14,8 +14,7 @@ namespace {
 
 std::size_t bytes_of_answer(const net::Reply& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) return data->data.size();
-  const auto* early = std::get_if<net::EarlyResults>(&reply.body);
-  const auto* results = early != nullptr ? &early->results : std::get_if<net::Results>(&reply.body);
+  const net::Results* const results = reply.results();
   if (results == nullptr) return 0;
   std::size_t bytes = 0;
   for (const node::Settled& one : results->each) bytes += one.result.size();

@@ -8,10 +8,10 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
 #include <functional>
 #include <utility>
 
+#include "zraft/base/queue.h"
 #include "zraft/host/options.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/loop.h"
@@ -54,7 +54,7 @@ class LargeAnswers {
   node::Loop& loop_;
   const Options& options_;
   const Connection connection_;
-  std::deque<Held> held_;
+  Queue<Held> held_;
   std::size_t held_bytes_ = 0;
   node::TimerId timer_;
   node::Lifetime lifetime_;

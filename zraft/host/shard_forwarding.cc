@@ -20,8 +20,7 @@ constexpr std::size_t renewals_bytes_max = (kv::RenewLeases::at_once * sizeof(st
 // The last entry of the writes that a reply reports.
 raft::Index last_written(const net::Reply& reply) {
   if (const auto* data = std::get_if<net::Data>(&reply.body)) return data->index;
-  const auto* early = std::get_if<net::EarlyResults>(&reply.body);
-  const auto* results = early != nullptr ? &early->results : std::get_if<net::Results>(&reply.body);
+  const net::Results* const results = reply.results();
   if (results == nullptr || results->each.empty()) return {};
   return std::ranges::max_element(results->each, {}, &node::Settled::index)->index;
 }

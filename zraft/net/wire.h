@@ -355,6 +355,11 @@ struct Reply {
 
   // True if another reply to the same request follows.
   [[nodiscard]] bool is_early() const { return std::holds_alternative<EarlyResults>(body); }
+  // Early or not. Null if the body is of another kind.
+  [[nodiscard]] const Results* results() const {
+    const auto* early = std::get_if<EarlyResults>(&body);
+    return early != nullptr ? &early->results : std::get_if<Results>(&body);
+  }
 };
 
 [[nodiscard]] Bytes encode(const Hello& hello);

@@ -119,7 +119,6 @@ class MemberFiles {
     Result<MembersAt> members = MembersAt{.list = database->members(), .index = applied};
     if (!database->has_true_members()) members = v2_members(*wal, *members);
     if (!members) return fail(members);
-    members->learners_max = directory_.learners_max;
     return Opened{
         .database = std::move(*database), .wal = std::move(*wal), .applied = applied, .members = std::move(*members)};
   }
@@ -223,7 +222,8 @@ Result<DirectorySurvey> read_survey(const DataDirectory& directory, const LogSin
   if (!files) return fail(files);
   const Result<StoreSize> size = files->database.store_size();
   if (!size) return fail(size);
-  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), nullptr);
+  const Result<Replayed> end =
+      replay(files->wal, files->database, files->applied, std::move(files->members), directory.learners_max, nullptr);
   if (!end) return fail(end);
   if (end->guards.alarms.contains({etcdserverpb::CORRUPT, files->wal.owner().member()})) {
     return fail(Code::conflict,
@@ -258,7 +258,8 @@ Result<machines::StoreImport> read_store(const DataDirectory& directory, const M
   if (!store) return store;
   if (const Result<> seen = on_loaded(*files, store->store()); !seen) return fail(seen);
   if (const Result<> read = store->check_reads(); !read) return fail(read);
-  const Result<Replayed> end = replay(files->wal, files->database, files->applied, std::move(files->members), &*store);
+  const Result<Replayed> end =
+      replay(files->wal, files->database, files->applied, std::move(files->members), directory.learners_max, &*store);
   if (!end) return fail(end);
   return store;
 }

@@ -186,7 +186,7 @@ Result<> apply_request(const etcdfiles::Request& request, const Database& databa
 }  // namespace
 
 Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied, MembersAt members,
-                        machines::StoreImport* store) {
+                        std::size_t learners_max, machines::StoreImport* store) {
   Replayed now{
       .members = std::move(members.list), .guards = database.guards(), .may_have_logins = database.has_logins()};
   const Result<> read =
@@ -198,8 +198,8 @@ Result<Replayed> replay(const WalReader& wal, const Database& database, raft::In
         if (entry.type() == etcdfiles::Entry::MEMBER_CHANGE && change.ParseFromString(entry.data())) {
           // The database shows what etcd has decided. The setting may have changed since, and 3.4 has none.
           const bool is_undecided = entry.index() > applied.value && database.minor_version() != 4;
-          const std::size_t learners_max = is_undecided ? members.learners_max : 1;
-          if (!changes_members || now.members.apply(change, database.members(), learners_max)) return {};
+          const std::size_t limit = is_undecided ? learners_max : 1;
+          if (!changes_members || now.members.apply(change, database.members(), limit)) return {};
         } else if (entry.type() == etcdfiles::Entry::REQUEST && old.ParseFromString(entry.data())) {
           if (!old.method().empty()) {
             if (changes_members) now.members.apply(old);

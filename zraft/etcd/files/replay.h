@@ -38,7 +38,6 @@ namespace zraft::etcd {
 struct MembersAt {
   MemberList list = {};
   raft::Index index = {};
-  std::size_t learners_max = 1;  // for the entries that the database lacks
 };
 
 struct Replayed {
@@ -50,9 +49,9 @@ struct Replayed {
   bool has_changed_rights = false;  // a request has asked for that; known only with a store
 };
 
-// Applies the writes after the entry `applied` to `store`, which may be null. Errors: corrupt, unsupported, and those
-// of the files and of the store.
+// Applies the writes after the entry `applied` to `store`, which may be null. `learners_max`: etcd's limit, for the
+// entries that the database lacks. Errors: corrupt, unsupported, and those of the files and of the store.
 [[nodiscard]] Result<Replayed> replay(const WalReader& wal, const Database& database, raft::Index applied,
-                                      MembersAt members, machines::StoreImport* store);
+                                      MembersAt members, std::size_t learners_max, machines::StoreImport* store);
 
 }  // namespace zraft::etcd
