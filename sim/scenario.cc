@@ -289,16 +289,16 @@ void draw_version(Dice dice, Scenario& s) {
   s.version = earlier[dice.up_to(5)];
   if (s.version != versions::v3 && dice.even()) s.host.host.version = s.version;
   s.upgrade_at = dice.ms(0, s.safety_phase.to_milliseconds());
+  // If only some upgrades succeed, a group whose memory has no limit yet takes the room of the others for good.
+  if (s.version < versions::v11 && s.groups > 1) {
+    s.host.host.quota_bytes = 0;
+    s.revisions.front_end.has_default_quota = false;
+  }
   if (s.version >= versions::v10) return;
   s.client.is_counted = false;
   s.store.revisions = machines::Revisions::index;
   s.has_restored_groups = s.has_restored_groups && s.revisions.front_ends == 0;  // the checker expects a compaction
   if (s.version < versions::v5) s.revisions = {};
-  // If only some upgrades succeed, a group that has no quota yet takes the room of the others for good.
-  if (s.groups > 1) {
-    s.host.host.quota_bytes = 0;
-    s.revisions.front_end.has_default_quota = false;
-  }
 }
 
 // In two thirds of the runs, values are so large that they leave the memory. The cache holds a few of them, or none.
