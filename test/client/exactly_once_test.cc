@@ -214,6 +214,16 @@ TEST_F(ExactlyOnceTest, WritesInANewSessionIfTheOldOneHadExpired) {
   EXPECT_EQ(told(2), "z: 2");
 }
 
+TEST_F(ExactlyOnceTest, ReportsATimeoutIfItsSessionHadExpiredAndNoTimeIsLeft) {
+  put("x", 1);
+  opened(9);
+  const Ask write = only();
+  wait_ms(1);
+  reply(write, expired);
+  EXPECT_EQ(told(0), "x: timeout");
+  EXPECT_TRUE(fresh().empty());
+}
+
 TEST_F(ExactlyOnceTest, SpeaksOfNoFailureIfThereWasOnlySilence) {
   put("x", 300);
   opened(9);

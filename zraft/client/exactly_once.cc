@@ -67,6 +67,9 @@ void ExactlyOnce::on_written(std::uint64_t number, Outcome&& outcome) {
   Write& write = *writes_.find(number);
   const bool is_lost = is_of_the_session(outcome.error.code) && is_over(*write.session);
   if (is_lost && loop_.now() < write.deadline) return begin(number, write);
+  if (outcome.error.code == Code::session_expired) {
+    outcome.error = {Code::timeout, "it did not succeed in time; nothing was changed"};
+  }
   if (outcome.error.code == Code::timeout_unknown_outcome) unknown_ = std::max(unknown_, number);
   if (outcome.error.code == Code::ok && number > unknown_) unknown_ = 0;
   begin_waiting();
