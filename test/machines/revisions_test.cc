@@ -424,11 +424,30 @@ TEST(Revisions, TheTimeOfALeaseStartsWithItsRenewalOrANewLeader) {
   const std::int64_t granted = member.time.ns;
   member.run(put("a", ""));
   EXPECT_EQ(start(), granted);
-  member.machine.begin_entry({.index = {++member.index}, .time = {member.time.ns}, .begins_term = true});
+  member.machine.begin_entry({.index = {++member.index}, .time = {member.time.ns}, .begins_term = true, .term = {2}});
   EXPECT_EQ(start(), member.time.ns);
   member.apply(RenewLeases{{7}});
   EXPECT_EQ(start(), member.time.ns);
   EXPECT_EQ(std::get<Refusal>(member.ask(ReadLeaseStart{8})).why, Refusal::Why::lease_not_found);
+}
+
+// A leader adds such an entry for a member that has lost entries. Here it takes three seconds to commit.
+TEST(Revisions, AnEmptyEntryOfTheSameLeaderLeavesTheTimeOfLeasesAlone) {
+  Member member;
+  const auto at = [](std::int64_t seconds) { return ClusterTime{Duration::seconds(seconds).ns}; };
+  const auto begin_empty_entry = [&](std::int64_t seconds) {
+    member.machine.begin_entry({.index = {++member.index}, .time = at(seconds), .begins_term = true, .term = {2}});
+  };
+  member.apply(GrantLease{.lease = 7, .seconds = 9});
+  begin_empty_entry(100);
+  node::LargeState& store = *member.machine.large_state();
+  store.on_answered({member.index + 1}, at(101));
+  EXPECT_EQ(std::get<Renewed>(member.ask(RenewLeases{{7}})).seconds.at(0), 9);
+  store.on_answered({member.index + 1}, at(105));
+  begin_empty_entry(102);
+  EXPECT_EQ(std::get<LeaseStart>(member.ask(ReadLeaseStart{7})).time, at(101));
+  EXPECT_TRUE(store.ends_of_leases(at(109), at(100)).empty());
+  EXPECT_EQ(store.ends_of_leases(at(110), at(100)).size(), 1U);
 }
 
 }  // namespace

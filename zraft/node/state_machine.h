@@ -55,7 +55,9 @@ struct LogEntry {
   raft::Index index;          // of the entry
   ClusterTime time;           // as in Command
   std::uint16_t version = 0;  // of the group (docs/versions.md), from this entry on
-  bool begins_term = false;   // the first entry of a new leader
+  // The first entry of a new leader. Also set in the empty entry that it adds for a member that has lost entries.
+  bool begins_term = false;
+  raft::Term term = {};  // of the entry
 };
 
 // A change of `key`, for watches. The state machine defines `event`, which is sent to the watching clients.

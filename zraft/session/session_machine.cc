@@ -204,7 +204,8 @@ Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& o
   machine_->begin_entry({.index = record.index(),
                          .time = record.time(),
                          .version = table_.version(),
-                         .begins_term = record.type() == raft::EntryType::noop});
+                         .begins_term = record.type() == raft::EntryType::noop,
+                         .term = record.term()});
   if (large_state_ != nullptr) large_state_->begin_changes();
   if (Result<> applied = apply_by_type(record, outcome); !applied) return applied;
   table_memory_.store(table_.memory(), std::memory_order_relaxed);

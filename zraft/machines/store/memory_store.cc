@@ -53,8 +53,9 @@ MemoryStore::MemoryStore(bool is_counted, std::shared_ptr<ValueDisk> disk)
 // A restore skips many indexes. Clients may have seen changes of the former group that the backup lacks. So the
 // revisions skip as many, and the earlier ones can no longer be read.
 void MemoryStore::begin_entry(const node::LogEntry& entry) {
-  const std::uint64_t step = entry.index.value - std::min(entry.index, std::exchange(entry_, entry).index).value;
-  if (entry.begins_term) {
+  const node::LogEntry before = std::exchange(entry_, entry);
+  const std::uint64_t step = entry.index.value - std::min(entry.index, before.index).value;
+  if (entry.begins_term && entry.term != before.term) {
     term_began_ = entry.time;
     leases().begin_term(entry.time);
   }
