@@ -114,6 +114,21 @@ class EtcdClusterTest(SystemTest):
         for member in members:
             member.says(READY)
 
+    def test_a_healthy_member_has_published_its_client_url(self):
+        unready = self.cluster(3)
+        for member in unready:
+            member.start()
+
+        def all_were_healthy():
+            for member in list(unready):
+                with contextlib.suppress(ConnectionRefusedError):
+                    if member.probe("health") == 200:
+                        self.assertIn(member.url, member.get(f"{member.peer_url}/members"))
+                        unready.remove(member)
+            return not unready
+
+        wait.until("all are healthy", all_were_healthy)
+
     def test_members_come_and_go(self):
         (first,) = self.cluster(1, "--strict-reconfig-check=false")
         self.start_all([first])
