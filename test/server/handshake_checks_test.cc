@@ -53,7 +53,7 @@ class AnsweringPeer final : public node::LinkHandler {
   std::unique_ptr<node::Link> link_;
 };
 
-// Gives these answers to its connections, one each.
+// Gives these answers to its connections, one each. After an answer that tells its length, the connection stays open.
 class HttpPeer {
  public:
   explicit HttpPeer(std::vector<std::string> answers) : answers_(std::move(answers)) {
@@ -76,7 +76,7 @@ class HttpPeer {
     const std::string& text = answers_.at(sockets_.size());
     sockets_.push_back(socket);
     EXPECT_EQ(::write(socket, text.data(), text.size()), std::ssize(text));
-    ::shutdown(socket, SHUT_WR);
+    if (!text.contains("Content-Length:")) ::shutdown(socket, SHUT_WR);
   }
 
   const std::vector<std::string> answers_;

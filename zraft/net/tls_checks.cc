@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <chrono>
 #include <cstring>
 #include <span>
@@ -216,6 +217,18 @@ Result<LoadedFiles> load_for_probe(const PeerProbe& probe) {
   return LoadedFiles{std::move(*context), nullptr, std::make_shared<const CertificateFilter>()};
 }
 
+// etcd 3.4 often closes the connection only 5 seconds after its answer.
+bool is_whole_answer(BytesView http) {
+  constexpr BytesView field = "\r\nContent-Length: ";
+  constexpr BytesView end_of_head = "\r\n\r\n";
+  const std::size_t head = http.find(end_of_head);
+  const std::size_t at = http.find(field);
+  if (head == BytesView::npos || at >= head) return false;
+  std::size_t length = 0;
+  const bool is_number = std::from_chars(&http[at + field.size()], &http[head], length).ec == std::errc();
+  return is_number && http.size() - head - end_of_head.size() >= length;
+}
+
 }  // namespace
 
 Result<> check_as_server(const TlsFiles& files, const TlsRules& rules) {
@@ -281,7 +294,7 @@ Result<Bytes> ask_peer(const PeerProbe& probe) {
   if (*ssl == nullptr) socket.send(probe.question);
   Bytes answer;
   AnswerPart part{};
-  for (int size = 1; size > 0 && answer.size() < answer_bytes_max;) {
+  for (int size = 1; size > 0 && answer.size() < answer_bytes_max && !is_whole_answer(answer);) {
     const auto read = [&] { return size = SSL_read(ssl->get(), part.data(), static_cast<int>(part.size())); };
     const Result<bool> has_more = *ssl == nullptr ? socket.receive(part, size) : completes(ssl->get(), socket, read);
     if (!has_more) return fail(has_more);

@@ -35,7 +35,7 @@ struct PeerProbe {
 // with the URL or a setting.
 [[nodiscard]] Result<Bytes> check_with_peer(const PeerProbe& probe);
 
-// Sends the question, and returns what the peer sends until it closes the connection, at most 64 KiB.
+// Sends a request of HTTP/1.0, and returns the answer with its head, at most 64 KiB.
 [[nodiscard]] Result<Bytes> ask_peer(const PeerProbe& probe);
 
 }  // namespace zraft::net
