@@ -52,8 +52,7 @@ net::PeerProbe probe_of(const host::EmbedOptions& host, const net::Url& url, Byt
   return probe;
 }
 
-// With HTTP/1.0, the answer has no chunks, and ends with the connection. With a whole URL, a node of zraft does not
-// take the request for one of etcd.
+// With HTTP/1.0, the answer has no chunks. With a whole URL, a node of zraft does not take the request for one of etcd.
 Bytes get_request(const std::string& path, const std::string& body) {
   return "GET http://peer" + path + " HTTP/1.0\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }

@@ -92,14 +92,13 @@ struct FrontEnd::World {
   std::unique_ptr<http::Port> port;
   Service* api = nullptr;                    // the service of `port`
   std::unique_ptr<http::Port> metrics_port;  // null: no separate metrics port
-  bool is_held = false;                      // until await_ready() has ended
   std::optional<net::LoopThread> thread;
 };
 
 // Whoever has waited for a probe expects that clients are served, and that the members list this node's client URLs.
 Health FrontEnd::World::health() const {
   Health health = group->health.now();
-  if (is_held && health.problem().empty()) health.leader = "this member is still starting";
+  if (api->is_held() && health.problem().empty()) health.leader = "this member is still starting";
   return health;
 }
 
@@ -113,7 +112,7 @@ Result<> FrontEnd::World::open_ports(const Options& options, host::EmbeddedHost&
                            .log = options.log,
                            .has_roles = host.tls() != nullptr && host.tls()->names_nodes()};
   if (options.tls != nullptr) loop->post([this, tls = options.tls] { look_at_certificates(*loop, tls); });
-  service.is_held = is_held = !options.cluster.initial_cluster.empty();
+  service.is_held = !options.cluster.initial_cluster.empty();
   auto made = std::make_unique<Service>(*loop, service, std::move(methods));
   api = made.get();
   auto opened = http::Port::open(wanted, *loop, std::move(made));
@@ -182,7 +181,6 @@ FrontEnd::~FrontEnd() { world_->thread.reset(); }
 void FrontEnd::await_ready(MoveOnlyFunction<void()> then) {
   world_->loop->post([this, then = std::move(then)]() mutable {
     world_->group->client.await_ready([this, then = std::move(then)]() mutable {
-      world_->is_held = false;
       world_->api->release();
       then();
     });

@@ -96,6 +96,7 @@ class Service final : public http::Application {
   [[nodiscard]] bool holds(http::Outlet& outlet);
   void forget(http::Outlet& outlet) { held_.erase(&outlet); }
   void release();
+  [[nodiscard]] bool is_held() const { return is_held_; }
 
   // A unary call holds a Presence until its answer is sent.
   using Presence = std::shared_ptr<const char>;
