@@ -156,8 +156,14 @@ def check_version(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None
         check_directory(f"{data} {version}", member, str(etcdutl.with_name("etcd")), data)
 
 
+def asks_for_clean_stop(member: Member, data: str) -> bool:
+    trial = [BIN / "zraftd", "etcd", "--rehearse", *member.on(data), "--listen-peer-urls", member.peer_url]
+    return "stop etcd with SIGTERM" in subprocess.run(trial, capture_output=True, text=True, check=False).stdout
+
+
 def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
-    """The users and their writes are only in the WAL of a killed etcd. They move to zraft, and back with a snapshot."""
+    """The users and their writes are only in the WAL of a killed etcd, unless zraft asks for a clean stop. They move to
+    zraft, and back with a snapshot."""
     member = Member(place)
 
     def ctl(user: str, *words: str) -> str:
@@ -183,6 +189,12 @@ def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
         expected = state()
     if expected[-3:] != ["app/1\n1\n", "app/1\n1\n", "refused"]:
         sys.exit(f"move_in: etcd has {expected}")
+    if is_refused := asks_for_clean_stop(member, "users"):
+        with member.running([etcd], "users") as process:
+            ctl("root:r", "put", "any", "")
+            expected = state()
+            process.terminate()
+            process.wait()
     with member.running([str(BIN / "zraftd"), "etcd"], "users"):
         imported = state()
         ctl("root:r", "user", "add", "new:n")
@@ -195,7 +207,7 @@ def check_users(etcd: str, etcdutl: pathlib.Path, place: pathlib.Path) -> None:
         back = [*state(), ctl("new:n", "get", "app/1")]
     if imported != expected or back != [*before, "app/1\n1\n"]:
         sys.exit(f"move_in: users:\n etcd  {expected}\n zraft {imported}\n back  {back}")
-    print("move_in: users, roles and passwords are the same, there and back", flush=True)
+    print(f"move_in: users{', after the advice' * is_refused}: the same, there and back", flush=True)
 
 
 class Users:
@@ -256,10 +268,7 @@ def check_replay(etcd: str, place: pathlib.Path, seed: int) -> None:
     with member.running([etcd, "--backend-batch-interval", "1h"], data):
         write_as_users(users := Users(member.etcd), random.Random(seed), has_disputed=seed % 2 == 0)
         expected = users.keys()
-    flags = [*member.on(data), "--listen-peer-urls", member.peer_url]
-    trial = [BIN / "zraftd", "etcd", "--rehearse", *flags]
-    said = subprocess.run(trial, capture_output=True, text=True, check=False).stdout
-    is_refused = "stop etcd with SIGTERM" in said
+    is_refused = asks_for_clean_stop(member, data)
     if is_refused:
         with member.running([etcd], data) as process:
             users = Users(member.etcd)
@@ -269,7 +278,7 @@ def check_replay(etcd: str, place: pathlib.Path, seed: int) -> None:
             process.terminate()
             process.wait()
     if is_refused and seed % 2 == 1:
-        sys.exit(f"move_in: replay {seed} has no request in doubt, but: {said}")
+        sys.exit(f"move_in: replay {seed} has no request in doubt, but zraft asks for a clean stop")
     with member.running([str(BIN / "zraftd"), "etcd"], data):
         expect_same(f"replay {seed}{', after the advice' * is_refused}", expected, Users(member.etcd).keys())
 
