@@ -64,6 +64,8 @@ def write_until_killed(endpoint: str, etcd: subprocess.Popen[bytes], version: st
         path, request = random_request(draw, revision)
         if path == "kv/txn" and version < "3.7":  # at a restart, these carry out what they refused for its range
             request["failure"] = request["failure"][1:]
+        if path == "maintenance/alarm" and version < "3.6":  # zraft would ask for a clean stop; see check_replay()
+            continue
         with contextlib.suppress(OSError, http.client.HTTPException):
             revision = int(call(endpoint, path, **request).get("header", {}).get("revision", revision))
         if revision > REVISIONS:
