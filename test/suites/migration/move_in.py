@@ -249,6 +249,8 @@ def write_as_users(users: Users, draw: random.Random, has_disputed: bool) -> Non
             request["failure"] = request["failure"][1:]
         if draw.random() < 0.04 and has_alarms:
             path, request = "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
+        if path == "maintenance/alarm" and not has_alarms:
+            continue
         if has_disputed and path == "kv/put" and draw.random() < 0.3:
             put = {"success": [{"request_put": request | {"prev_kv": True}}]}
             path, request = "kv/txn", draw.choice((put, {"success": [{"request_txn": put}]}))
