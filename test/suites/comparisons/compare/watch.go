@@ -227,7 +227,8 @@ func (s *session) createWatch(stream *watchStream, request *pb.WatchCreateReques
 	}
 }
 
-// catchUpStream is for watches without a start, which begin at the newest revision of the member.
+// catchUpStream is for creations and ends of watches. As in etcd, their answers have the newest revision of the member,
+// where a watch without a start begins.
 func (s *session) catchUpStream() {
 	for _, server := range s.tested {
 		s.catchUp(server)
@@ -250,6 +251,7 @@ func (s *session) cancelWatch(stream *watchStream, at int) {
 		return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
 			CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
 	}
+	s.catchUpStream()
 	s.control(stream, wrap(one.ids[0]), wrap(one.ids[1]))
 	etcd, tested := stream.ends[0].takeEvents(one.ids[0]), stream.ends[1].takeEvents(one.ids[1])
 	both := min(len(etcd), len(tested)) // The end may overtake events, and etcd adds no earlier values after it.
