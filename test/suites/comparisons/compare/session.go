@@ -172,6 +172,10 @@ func (s *session) call(method string, request proto.Message) (result, result) {
 	if isStaleAllowed(request) {
 		s.catchUp(s.tested[at])
 	}
+	switch request.(type) {
+	case *pb.AlarmRequest, *pb.LeaseLeasesRequest: // Their changes have no revision, so only a linearizable read waits.
+		ask(s.tested[at], "KV.Range", &pb.RangeRequest{Key: []byte{0}, CountOnly: true}, binary)
+	}
 	translated := s.forTested(request)
 	how := binary
 	if s.isRare(5) {
@@ -244,7 +248,7 @@ func isStaleAllowed(request proto.Message) bool {
 	case *pb.TxnRequest:
 		isStale := func(one *pb.RequestOp) bool { return one.GetRequestRange().GetSerializable() }
 		return slices.ContainsFunc(request.Success, isStale) || slices.ContainsFunc(request.Failure, isStale)
-	case *pb.HashKVRequest, *pb.StatusRequest, *pb.AlarmRequest:
+	case *pb.HashRequest, *pb.HashKVRequest, *pb.StatusRequest, *pb.AlarmRequest, *pb.LeaseLeasesRequest:
 		return true
 	}
 	return false
