@@ -82,7 +82,7 @@ Outcome back_up(const Command& command, const BackupAll& all, bool& has_begun) {
     if (row.error.code != Code::ok) {
       last_error = row.error;
       silent.insert(row.error.text);
-    } else if (row.status.role != "removed") {
+    } else if (!row.status.is(net::MemberRole::removed)) {
       groups.insert(row.status.group);
     }
   }

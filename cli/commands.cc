@@ -150,7 +150,7 @@ class Conversation {
     const auto is_there = [](const client::MemberStatus& row) { return row.error.code == Code::ok; };
     if (std::ranges::none_of(rows, is_there)) return cli::failed(command_, no_member(command_.group, rows));
     for (const client::MemberStatus& row : rows) {
-      const bool is_meant = take.at.empty() ? row.status.role != "removed" : row.peer == take.at;
+      const bool is_meant = take.at.empty() ? !row.status.is(net::MemberRole::removed) : row.peer == take.at;
       if (is_meant) taken.push_back(take_at(row));
     }
     if (taken.empty()) {
@@ -197,7 +197,7 @@ class Conversation {
     for (const client::MemberStatus& row : client_.status(command_.timeout)) {
       const bool is_wanted = std::ranges::find(change.voters, row.peer) != change.voters.end() ||
                              std::ranges::find(change.learners, row.peer) != change.learners.end();
-      if (row.status.role != "removed" || !is_wanted) continue;
+      if (!row.status.is(net::MemberRole::removed) || !is_wanted) continue;
       if (auto done = client_.destroy_group(command_.group, row.peer, command_.timeout); !done) return done;
     }
     return {};

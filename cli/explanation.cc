@@ -47,8 +47,8 @@ std::string no_leader(const std::vector<client::MemberStatus>& rows) {
   for (const client::MemberStatus& row : rows) {
     const bool answers = row.error.code == Code::ok;
     if (answers && !row.status.leader.empty()) return {};
-    if (answers && row.status.role == "removed") continue;
-    add(answers ? there : silent, row.peer + (answers && row.status.role == "loading" ? " (loading)" : ""));
+    if (answers && row.status.is(net::MemberRole::removed)) continue;
+    add(answers ? there : silent, row.peer + (answers && row.status.is(net::MemberRole::loading) ? " (loading)" : ""));
   }
   if (there.empty()) return {};
   if (silent.empty()) return "no leader yet: the members elect one. Try again, or see zraft health";

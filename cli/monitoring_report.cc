@@ -30,7 +30,7 @@ bool has_answered(const MemberStatus& row) { return row.error.code == Code::ok; 
 std::map<std::string, Answers> by_group(const std::vector<MemberStatus>& rows) {
   std::map<std::string, Answers> groups;
   for (const MemberStatus& row : rows) {
-    if (has_answered(row) && row.status.role != "removed") groups[row.status.group].push_back(&row);
+    if (has_answered(row) && !row.status.is(net::MemberRole::removed)) groups[row.status.group].push_back(&row);
   }
   return groups;
 }
@@ -38,7 +38,8 @@ std::map<std::string, Answers> by_group(const std::vector<MemberStatus>& rows) {
 // The member that knows most: the leader of the latest term, or a member that has this term.
 const net::PeerStatus& best_of(const Answers& members) {
   const auto rank = [](const MemberStatus* row) {
-    return std::tuple(!row->status.membership.members.empty(), row->status.term, row->status.role == "leader");
+    return std::tuple(!row->status.membership.members.empty(), row->status.term,
+                      row->status.is(net::MemberRole::leader));
   };
   const MemberStatus* best = *std::ranges::max_element(members, {}, rank);
   return best->status;
@@ -68,7 +69,7 @@ std::string silent_voter(const std::string& group, const std::string& peer, cons
 // removed, or when the group was rebuilt.
 bool is_left_over(const net::PeerStatus& member, const net::PeerStatus& best) {
   const bool belongs = member.group_id == best.group_id && best.membership.find(member.self) != nullptr;
-  const bool has_joined = member.role != "removed" && member.membership.find(member.self) != nullptr;
+  const bool has_joined = !member.is(net::MemberRole::removed) && member.membership.find(member.self) != nullptr;
   return !belongs && has_joined && member.leader.empty() && !best.leader.empty();
 }
 
@@ -86,7 +87,8 @@ void add_nodes_without_roles(const std::vector<MemberStatus>& rows, const std::m
   std::set<std::string> told;
   for (const raft::Member& member : best_of(found->second).membership.members) told.insert(name_in(member.peer));
   for (const MemberStatus& row : rows) {
-    if (!has_answered(row) || row.status.role == "removed" || !told.insert(name_in(row.peer)).second) continue;
+    if (!has_answered(row) || row.status.is(net::MemberRole::removed) || !told.insert(name_in(row.peer)).second)
+      continue;
     to.push_back({found->first, row.peer + ": its node does not know what clients may do; run: zraft add " +
                                     found->first + " " + row.peer});
   }
@@ -171,7 +173,7 @@ struct TopGroup {
 
 // The entries that the leader has and this member has not on its disk. Empty: not known.
 std::string lag_of(const net::PeerStatus& leader, const MemberStatus& member) {
-  if (leader.role != "leader") return {};
+  if (!leader.is(net::MemberRole::leader)) return {};
   if (member.status.self == leader.self) return std::to_string(leader.last.value - leader.durable.value);
   const auto found = std::ranges::find(leader.followers, member.status.self, &net::FollowerStatus::id);
   if (found == leader.followers.end()) return {};

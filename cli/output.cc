@@ -122,7 +122,7 @@ std::string status_table(const std::vector<client::MemberStatus>& rows) {
       continue;
     }
     const net::PeerStatus& peer = row.status;
-    const bool leads = peer.role == "leader";
+    const bool leads = peer.is(net::MemberRole::leader);
     lines.push_back({row.peer, peer.group, peer.version == 0 ? "" : number(peer.version), peer.role,
                      number(peer.term.value), number(peer.first.value), number(peer.last.value),
                      number(peer.commit.value), number(peer.applied.value), number(peer.log_bytes),

@@ -43,7 +43,7 @@ Result<> prepare(const Command& command) {
   std::set<std::string> covered;
   for (const client::MemberStatus& row : (*client)->status(command.timeout)) {
     const auto peer = net::parse_peer(row.peer);
-    if (!peer || row.status.role == "removed") continue;
+    if (!peer || row.status.is(net::MemberRole::removed)) continue;
     peers.emplace(peer->name, row.peer);
     if (row.status.group != roles::roles_group) continue;
     for (const raft::Member& member : row.status.membership.members) {
@@ -157,7 +157,7 @@ Result<> check_loss_of_roles(const std::vector<client::MemberStatus>& rows, cons
     if (row.error.code != Code::ok || !here || here->name != node->name) continue;
     if (row.status.group != roles::roles_group) {
       has_others = true;
-    } else if (row.peer != peer && row.status.role != "removed") {
+    } else if (row.peer != peer && !row.status.is(net::MemberRole::removed)) {
       return {};  // the node has another member
     }
   }

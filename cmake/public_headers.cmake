@@ -16,6 +16,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/c/zraft_c.h
   zraft/client/admin.h
   zraft/client/client.h
+  zraft/client/client_inside.h
   zraft/client/client_session.h
   zraft/client/kv_client.h
   zraft/client/lock.h
@@ -25,8 +26,11 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/client/settings.h
   zraft/client/watch.h
   zraft/host/embed.h
+  zraft/host/embed_inside.h
+  zraft/host/group_view.h
   zraft/host/local_member.h
   zraft/host/options.h
+  zraft/host/recovery.h
   zraft/kv/messages.h
   zraft/machines/kv_limits.h
   zraft/machines/kv_wire.h
@@ -36,8 +40,10 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/net/status.h
   zraft/net/tls_files.h
   zraft/node/disk_state_machine.h
+  zraft/node/older_forms.h
   zraft/node/settings.h
   zraft/node/state_machine.h
+  zraft/node/store_functions.h
   zraft/raft/membership.h
   zraft/raft/numbers.h
   zraft/raft/replication_limits.h

@@ -9,6 +9,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/kv/messages.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/kv/store.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/node/large_state.h"
 
@@ -120,7 +121,7 @@ void run_with_users(BytesView input) {
   const auto queried = store.query(sent);
   const bool is_told = applied.result.contains(secret) || (queried && queried->result.contains(secret));
   CHECK(!is_told || input.contains(secret), "a user reads only her keys");
-  CHECK(store.large_state()->usage().account_changes == 7, "only root changes the accounts");
+  CHECK(store.large_state()->store()->usage().account_changes == 7, "only root changes the accounts");
   apply(kv::signed_by({.kind = kv::Caller::Kind::node}, input));
   expect_same_after_a_snapshot(store);
 }

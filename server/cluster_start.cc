@@ -23,6 +23,7 @@
 #include "zraft/host/host.h"
 #include "zraft/machines/store/large_value.h"
 #include "zraft/net/system_seed.h"
+#include "zraft/node/thread_name.h"
 
 namespace zraft::server {
 namespace {
@@ -316,7 +317,7 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
   };
   it.network_.emplace(host, *it.loop_);
   it.keeper_.emplace(*it.loop_, *it.network_, std::move(options), Random(net::seed_of_the_system()));
-  auto thread = net::LoopThread::start(*it.loop_);
+  auto thread = net::LoopThread::start(*it.loop_, "cluster");
   if (!thread) return fail(thread);
   it.thread_.emplace(std::move(*thread));
   return made;
@@ -324,6 +325,7 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
 
 void ClusterThread::rehearse_while_waiting(const Settings& settings, const LogSink& log) {
   rehearsal_ = std::jthread([settings, log](const std::stop_token& stop) {
+    node::name_thread("rehearsal");
     std::mutex unshared;
     std::unique_lock lock(unshared);
     const auto is_stopped = [&stop] { return stop.stop_requested(); };

@@ -26,7 +26,7 @@ bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net:
   if (!tls || addresses.empty()) return false;
   net::TcpNetwork network(loop, {.tls = *tls, .is_unix = host.uses_unix_sockets});
   client::AsyncClient client(loop, network,
-                             {.hosts = addresses, .group = copy.entry.group, .name = net::etcd_front_end},
+                             {.hosts = addresses, .group = copy.entry.group, .origin = net::Origin::node},
                              Random(net::seed_of_the_system()));
   bool is_continued = false;
   etcd::ask_for_status(loop, client, copy.entry.group, std::move(addresses), [&](const auto& rows, const auto&) {

@@ -13,6 +13,8 @@
 #include <thread>
 #include <utility>
 
+#include "zraft/node/thread_name.h"
+
 namespace zraft::server {
 namespace {
 
@@ -69,7 +71,10 @@ LineWriter::LineWriter(int descriptor, std::function<std::string(std::size_t)> r
     : shared_(std::make_shared<Shared>()) {
   shared_->descriptor = descriptor;
   shared_->report_of = std::move(report_of);
-  std::thread([shared = shared_] { shared->run(); }).detach();
+  std::thread([shared = shared_] {
+    node::name_thread("output");
+    shared->run();
+  }).detach();
 }
 
 LineWriter::~LineWriter() {

@@ -173,7 +173,7 @@ host::Backends built_in_backends(const server::Settings& settings, const std::sh
 
 // Scripts of etcd's users wait for these two lines. Bitnami's takes the first one to mean that the node is a member.
 void say_ready(const net::PeerStatus& member, const LogSink& log) {
-  const bool has_peers = member.membership.voters.size() > 1 || member.role != "leader";
+  const bool has_peers = member.membership.voters.size() > 1 || !member.is(net::MemberRole::leader);
   if (has_peers) log(LogLevel::info, "established TCP streaming connection with remote peer");
   log(LogLevel::info, "ready to serve client requests (zraft " ZRAFT_VERSION ")");
 }

@@ -15,6 +15,7 @@
 
 #include "server/heap_trimmer.h"
 #include "server/memory_limit.h"
+#include "zraft/node/thread_name.h"
 
 namespace zraft::server {
 namespace {
@@ -68,6 +69,7 @@ MemoryKeeper::~MemoryKeeper() {
 }
 
 void MemoryKeeper::run() {
+  node::name_thread("memory");
   while (run_with_limit(account_->limit())) {
   }
 }

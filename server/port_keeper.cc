@@ -9,6 +9,8 @@
 #include <stop_token>
 #include <utility>
 
+#include "zraft/node/thread_name.h"
+
 namespace zraft::server {
 
 PortKeeper::PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Report report)
@@ -16,6 +18,7 @@ PortKeeper::PortKeeper(std::vector<Port> ports, Duration pause, LogSink log, Rep
   attempt(/*is_first=*/true);
   if (closed_.empty()) return;
   thread_ = std::jthread([this, pause](const std::stop_token& stop) {
+    node::name_thread("ports");
     std::mutex mutex;
     std::condition_variable_any ends;
     std::unique_lock lock(mutex);

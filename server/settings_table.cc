@@ -106,7 +106,8 @@ std::vector<Setting> timeouts_and_log() {
       bytes({"max_log_size", "BYTES", "Target size of the log on disk, for all groups together.",
              "Above it, the groups that need the oldest log files write a snapshot early and drop their entries.\n"
              "Choose more than the busy groups write between two snapshots (snapshot_bytes). 0: no target.\n"
-             "On a small disk, the target is at most a quarter of the disk."},
+             "On a small disk, the target is at most a quarter of the disk.\n"
+             "Up to this size, old log files are also kept for members that are away, so that these need no snapshot."},
             [](Settings& s) -> auto& { return s.host.host.max_log_size; }),
       choice({"log_sync_mode", "MODE", "Durability of acknowledged writes: durable, leader_dirty or dirty.",
               "durable: a write is acknowledged when it is on the disks of a majority. The other modes are\n"
@@ -128,7 +129,7 @@ std::vector<Setting> snapshots() {
              "snapshots, because the old one is removed last. 0: no limit."},
             [](Settings& s) -> auto& { return s.host.host.snapshots.bytes; }),
       bytes({"log_bytes_retained", "BYTES", "Size of the log that is kept before the newest snapshot, per group.",
-             "A lagging member gets log entries if they are still in the log. Otherwise it fetches the snapshot."},
+             "A member that lags further gets entries from the old log files, or fetches the snapshot."},
             [](Settings& s) -> auto& { return s.host.host.log_bytes_retained; }),
       whole({"snapshot_backup", "N", "Number of older snapshots to keep in addition to the newest.", "0 to 1000."},
             1000, [](Settings& s) -> auto& { return s.host.host.snapshot_backups; }),

@@ -17,6 +17,7 @@
 #include <string_view>
 
 #include "zraft/net/wire.h"
+#include "zraft/node/thread_name.h"
 
 namespace zraft::server {
 namespace {
@@ -51,6 +52,7 @@ std::chrono::microseconds watchdog_period() {
 std::jthread notify_systemd(host::EmbeddedHost& host, const std::atomic<bool>& is_ready) {
   if (std::getenv("NOTIFY_SOCKET") == nullptr) return {};
   return std::jthread([&host, &is_ready](const std::stop_token& stop) {
+    node::name_thread("systemd");
     std::mutex mutex;
     std::condition_variable_any ends;
     std::unique_lock lock(mutex);

@@ -435,6 +435,7 @@ void Cluster::count(RunResult& result) const {
     if (what != "restarts") result.faults += often;
   }
   for (const auto& host : hosts_) counts["times that a member quiesced"] += host->quiesced();
+  for (const auto& host : hosts_) counts["catch-ups from the disk"] += host->old_log_uses();
   const NetworkCounts& net = fabric_.counts();
   result.faults += net.lost + net.repeated + net.late + net.replayed + net.corrupted + net.resets + net.refused;
   counts["frames"] = net.frames;

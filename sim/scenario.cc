@@ -420,6 +420,11 @@ void draw_deaths(Dice dice, Scenario& s) {
 }
 
 // The round trip takes up to half an election timeout, on links of 1 to 100 Mbit/s.
+// The states are small, so a snapshot would always be cheaper than the log on the disk.
+void draw_old_log(Dice dice, Scenario& s) {
+  if (dice.even()) s.host.snapshot_overhead = std::uint64_t{s.host.host.max_segment_size} << dice.up_to(8);
+}
+
 void draw_distance(Dice dice, Scenario& s) {
   if (!dice.one_in(6)) return;
   s.network.distance = s.host.host.election_timeout / dice.between(4, 20);
@@ -490,6 +495,7 @@ Scenario with_uneven_hosts(Scenario s) {
   draw_deaths(Dice(random.fork()), s);
   draw_log_memory(Dice(random.fork()), s);
   draw_distance(Dice(random.fork()), s);
+  draw_old_log(Dice(random.fork()), s);
   return s;
 }
 

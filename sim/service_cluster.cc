@@ -198,7 +198,7 @@ std::unique_ptr<Caller> ServiceCluster::make_caller() {
 }
 
 std::unique_ptr<Caller> ServiceCluster::make_caller_inside(const SimHost& host) {
-  client::Settings settings{.hosts = {host.address()}, .group = group_name, .name = net::etcd_front_end};
+  client::Settings settings{.hosts = {host.address()}, .group = group_name, .origin = net::Origin::node};
   return std::make_unique<Caller>(world_, fabric_, ledger_, std::move(settings), Caller::Place::inside_first_host);
 }
 

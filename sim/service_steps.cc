@@ -407,6 +407,7 @@ ServicePlan draw_service_plan(std::uint64_t seed) {
   cluster.seed = seed;
   cluster.members = sizes.at(draw_index(random, sizes.size()));
   cluster.host = draw_service_host(random);
+  if (Random(seed ^ 0x01d109).chance(half)) cluster.host.snapshot_overhead = std::uint64_t{8} << 20;
   cluster.network.delay_mean = Duration::microseconds(random.between(50, 2'000));
   cluster.network.peer_frames_in_order = random.chance(half);
   cluster.network.give_up_after = Duration::seconds(1);

@@ -72,7 +72,8 @@ Result<> SimHost::start(Disk& data) {
                      .snapshot_worker = running_->snapshot_worker ? *running_->snapshot_worker : running_->worker,
                      .files = running_->data.emplace_back(data, process_, directories::directory_of_shard(number)),
                      .log_files = files,
-                     .snapshot_files = files});
+                     .snapshot_files = files,
+                     .snapshot_overhead = options_.snapshot_overhead});
   }
   refusal_.reset();
   options_.host.on_loaded = [this](const Result<>& loaded) {
@@ -89,12 +90,14 @@ Result<> SimHost::start(Disk& data) {
   };
   const auto say = [this](LogLevel, std::string_view text) {
     world_.narrate(id_, text);
+    old_log_uses_ += text.contains("sends entries from its disk") ? 1U : 0U;
     machines_.on_log_line(*this, text);
   };
   seen_.clear();
   stopped_.clear();
   snapshots_.clear();
-  auto opened = host::Host::open(std::move(seams), with_drawn_timers(), machines_.backends_of(*this), say, this);
+  host::Backends backends = machines_.backends_of(*this);
+  auto opened = host::Host::open(std::move(seams), with_drawn_timers(), std::move(backends), say, this);
   if (!opened) {
     const Error why = opened.error();
     world_.narrate(id_, "does not start: " + why.text);

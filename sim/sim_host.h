@@ -58,6 +58,7 @@ class SimHost : private host::Watcher {
     // If it is longer than the election timeout of `host`, each start draws one between the two, and a heartbeat
     // interval that is up to a quarter shorter.
     Duration election_timeout_max{};
+    std::uint64_t snapshot_overhead = 0;  // see host::Shard::Seams
 
     [[nodiscard]] Duration longest_timeout() const { return std::max(host.election_timeout, election_timeout_max); }
   };
@@ -109,6 +110,9 @@ class SimHost : private host::Watcher {
   void lose_disk();
   // The number of times that a member became quiescent.
   [[nodiscard]] std::uint64_t quiesced() const { return quiesced_; }
+  // The same for a member that began to catch up from the log on this disk.
+  [[nodiscard]] std::uint64_t old_log_uses() const { return old_log_uses_; }
+  void set_program_version(std::uint32_t version) { options_.host.program_version = version; }  // from the next start
   // The reason why the host last stopped by itself.
   [[nodiscard]] const std::string& last_words() const { return last_words_; }
 
@@ -149,6 +153,7 @@ class SimHost : private host::Watcher {
   std::string last_words_;
   std::optional<Error> refusal_;
   std::uint64_t quiesced_ = 0;
+  std::uint64_t old_log_uses_ = 0;
   Duration command_time_;
 };
 

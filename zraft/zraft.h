@@ -2,11 +2,11 @@
 //
 // Includes everything that most programs need, and defines short names in the namespace zraft:
 //
-//   KvClient, Lock, Election   use the key-value store of a cluster (client/kv_client.h, client/lock.h)
-//   StateMachine, Node         run your own replicated state machine (node/state_machine.h, host/embed.h)
-//   DiskStateMachine           a state machine that keeps its state on disk (node/disk_state_machine.h)
-//   LocalMember                write, read and follow leadership in the process of a Node (host/local_member.h)
-//   Client                     send commands and queries to any state machine (client/client.h)
+//   StateMachine, DiskStateMachine   what you implement (node/state_machine.h, node/disk_state_machine.h)
+//   Node                             runs members of groups in your process (host/embed.h, host/recovery.h)
+//   LocalMember, GroupView           write, read and administer a group from inside (host/local_member.h)
+//   Client                           the same from another process (client/client.h)
+//   KvClient, Lock, Election         use the key-value store of a cluster (client/kv_client.h, client/lock.h)
 //
 // Link zraft::client for the clients, and zraft::host for Node. docs/client.md and docs/state_machine.md are guides,
 // and examples/ contains complete programs.
@@ -18,6 +18,7 @@
 #include "zraft/client/lock.h"
 #include "zraft/host/embed.h"
 #include "zraft/host/local_member.h"
+#include "zraft/host/recovery.h"
 #include "zraft/node/disk_state_machine.h"
 #include "zraft/node/state_machine.h"
 
@@ -32,6 +33,7 @@ using client::NewGroup;
 using Node = host::EmbeddedHost;         // short name of host::EmbeddedHost
 using NodeOptions = host::EmbedOptions;  // short name of host::EmbedOptions
 using host::Backends;
+using host::GroupView;
 using host::LocalMember;
 using host::MemberCallbacks;
 using host::MemberEvent;

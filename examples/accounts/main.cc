@@ -62,7 +62,7 @@ template <class T>
 T or_exit(Result<T> result) {
   if (result) return std::move(result).value();
   std::cerr << "accounts: " << result.error().text << "\n";
-  std::exit(1);
+  std::_Exit(1);
 }
 
 std::string address_of(const std::string& peer) { return peer.substr(peer.find('@') + 1); }
@@ -77,14 +77,17 @@ void serve(const std::string& directory, const std::string& self, const std::vec
   const std::string name = self.substr(0, self.find('@'));
   zraft::NodeOptions options{.host = {.name = name, .listen = address_of(self)}, .data_dir = directory};
   options.host.snapshots.entries = 20'000;
-  options.host.on_leadership = [](const std::string&, bool leads) {
-    std::cout << (leads ? "leads\n" : "follows\n") << std::flush;
-  };
   const auto log = [](zraft::LogLevel level, std::string_view text) {
     if (level >= zraft::LogLevel::warning) std::cerr << text << "\n";
   };
   const auto node = or_exit(zraft::Node::start(options, {{"bank", [] { return std::make_unique<Bank>(); }}}, log));
-  or_exit(connect(peers)->ensure_group({.name = "bank", .peers = peers, .backend = "bank"}, 60s));
+  const auto on_change = [](const zraft::GroupView& view) {
+    if (view.state == zraft::GroupView::State::failed) or_exit<void>(std::unexpected(view.failure));
+    std::cout << (view.leads ? "leads\n" : "follows\n") << std::flush;
+  };
+  const auto member = or_exit(node->member("bank", {.on_change = on_change}));
+  const zraft::NewGroup group{.peers = peers, .backend = "bank"};
+  or_exit(member->wait_for(&zraft::LocalMember::ensure_group, group, 60s));
   std::cout << "serves\n" << std::flush;
   or_exit(node->wait());
 }

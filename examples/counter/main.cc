@@ -4,11 +4,11 @@
 // and of what earlier runs added in the same DIRECTORY.
 #include <zraft/zraft.h>
 
-#include <chrono>
 #include <iostream>
 
 using namespace std::chrono_literals;
 using zraft::Bytes;
+using zraft::LocalMember;
 
 Bytes encoded(std::int64_t number) {
   Bytes bytes;
@@ -53,8 +53,8 @@ int main(int argc, char** argv) {
     nodes.push_back(or_exit(zraft::Node::start(options, backends, {})));
     group.peers.push_back(name + "@" + options.host.listen);
   }
-  const auto client = or_exit(zraft::Client::connect({.hosts = {nodes[0]->address()}, .group = group.name}));
-  or_exit(client->ensure_group(group, 10s));
-  for (int i = 3; i < argc; ++i) or_exit(client->propose(encoded(std::atoll(argv[i])), 10s));
-  std::cout << zraft::Decoder(or_exit(client->query({}, 10s))).i64() << "\n";
+  const auto member = or_exit(nodes[0]->member(group.name));
+  or_exit(member->wait_for(&LocalMember::ensure_group, group, 10s));
+  for (int i = 3; i < argc; ++i) or_exit(member->wait_for(&LocalMember::propose, encoded(std::atoll(argv[i])), 10s));
+  std::cout << zraft::Decoder(or_exit(member->wait_for(&LocalMember::query, "", 10s))).i64() << "\n";
 }

@@ -7,6 +7,8 @@
 #include <sqlite3.h>
 #include <zraft/zraft.h>
 
+#include "space_limits.h"
+
 class Database final : public zraft::DiskStateMachine {
  public:
   zraft::Result<> open(const zraft::MachinePlace& place) override {
@@ -20,6 +22,8 @@ class Database final : public zraft::DiskStateMachine {
       };
       sqlite3_create_function(db_.get(), name, -1, SQLITE_UTF8, nullptr, refuse, nullptr, nullptr);
     }
+    sqlite3_limit(db_.get(), SQLITE_LIMIT_COLUMN, 200);  // with the limit of a value, it bounds the memory of a row
+    sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);  // "b" must not be a text now and a column later
     sqlite3_drop_modules(db_.get(), nullptr);  // some virtual tables show the file or the connection
     sqlite3_set_authorizer(db_.get(), authorize, this);
     sqlite3_progress_handler(db_.get(), 100'000'000, [](void*) { return 1; }, nullptr);  // ends an endless statement
@@ -51,7 +55,7 @@ class Database final : public zraft::DiskStateMachine {
       status = run(db_, "ROLLBACK TO one; RELEASE one");
     } else {  // a statement such as INSERT OR ROLLBACK has also undone the earlier commands of the batch
       status = run(db_, "BEGIN");
-      for (const zraft::Bytes& sql : batch_) status = status ? run(db_, sql.c_str()) : status;
+      for (const zraft::Bytes& sql : batch_) status = status ? repeat(sql) : status;
     }
     return status ? zraft::Applied{*answer} : zraft::Applied{.result = {}, .failure = status.error()};
   }
@@ -100,14 +104,16 @@ class Database final : public zraft::DiskStateMachine {
   using Connection = std::unique_ptr<sqlite3, int (*)(sqlite3*)>;
   using Statement = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
   enum class Caller { self, command, query };
+  static constexpr std::int64_t pages_max = SpaceLimits::bytes_max / 4096;  // that a command may add
+  static constexpr int nesting_max = 250;
 
   // After an error, the first use of the connection or statement fails.
   static Connection connect(const std::string& path, int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE) {
     sqlite3* db = nullptr;
-    sqlite3_open_v2(path.c_str(), &db, flags, nullptr);
+    sqlite3_open_v2(path.c_str(), &db, flags, SpaceLimits::vfs());
     return {db, sqlite3_close};
   }
-  Statement prepare(const char* sql) {
+  Statement prepare(const char* sql) const {
     sqlite3_stmt* statement = nullptr;
     sqlite3_prepare_v2(db_.get(), sql, -1, &statement, nullptr);
     return {statement, sqlite3_finalize};
@@ -126,44 +132,101 @@ class Database final : public zraft::DiskStateMachine {
   }
   bool is_in_transaction() const { return sqlite3_get_autocommit(db_.get()) == 0; }
 
+  zraft::Result<> repeat(const zraft::Bytes& sql) const {
+    const auto answer = execute(sql, Caller::command);
+    if (!answer) return zraft::fail(answer);
+    return answer->starts_with("ok") ? zraft::Result<>()
+                                     : zraft::fail(zraft::Code::io, "at its repetition: " + *answer);
+  }
+
   // Runs the SQL of a client. A mistake in it is an answer, the same at all members. A problem of this member is not.
   zraft::Result<zraft::Bytes> execute(zraft::BytesView sql, Caller caller) const {
+    if (count_words(sql, "select") > nesting_max) return "error: it has over 250 times the word SELECT";
     zraft::Bytes rows = "ok";
-    const auto add_row = [](void* to, int count, char** values, char**) {
+    const auto add_row = [](void* to, int count, char** values, char** names) {
+      if (count == 8 && names[1] == std::string_view("opcode")) return 1;  // EXPLAIN shows pages of this member
       zraft::Bytes& text = *static_cast<zraft::Bytes*>(to);
       for (int i = 0; i < count; ++i) text.append(i == 0 ? "\n" : "|").append(values[i] ? values[i] : "NULL");
       return text.size() > 1'000'000 ? 1 : 0;
     };
-    caller_ = caller, has_last_rowid_ = false;
+    const auto used = used_pages();
+    if (!used) return zraft::fail(used);
+    if (auto limited = set_limits(*used + pages_max, 2'000'000); !limited) return zraft::fail(limited);
+    caller_ = caller, sql_ = sql, has_last_rowid_ = false, calls_ = 0;
+    SpaceLimits::is_disk_full = false, SpaceLimits::temporary_bytes = 0;
     const int status = sqlite3_exec(db_.get(), std::string(sql).c_str(), add_row, &rows, nullptr);
     caller_ = Caller::self;
-    if (has_last_rowid_) return "error: the largest rowid is reserved";
-    if (status == SQLITE_OK) return rows;
-    if (status == SQLITE_ABORT) return "error: the answer is larger than 1 MB: add a LIMIT";
-    for (const int mistake :
-         {SQLITE_ERROR, SQLITE_CONSTRAINT, SQLITE_AUTH, SQLITE_MISMATCH, SQLITE_TOOBIG, SQLITE_INTERRUPT}) {
-      if (status == mistake) return std::string("error: ") + sqlite3_errmsg(db_.get());
+    const std::unexpected<zraft::Error> problem = failure(db_);
+    const std::string mistake = std::string("error: ") + sqlite3_errmsg(db_.get());
+    if (auto lifted = set_limits(INT32_MAX, INT32_MAX); !lifted) return zraft::fail(lifted);
+    for (const int own : {SQLITE_IOERR, SQLITE_NOMEM, SQLITE_CANTOPEN, SQLITE_CORRUPT, SQLITE_NOTADB, SQLITE_BUSY,
+                          SQLITE_READONLY, SQLITE_PERM, SQLITE_PROTOCOL}) {
+      if (status == own) return problem;
     }
-    return failure(db_);
+    if (SpaceLimits::is_disk_full) return problem;
+    const auto used_now = used_pages();
+    if (!used_now) return zraft::fail(used_now);
+    if (status == SQLITE_FULL || *used_now > *used + pages_max)
+      return "error: it needs over 256 MiB, or has no key left";
+    if (has_last_rowid_) return "error: the largest rowid is reserved";
+    if (status == SQLITE_ABORT) return "error: the answer is of EXPLAIN, or larger than 1 MB: add a LIMIT";
+    return status == SQLITE_OK ? rows : mistake;
+  }
+
+  static int count_words(zraft::BytesView sql, std::string_view word) {
+    const auto is_letter = [sql](std::size_t at) {
+      return at < sql.size() && (sql[at] | 32) >= 'a' && (sql[at] | 32) <= 'z';
+    };
+    int count = 0;
+    for (std::size_t at = 0; at + word.size() <= sql.size(); ++at) {
+      if (!is_letter(at - 1) && !is_letter(at + word.size())) {
+        count += sqlite3_strnicmp(&sql[at], word.data(), static_cast<int>(word.size())) == 0 ? 1 : 0;
+      }
+    }
+    return count;
+  }
+
+  // The size of the file differs between members, but not by how much a command lets this number grow.
+  zraft::Result<std::int64_t> used_pages() const {
+    const Statement all = prepare("PRAGMA page_count"), free = prepare("PRAGMA freelist_count");
+    if (sqlite3_step(all.get()) != SQLITE_ROW || sqlite3_step(free.get()) != SQLITE_ROW) return failure(db_);
+    return sqlite3_column_int64(all.get(), 0) - sqlite3_column_int64(free.get(), 0);
+  }
+
+  zraft::Result<> set_limits(std::int64_t pages, int value_bytes) const {
+    sqlite3_limit(db_.get(), SQLITE_LIMIT_LENGTH, value_bytes);
+    return run(db_, ("PRAGMA max_page_count = " + std::to_string(pages)).c_str());
   }
 
   // SQL of clients must not end the transaction, touch the bookmark, or keep anything outside the database.
-  static int authorize(void* self, int action, const char* first, const char* second, const char* schema, const char*) {
-    const Caller caller = static_cast<Database*>(self)->caller_;
+  static int authorize(void* user, int action, const char* first, const char* second, const char* schema,
+                       const char* trigger) {
+    const Database& self = *static_cast<Database*>(user);
+    const Caller caller = self.caller_;
+    if (caller == Caller::self) return SQLITE_OK;
     const auto is = [](const char* name, const char* other) { return sqlite3_stricmp(name, other) == 0; };
     const auto is_any = [action](auto... actions) { return ((action == actions) || ...); };
     const bool reads = is_any(SQLITE_SELECT, SQLITE_READ, SQLITE_FUNCTION, SQLITE_RECURSIVE);
+    if (action == SQLITE_READ && is(second, "rootpage")) return SQLITE_IGNORE;  // it differs between members
+    // Each call may keep a large value in memory, and each trigger or view takes a part of the stack.
+    const bool is_call = action == SQLITE_FUNCTION || (trigger != nullptr && action != SQLITE_READ);
+    // A new column with such a name would change the meaning of an index, which SQLite then takes for damaged.
+    const auto has_any = [&self](auto... words) { return (count_words(self.sql_, words) + ...) > 0; };
     const bool is_denied = is(first, "zraft_bookmark") || is(second, "zraft_bookmark") ||
-                           (caller == Caller::query && !reads) ||
+                           (caller == Caller::query && !reads) || (is_call && ++self.calls_ > nesting_max) ||
                            is_any(SQLITE_TRANSACTION, SQLITE_SAVEPOINT, SQLITE_ATTACH, SQLITE_PRAGMA, SQLITE_ANALYZE) ||
+                           action == SQLITE_CREATE_VIEW ||
+                           (action == SQLITE_ALTER_TABLE && has_any("true", "false", "rowid", "oid")) ||
                            (action == SQLITE_INSERT && (is(schema, "temp") || is(first, "sqlite_sequence"))) ||
-                           (action == SQLITE_UPDATE && is(first, "sqlite_sequence") && is(second, "seq"));
-    return caller != Caller::self && is_denied ? SQLITE_DENY : SQLITE_OK;
+                           (action == SQLITE_UPDATE && is(first, "sqlite_sequence") && !is(second, "name"));
+    return is_denied ? SQLITE_DENY : SQLITE_OK;
   }
 
   std::string path_;
   Connection db_{nullptr, sqlite3_close};
   std::vector<zraft::Bytes> batch_;  // the commands that have succeeded since the last commit
   mutable Caller caller_ = Caller::self;
+  mutable zraft::BytesView sql_;
+  mutable int calls_ = 0;
   mutable bool has_last_rowid_ = false;
 };

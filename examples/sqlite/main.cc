@@ -36,21 +36,18 @@ std::future<std::string> propose(zraft::LocalMember& member, const std::string& 
 
 int main(int argc, char** argv) {
   if (argc < 3) or_exit<void>(zraft::fail({}, "usage: sqlite DIRECTORY NAME@HOST:PORT [PEER...]"));
-  const auto address_of = [](const std::string& peer) { return peer.substr(peer.find('@') + 1); };
   const std::string self = argv[2];
+  const std::size_t at = self.find('@');
   const zraft::NewGroup group{.name = "sql", .peers = {argv + 3, argv + argc}, .backend = "sqlite"};
   const auto log = [](zraft::LogLevel level, std::string_view text) {
     if (level >= zraft::LogLevel::warning) std::clog << text << "\n" << std::flush;
   };
   std::ios::sync_with_stdio(false);
-  const auto node = or_exit(zraft::Node::start(
-      {.host = {.name = self.substr(0, self.find('@')), .listen = address_of(self)}, .data_dir = argv[1]},
-      {{"sqlite", [] { return std::make_unique<Database>(); }}}, log));
-  zraft::client::Settings settings{.hosts = {node->address()}, .group = group.name};
-  for (const std::string& peer : group.peers) settings.hosts.push_back(address_of(peer));
-  const auto client = or_exit(zraft::Client::connect(settings));
-  if (!group.peers.empty()) or_exit(client->ensure_group(group, 60s));
+  const auto node = or_exit(
+      zraft::Node::start({.host = {.name = self.substr(0, at), .listen = self.substr(at + 1)}, .data_dir = argv[1]},
+                         {{"sqlite", [] { return std::make_unique<Database>(); }}}, log));
   const auto member = or_exit(node->member(group.name));
+  if (!group.peers.empty()) or_exit(member->wait_for(&zraft::LocalMember::ensure_group, group, 60s));
   std::cout << "serves\n" << std::flush;
 
   std::deque<std::future<std::string>> answers;
@@ -61,7 +58,7 @@ int main(int argc, char** argv) {
     const bool is_query = sqlite3_strnicmp(sql.c_str(), "SELECT", 6) == 0;
     print_until(is_query ? 0 : 63);  // up to 64 writes are in flight, and a query waits for them
     if (is_query) {
-      const zraft::Result<zraft::Bytes> rows = client->query(sql, 60s);
+      const zraft::Result<zraft::Bytes> rows = member->wait_for(&zraft::LocalMember::query, sql, 60s);
       std::cout << (rows ? *rows : shown(rows.error())) << "\n" << std::flush;
     } else {
       answers.push_back(propose(*member, sql));

@@ -112,12 +112,14 @@ class LongBench : public SessionBench {
   }
 
   void reply(const Ask& ask, net::ReplyBody body) { reply(ask, Error{}, {}, std::move(body)); }
-  void reply(const Ask& ask, Error error, const std::string& leader = {}, net::ReplyBody body = {}) {
+  void reply(const Ask& ask, Error error, const std::string& leader = {}, net::ReplyBody body = {},
+             node::Cause cause = {}) {
     if (ask.link == nullptr || ask.link->handler == nullptr) return;
     ask.link->bring(node::FrameKind::reply, net::encode(net::Reply{.id = ask.request.id,
                                                                    .error = std::move(error),
                                                                    .leader = leader,
-                                                                   .body = std::move(body)}));
+                                                                   .body = std::move(body),
+                                                                   .cause = cause}));
     loop_.run_posted();
   }
   void reply_as_leader(const Ask& look, raft::Version version) {

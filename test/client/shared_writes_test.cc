@@ -174,7 +174,7 @@ TEST_F(SharedWrites, AreInDoubtIfTheirResultsDoNotFitIntoAFrame) {
   write_all("ab");
   reply(only(), Error{Code::too_large, "it was applied"}, {}, net::Data{});
   const Asks alone = fresh();
-  reply(alone.at(0), Error{Code::too_large, net::write_was_applied}, {}, net::Data{});
+  reply(alone.at(0), Error{Code::too_large, "any text"}, {}, net::Data{}, node::Cause::answer_is_too_large);
   reply(alone.at(1), expired);
   EXPECT_EQ(all_told(), "a: too_large, b: timeout_unknown_outcome");
 }
@@ -203,8 +203,8 @@ TEST_F(SharedWrites, ThatFindTheirSessionFullGoOnInOrder) {
   reply(only(), net::Results{{{"A", {7}}, {}, {}, {}, {}}});
   const Asks alone = fresh();
   reply(alone.at(0), net::Data{"B"});
-  const Error full{Code::busy, std::string(node::session_is_full)};
-  for (const std::size_t at : {3U, 1U, 2U}) reply(alone.at(at), full);
+  const Error full{Code::busy, "any text"};
+  for (const std::size_t at : {3U, 1U, 2U}) reply(alone.at(at), full, {}, {}, node::Cause::session_is_full);
   write_all("f");
   wait_ms(60);
   const Ask oldest = only();

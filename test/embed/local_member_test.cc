@@ -9,13 +9,17 @@
 #include <atomic>
 #include <coroutine>
 #include <filesystem>
+#include <fstream>
 #include <future>
+#include <set>
+#include <sstream>
 #include <stdexcept>
 #include <thread>
 
 #include "test/net_real/tls_files.h"
 #include "zraft/client/client.h"
 #include "zraft/host/embed.h"
+#include "zraft/host/recovery.h"
 #include "zraft/kv/messages.h"
 #include "zraft/machines/memory_kv.h"
 #include "zraft/roles/roles.h"
@@ -116,8 +120,11 @@ class Journal final : public node::StateMachine {
   }
   node::Applied apply(const node::Command& command) override {
     if (on_command_) on_command_(command.data);
-    if (command.data == "fatal") return {.failure = Error{Code::corrupt, "my state is broken"}};
+    const auto* context = static_cast<const std::string*>(command.context);
+    const bool is_fatal = command.data == "fatal" || (command.data == "fatal here" && context != nullptr);
+    if (is_fatal) return {.failure = Error{Code::corrupt, "my state is broken"}};
     notes_.add(Bytes(command.data) + " at " + std::to_string(command.index.value));
+    if (command.data == "term") return {std::to_string(command.term.value) + (context == nullptr ? "" : *context)};
     return {.result = Bytes(command.data)};
   }
   [[nodiscard]] Result<node::Queried> query(BytesView) const override { return node::Queried{}; }
@@ -264,9 +271,11 @@ TEST_F(Handles, WithoutAMajorityRequestsTimeOutOrFillTheHandle) {
   for (std::size_t count = parts + 1; count < LocalMember::requests_max; ++count) member->propose({}, timeout, nullptr);
   EXPECT_EQ(outcome_of(status_of(*member)), "busy");
   member.reset();
-  Lines expected(parts, "timeout_unknown_outcome");
-  expected.emplace_back("stopped");
-  EXPECT_EQ(told_.all(), expected);
+  const Lines told = told_.all();
+  ASSERT_EQ(told.size(), parts + 1);
+  EXPECT_TRUE(told.front() == "stopped" || told.front() == "timeout_unknown_outcome") << "it may have been on its way";
+  EXPECT_EQ(told[parts - 1], "stopped") << "it was never sent";
+  EXPECT_EQ(told.back(), "stopped");
 }
 
 TEST_F(Handles, ABarrierAtAFollowerWaitsForALeaderAndForEarlierWrites) {
@@ -297,6 +306,160 @@ TEST_F(Handles, MayBeMadeBeforeTheGroupAndOutliveIt) {
   EXPECT_EQ(outcome_of(*other, "third"), "ok");
   EXPECT_EQ(begin_propose(*member, "fourth").get().value().result, "fourth");
   EXPECT_EQ(told_.first(3), (Lines{"start 2", "end 2", "start 2"}));
+}
+
+// --- the view, a term, the end ---
+
+template <class Holds>
+bool sees(EmbeddedHost& node, Holds holds) {
+  Notes seen;
+  const auto member =
+      node.member("g", {.on_change = [&](const GroupView& view) { seen.add(holds(view) ? "yes" : ""); }});
+  return seen.gets("yes");
+}
+
+TEST_F(Handles, ShowLeaderMembersAndNotesUntilTheRemovalAndTheEnd) {
+  using State = GroupView::State;
+  start(3);
+  const auto member = handle(2);
+  EXPECT_EQ(member->view().state, State::absent);
+  const client::NewGroup group{.peers = peers_, .backend = "journal"};
+  ASSERT_EQ(outcome_of(member->wait_for(&LocalMember::ensure_group, group, timeout)), "ok");
+  EXPECT_EQ(member->wait_for(&LocalMember::transfer_leadership, peers_[0], timeout), peers_[0]);
+  EXPECT_TRUE(sees(*nodes_[0], [&](const GroupView& view) { return view.leads && view.self == peers_[0]; }));
+  const client::MemberChange noted{.notes = {{peers_[0], "http://first"}}};
+  ASSERT_EQ(outcome_of(member->wait_for(&LocalMember::change_members, noted, timeout)), "ok");
+  EXPECT_TRUE(sees(*nodes_[1], [](const GroupView& view) {
+    return !view.leads && view.find(view.leader) != nullptr && view.find(view.leader)->note == "http://first";
+  }));
+  const client::MemberChange without{.gone = {peers_[2]}};
+  ASSERT_EQ(outcome_of(handle(0)->wait_for(&LocalMember::change_members, without, timeout)), "ok");
+  EXPECT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.state >= State::removed; }));
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::destroy_group, peers_[2], timeout)), "ok");
+  const client::MemberChange again{.voters = {peers_[2]}, .present = {peers_[0]}};
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::change_members, again, timeout)), "ok");
+  const auto staying = handle(1, {.on_change = [this](const GroupView& view) {
+                                if (view.state >= State::destroyed)
+                                  told_.add(view.state == State::stopped ? "stopped" : "destroyed");
+                              }});
+  ASSERT_EQ(outcome_of(client_of()->destroy_group("g", "", timeout)), "ok");
+  told_.first(1);
+  nodes_[1].reset();
+  EXPECT_EQ(told_.all(), (Lines{"destroyed", "stopped"}));
+}
+
+TEST_F(Handles, TheLeaderSeesWhoLags) {
+  start(3);
+  create();
+  let_lead(0);
+  nodes_[2].reset();
+  EXPECT_TRUE(sees(*nodes_[0], [&](const GroupView& view) {
+    return view.leads && view.find(peers_[2])->is_lagging && !view.find(peers_[1])->is_lagging;
+  }));
+}
+
+TEST_F(Handles, ACommandForATermIsAppliedInThatTermOrNever) {
+  start(3);
+  create();
+  let_lead(0);
+  ASSERT_TRUE(sees(*nodes_[0], [](const GroupView& view) { return view.leads; }));
+  const auto member = handle(0);
+  const GroupView seen = member->view();
+  const std::string term = std::to_string(seen.term.value);
+  const auto propose = [&](const GroupView& in, const std::shared_ptr<void>& context) {
+    return member->wait_for(&LocalMember::propose_in_term, in, "term", context, timeout);
+  };
+  EXPECT_EQ(propose(seen, std::make_shared<std::string>("mine")).value().result, term + "mine");
+  EXPECT_EQ(propose(seen, nullptr).value().result, term);
+  EXPECT_EQ(outcome_of(propose({.term = seen.term, .group_id = {seen.group_id.value + 1}}, nullptr)), "not_leader");
+  EXPECT_EQ(outcome_of(propose({.group_id = seen.group_id}, nullptr)), "not_leader");
+  let_lead(1);
+  EXPECT_EQ(outcome_of(propose(seen, nullptr)), "not_leader");
+  let_lead(0);
+  EXPECT_EQ(outcome_of(propose(seen, nullptr)), "not_leader");
+  ASSERT_TRUE(barrier(*handle(2)));
+  EXPECT_EQ(applied_[2].all().size(), 2U);
+}
+
+TEST_F(Handles, ADrainLetsProposalsEndAndHandsOver) {
+  start(3);
+  create();
+  let_lead(0);
+  const auto member = handle(0);
+  propose_many(*member, 0, 2'000, told_);
+  ASSERT_EQ(outcome_of(nodes_[0]->drain(timeout)), "ok");
+  EXPECT_EQ(outcome_of(*member, "late"), "stopped");
+  EXPECT_EQ(told_.all().size(), 2'000U);
+  expect_numbers(told_.all());
+  EXPECT_NE(status_of(*member).value().role, "leader");
+}
+
+TEST_F(Handles, ALeaderDoesNotHandOverToADrainedMember) {
+  start(3);
+  create();
+  const client::MemberChange preferred{.priorities = {{peers_[0], 5}, {peers_[1], 3}}};
+  ASSERT_EQ(outcome_of(handle(0)->wait_for(&LocalMember::change_members, preferred, timeout)), "ok");
+  ASSERT_TRUE(sees(*nodes_[0], [](const GroupView& view) { return view.leads; }));
+  ASSERT_EQ(outcome_of(nodes_[1]->drain(timeout)), "ok");
+  ASSERT_TRUE(barrier(*handle(1)));  // it has answered a heartbeat since
+  ASSERT_EQ(outcome_of(nodes_[0]->drain(timeout)), "ok");
+  EXPECT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.leads; }));
+}
+
+TEST_F(Handles, AtAStopTheResultsKeepTheirOrder) {
+  const auto member = alone();
+  std::jthread stopper([this] { told_.first(1), nodes_[0]->stop(); });
+  for (int number = 0; number < 20'000; ++number) {
+    member->propose("x", timeout, [this, number](const auto&) { told_.add(std::to_string(number) + " at "); });
+  }
+  expect_numbers(told_.first(20'000));
+}
+
+TEST_F(Handles, ServeWhileTheirOwnMemberHasFailed) {
+  start(3);
+  create();
+  let_lead(2);
+  const auto member = handle(2);
+  ASSERT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.leads; }));
+  member->propose_in_term(member->view(), "fatal here", std::make_shared<std::string>(), timeout, nullptr);
+  ASSERT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.failure.text.contains("is broken"); }));
+  EXPECT_EQ(outcome_of(*member, "x"), "ok");
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::query, "", timeout)), "ok");
+  const client::MemberChange without{.gone = {peers_[2]}};
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::change_members, without, timeout)), "ok");
+}
+
+TEST_F(Handles, ANodeHasOnePageOfMetricsAndThreadsWithNames) {
+  const auto member = alone();
+  create("other");
+  const std::string page = nodes_[0]->metrics().value();
+  std::set<std::string> lines;
+  std::istringstream all(page);
+  for (std::string line; std::getline(all, line);) EXPECT_TRUE(lines.insert(line).second) << "twice: " << line;
+  EXPECT_TRUE(page.contains("group=\"g\"") && page.contains("group=\"other\""));
+  std::size_t named = 0;
+  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::string name;
+    std::ifstream(thread.path() / "comm") >> name;
+    named += name.starts_with("zraft") ? 1U : 0U;
+  }
+  EXPECT_GE(named, 5U);
+}
+
+TEST_F(Handles, TheLastMemberIsRecoveredBeforeItsNodeStarts) {
+  start(3);
+  create();
+  const EmbedOptions first{.data_dir = (place_ / "n0").string()};
+  EXPECT_EQ(outcome_of(*handle(0), "kept"), "ok");
+  ASSERT_TRUE(barrier(*handle(0)));
+  EXPECT_EQ(outcome_of(recover_group(first, "g")), "busy");
+  nodes_.clear();
+  EXPECT_EQ(outcome_of(inspect_member(first, "other")), "not_found");
+  EXPECT_EQ(inspect_member(first, "g").value().members.size(), 3U);
+  ASSERT_EQ(outcome_of(recover_group(first, "g")), "ok");
+  start(1, [address = peers_[0].substr(3)](EmbedOptions& options) { options.host.listen = address; });
+  EXPECT_EQ(outcome_of(*handle(0), "alone"), "ok");
+  EXPECT_TRUE(applied_[0].all().at(1).starts_with("kept"));
 }
 
 TEST_F(Handles, GiveStatusAndMetrics) {

@@ -38,7 +38,7 @@ class Forwarding : public testing::Test {
     test::HostWorld& home = world_.host(home_);
     home.fabric.set_settings({.distance = round_trip / 2, .peer_frames_in_order = true});
     client_.emplace(home.loop(), home.network(),
-                    client::Settings{.hosts = {home.options.listen}, .group = "kv", .name = net::etcd_front_end},
+                    client::Settings{.hosts = {home.options.listen}, .group = "kv", .origin = net::Origin::node},
                     Random(1), client::AsyncClient::Place::inside_first_host);
     writes_.emplace(home.loop(), *client_, Random(2));
   }
@@ -135,7 +135,7 @@ TEST_F(Forwarding, TheHttpApiDoesNotGetTheRightsOfItsNode) {
   };
   test::HostWorld& home = world_.host(home_);
   client::AsyncClient http(home.loop(), home.network(),
-                           {.hosts = {home.options.listen}, .group = "kv", .name = net::http_front_end}, Random(3),
+                           {.hosts = {home.options.listen}, .group = "kv", .origin = net::Origin::front_end}, Random(3),
                            client::AsyncClient::Place::inside_first_host);
   const auto propose = [&] {
     outcome_.reset();

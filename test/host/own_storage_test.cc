@@ -72,6 +72,7 @@ struct Drawer {
   Ledger seen;
   Ledger durable;
   Slip slip = Slip::none;
+  Bytes padding;                             // of each result
   std::map<std::string, Error> failing;      // by function
   std::map<std::string, std::size_t> calls;  // by function
   std::string story;                         // the first letter of each call
@@ -98,7 +99,10 @@ class WithBookmark final : public node::DiskStateMachine {
   Result<Bytes> bookmark() override { return state_.bookmark; }
   node::Applied apply(const node::Command& command) override {
     static_cast<void>(drawer_.call("apply"));
-    return state_.add(command.data);
+    return {state_.add(command.data).result + drawer_.padding};
+  }
+  [[nodiscard]] Result<> admit(BytesView command) const override {
+    return command == "refused" ? fail(Code::bad_request, "not this one") : Result<>();
   }
   node::Applied expire(raft::Index /*index*/, node::SessionId /*session*/) override { return {}; }
   Result<> commit(BytesView bookmark) override {
@@ -304,6 +308,51 @@ TEST_F(MachineOnDisk, KeepsTheSessionsInItsBookmark) {
   world_.host(1).restart();
   EXPECT_EQ(write_in_session(30, 30), "30") << "the retry is recognized";
   EXPECT_EQ(write_in_session(31, 31), "31");
+}
+
+// The client acknowledges nothing, so the group must keep all results.
+TEST_F(MachineOnDisk, StoresOnlyWhatHasChangedOfItsSessions) {
+  world_.host(1).options.snapshots.entries = 300;
+  drawer(1).padding = Bytes(2'000, ' ');
+  begin({1});
+  at_leader(net::UpgradeGroup{"kv"});
+  write_in_session(1, 1);
+  const auto write = [this](std::uint64_t number) {
+    const net::Reply reply = at_leader(net::SessionWrite{"kv", session_, number, 0, false, piece_of("x")});
+    return std::stoull(std::get<net::Data>(reply.body).data);
+  };
+  for (std::uint64_t number = 2; number <= 400; ++number) {
+    ASSERT_EQ(write(number), number);
+    const bool follows_replay = number > 70 && number % 70 < 5;  // which is one large batch
+    ASSERT_TRUE(follows_replay || drawer(1).seen.bookmark.size() < 64'000U) << number;
+    if (number % 70 != 0) continue;
+    number % 140 == 0 ? lose_power(1) : world_.host(1).end();
+    world_.host(1).must_start();
+  }
+  world_.host(1).restart();
+  for (std::uint64_t number = 2; number <= 401; number += 7) EXPECT_EQ(write(number), number);
+}
+
+TEST_F(MachineOnDisk, WhoseSessionsAreDamagedIsRepairedByTheOthers) {
+  drawer(1).padding = drawer(2).padding = drawer(3).padding = Bytes(2'000, ' ');
+  begin();
+  at_leader(net::UpgradeGroup{"kv"});
+  write_in_session(1, 1);
+  for (std::uint64_t n = 2; n <= 60; ++n) at_leader(net::SessionWrite{"kv", session_, n, 0, false, piece_of("x")});
+  ASSERT_TRUE(has_commands(3, 60));
+  world_.host(3).end();
+  const std::vector<std::string> journal = world_.host(3).paths("sessions/");
+  ASSERT_FALSE(journal.empty());
+  world_.host(3).overwrite(journal.back(), "damaged");
+  world_.host(3).must_start();
+  EXPECT_TRUE(has_commands(3, 60));
+  EXPECT_EQ(drawer(3).calls["restore"], 1U);
+}
+
+TEST_F(MachineOnDisk, RefusesACommandInAdmit) {
+  begin({1});
+  EXPECT_EQ(world_.host(1).propose("kv", "refused").error.code, Code::bad_request);
+  EXPECT_EQ(drawer(1).calls["apply"], 0U);
 }
 
 TEST_F(MachineOnDisk, ThatDoesNotSyncIsNamedAndRepairedByTheOthers) {

@@ -121,7 +121,7 @@ TEST_F(Guarded, ATokenEndsUnlessItIsRenewed) {
   for (int entry = 0; entry < 20; ++entry) write(a_node, RenewTokens{{with_token.name}, Duration::seconds(1)});
   EXPECT_EQ(read(with_token, get("app/1")), std::nullopt);
   // An idle store asks for the command that ends it.
-  member_.time = Instant{member_.machine.large_state()->usage().upkeep_at.value().ns};
+  member_.time = Instant{member_.machine.large_state()->store()->usage().upkeep_at.value().ns};
   member_.apply(KeepHistory{});
   EXPECT_EQ(read(with_token, get("app/1")), Denial::invalid_token);
 }

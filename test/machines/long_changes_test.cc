@@ -83,7 +83,10 @@ class LongChangesTest : public testing::Test {
     listing_.apply(RevisionCommand(Compact{listing_.status().revision}));
     listing_.machine.large_state()->tidy();
     std::vector<node::Change> listed;
-    changes([&listed](BytesView key, const auto& event) { listed.push_back({Bytes(key), event()}); });
+    EXPECT_TRUE(changes([&listed](BytesView key, const auto& event) {
+      listed.push_back({Bytes(key), event().value()});
+      return Result<>();
+    }));
     EXPECT_TRUE(listed == copied.changes) << listed.size() << " instead of " << copied.changes.size();
   }
 

@@ -9,6 +9,7 @@
 #include "test/machines/backends.h"
 #include "zraft/base/versions.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/kv/store.h"
 #include "zraft/raft/record.h"
 
 namespace zraft::machines::test {

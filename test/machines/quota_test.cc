@@ -43,7 +43,7 @@ class StoreWithQuota : public testing::Test {
     return member_.ask(ReadChanges{
         .from = from, .keys = all, .wants_previous = true, .passed = 0, .among = {all}, .wants_compacted = true});
   }
-  [[nodiscard]] node::StateUsage usage() { return member_.machine.large_state()->usage(); }
+  [[nodiscard]] kv::StoreUsage usage() { return member_.machine.large_state()->store()->usage(); }
 
   Member member_{Revisions::counted};
 };

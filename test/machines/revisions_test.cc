@@ -440,10 +440,10 @@ TEST(Revisions, AnEmptyEntryOfTheSameLeaderLeavesTheTimeOfLeasesAlone) {
   };
   member.apply(GrantLease{.lease = 7, .seconds = 9});
   begin_empty_entry(100);
-  node::LargeState& store = *member.machine.large_state();
-  store.on_answered({member.index + 1}, at(101));
+  kv::Store& store = *member.machine.large_state()->store();
+  store.on_answered(member.index + 1, at(101));
   EXPECT_EQ(std::get<Renewed>(member.ask(RenewLeases{{7}})).seconds.at(0), 9);
-  store.on_answered({member.index + 1}, at(105));
+  store.on_answered(member.index + 1, at(105));
   begin_empty_entry(102);
   EXPECT_EQ(std::get<LeaseStart>(member.ask(ReadLeaseStart{7})).time, at(101));
   EXPECT_TRUE(store.ends_of_leases(at(109), at(100)).empty());

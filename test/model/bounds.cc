@@ -38,7 +38,7 @@ bool set(Bounds& bounds, const std::string& name, const std::string& value) {
       {"quiescence", &bounds.has_quiescence},       {"heartbeats", &bounds.has_heartbeat_interval},
       {"old_messages", &bounds.keeps_old_messages}, {"unnoticed", &bounds.is_loss_unnoticed},
       {"singly", &bounds.sends_entries_singly},     {"machines_on_disk", &bounds.has_machines_on_disk},
-      {"announcements", &bounds.has_announcements}};
+      {"announcements", &bounds.has_announcements}, {"old_log", &bounds.has_old_log}};
   const std::map<std::string_view, Clocks> clocks = {
       {"lapsed", Clocks::lapsed}, {"own", Clocks::own}, {"common", Clocks::common}};
   const auto kind = static_cast<std::size_t>(std::ranges::find(kind_names, name) - kind_names.begin());

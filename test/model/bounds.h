@@ -9,7 +9,7 @@
 //   propose=2 crash=1 ...   how often an action may happen; see Kind
 //   clocks=lapsed|own|common   see Clocks
 //   timeouts=2,1,1 speeds=1,2,2 priorities=1,2,0   for each member; timeouts in multiples of base_timeout
-//   slow_disks leases quiescence heartbeats singly old_messages unnoticed machines_on_disk announcements
+//   slow_disks leases quiescence heartbeats singly old_messages unnoticed machines_on_disk announcements old_log
 #pragma once
 
 #include <array>
@@ -49,13 +49,14 @@ enum class Kind : std::uint8_t {
   tick,
   timeout,  // a leader finds no quorum; any other member's election timer expires
   written,
-  install,  // the snapshot that the member fetches
-  copy,     // only in scripts
+  install,   // the snapshot that the member fetches
+  read_old,  // the disk answers the oldest ReadOldLog; 1: it fails
+  copy,      // only in scripts
 };
 constexpr std::size_t budgets = static_cast<std::size_t>(Kind::deliver);
-constexpr std::array<std::string_view, 19> kind_names = {
-    "propose", "read", "change", "transfer", "snapshot", "crash",   "shorten", "lose",    "restore", "hang",
-    "pass",    "wait", "wake",   "deliver",  "tick",     "timeout", "written", "install", "copy"};
+constexpr std::array<std::string_view, 20> kind_names = {
+    "propose", "read", "change", "transfer", "snapshot", "crash",   "shorten", "lose",    "restore",  "hang",
+    "pass",    "wait", "wake",   "deliver",  "tick",     "timeout", "written", "install", "read_old", "copy"};
 
 enum class Clocks : std::uint8_t {
   // The timers of followers have always expired, and all pre-votes are granted at once. Both rules only hold members
@@ -90,6 +91,7 @@ struct Bounds {
   bool is_loss_unnoticed = false;
   bool has_machines_on_disk = false;  // they keep what they have applied across a restart
   bool has_announcements = false;     // a leader announces each commit
+  bool has_old_log = false;           // the disks keep the entries that a snapshot covers
 
   [[nodiscard]] bool allows(Kind kind) const { return budget[static_cast<std::size_t>(kind)] > 0; }
   // False if no rule that reads these parts of a core can apply. The key of a state then leaves them out.

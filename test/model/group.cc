@@ -112,6 +112,7 @@ void add_actions(const Steps& steps, const Group& group, std::uint8_t member, st
   if (bounds.clocks != Clocks::common) add(Kind::timeout);
   if (bounds.clocks == Clocks::common || facts.is_leader) add(Kind::tick);
   if (bounds.clocks == Clocks::own && !facts.is_leader) actions.push_back({Kind::wait, member});
+  if (facts.reads_old) add(Kind::read_old, 0), add(Kind::read_old, 1);
   if (facts.fetches_from != 0) {
     const Id snapshot = steps.facts(group.members[facts.fetches_from - 1U]).snapshot;
     if (snapshot != none) add(Kind::install, snapshot);

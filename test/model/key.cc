@@ -37,7 +37,8 @@ class Key {
         has_long_times_(bounds.needs_long_times()),
         has_clock_(bounds.clocks == Clocks::common),
         has_leases_(bounds.has_leases),
-        has_quiescence_(bounds.has_quiescence) {}
+        has_quiescence_(bounds.has_quiescence),
+        has_old_log_(bounds.has_old_log) {}
 
   void put(const auto&... values) { (add(values), ...); }
   std::string text;
@@ -152,7 +153,7 @@ class Key {
     if (has_clock_) add(sent.ns);
     if (has_pace_) add(applied);
   }
-  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, Reads::Reader> Two>
+  template <OneOf<RequestVote, Vote, AppendRejected, ReadIndex, LostEntries, ReadOldLog, Reads::Reader> Two>
   void add(const Two& both) {
     const auto& [first, second] = both;
     put(first, second);
@@ -203,10 +204,12 @@ class Key {
   }
   void add(const Progress& progress) {
     const auto& [id, state, probe_is_out, match, next, fence, heard, answered, acknowledged, lease_from, lease, pace,
-                 attempt, is_full, snapshot, catches_up, inflight, inflight_bytes] = progress;
+                 attempt, is_full, snapshot, catches_up, awaits_disk, term_max, old_previous, inflight,
+                 inflight_bytes] = progress;
     // No window of a search is ever full, so `inflight` decides nothing.
     put(id, state, probe_is_out, match, next, fence, acknowledged, attempt, is_full, snapshot, catches_up);
     add_age(heard);
+    if (has_old_log_) put(awaits_disk, progress.bound(), progress.old_previous());
     if (has_pace_) add_age(answered.value_or(Instant{})), add(pace);
     if (has_leases_) put(lease_from.ns, lease);
   }
@@ -236,9 +239,9 @@ class Key {
     // For `random`, see key.h. `change` and `out` are empty between steps. `next_ignored` only limits log lines.
     const auto& [config, random, now, hard, log, snapshot, commit, free_to, handed, applied, applying_since, role,
                  change, election_due, leader_heard, promises, out, told_removed_by, is_removed, is_quiesced,
-                 next_ignored] = core;
+                 reads_old_log, next_ignored] = core;
     put(config.self, config.election_timeout, hard, log, snapshot, commit, free_to, handed, applied, role, promises,
-        told_removed_by, is_removed, is_quiesced);
+        told_removed_by, is_removed, is_quiesced, reads_old_log);
     add_due(config.promised_until);
     if (!core.is_leader()) add_due(election_due);
     if (applied < handed) add_age(applying_since, 2);
@@ -246,10 +249,10 @@ class Key {
     add_age(leader_heard, has_long_times_ || told_removed_by ? Core::long_silence : 1);
   }
   void add(const model::Member& member) {
-    const auto& [core, now, disk, copy, writes, fetch, attempts, hangs] = member;
+    const auto& [core, now, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads] = member;
     now_ = now;
     timeout_ = core->config().election_timeout;
-    put(*core, disk, copy, writes, fetch, attempts, hangs);
+    put(*core, disk, copy, writes, fetch, attempts, hangs, before_old, old, old_reads);
     if (has_clock_) add(now.ns);
   }
 
@@ -258,6 +261,7 @@ class Key {
   const bool has_clock_;
   const bool has_leases_;
   const bool has_quiescence_;
+  const bool has_old_log_;
   Instant now_;
   Duration timeout_;
 };

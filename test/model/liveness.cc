@@ -72,6 +72,7 @@ bool Liveness::give(Run& run, std::size_t member, Kind kind, Id argument) {
   in_flight_.insert(in_flight_.end(), step.sent.begin(), step.sent.end());
   if (!step.broken.empty()) broken_ = step.broken;
   if (steps_.bounds().has_slow_disks && !has(static_cast<Set>(run.stalled), member)) give(run, member, Kind::written);
+  if (steps_.facts(run.members[member]).reads_old) give(run, member, Kind::read_old);
   return true;
 }
 

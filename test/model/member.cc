@@ -14,13 +14,15 @@ namespace {
 constexpr raft::GroupId group{77};
 constexpr std::int64_t lease_margin_percent = 50;  // so that one clock may be twice as fast as another
 
-void start(Member& member, const raft::Config& config) {
+void start(Member& member, const raft::Config& config, const Bounds& bounds) {
   member.core.emplace(config, member.disk, member.now);
   make_timeouts_shortest(*member.core);
   member.disk.is_restarted = true;
   member.writes.clear();
   member.fetch.reset();
   member.hangs = false;
+  member.old_reads.clear();
+  if (bounds.has_old_log) member.core->step(member.now, raft::OldLog{true});
 }
 
 // One action of one member.
@@ -53,6 +55,7 @@ class Turn {
       case Kind::deliver: return deliver(*details.message);
       case Kind::tick: return core().deadline() <= member_.now && give(raft::Tick{});
       case Kind::timeout: return time_out();
+      case Kind::read_old: return read_old(details.number != 0);
       case Kind::written: return complete_write();
     }
     return false;
@@ -161,6 +164,7 @@ class Turn {
         if (bounds_.has_machines_on_disk && !member_.hangs) member_.disk.applied = record.index();
       }
       if (output.fetch) member_.fetch = output.fetch;
+      member_.old_reads.insert(member_.old_reads.end(), output.old_reads.begin(), output.old_reads.end());
       if (!output.apply.empty() && !member_.hangs) step(raft::Applied{output.apply.back().index()});
       if (output.write) member_.writes.push_back(std::move(*output.write));
       if (output.write && !bounds_.has_slow_disks) write_oldest();
@@ -211,6 +215,7 @@ class Turn {
     member_.writes.erase(member_.writes.begin());
     raft::Recovered& disk = member_.disk;
     if (write.hard_state) disk.hard_state = *write.hard_state;
+    if (write.base && bounds_.has_old_log) keep_old(write.base->last);
     if (write.base) disk.base = *write.base;
     std::erase_if(disk.entries, [&](const raft::Record& record) {
       return record.index() <= disk.base.last.index || (write.truncate_from && *write.truncate_from <= record.index());
@@ -220,6 +225,36 @@ class Turn {
       disk.entries.push_back(record);
     }
     step(raft::Written{write.id});
+  }
+
+  void keep_old(raft::Position base) {
+    if (base == member_.disk.base.last) return;
+    if (term_on(member_.disk, base.index) != base.term) {
+      member_.before_old = base;
+      return member_.old.clear();
+    }
+    for (const raft::Record& record : member_.disk.entries) {
+      if (record.index() <= base.index) member_.old.push_back(record);
+    }
+  }
+
+  // As storage::OldLog does, with one entry in a message.
+  bool read_old(bool fails) {
+    if (member_.old_reads.empty()) return false;
+    const auto [to, bound] = member_.old_reads.front();
+    member_.old_reads.erase(member_.old_reads.begin());
+    raft::OldEntries found{.member = to, .asked = bound.index, .previous = std::nullopt};
+    raft::Position previous = member_.before_old;
+    for (const raft::Record& record : member_.old) {
+      if (fails || bound.index < previous.index) break;
+      if (record.index() > bound.index || record.term() > bound.term) {
+        found.previous = previous;
+        found.entries = {record};
+        break;
+      }
+      previous = record.position();
+    }
+    return give(std::move(found));
   }
 
   bool complete_write() {
@@ -282,7 +317,7 @@ class Turn {
     }
     expect(check(disk).has_value(), "the member refuses to start from its disk");
     if (!effects.broken.empty()) return true;
-    start(member_, config);
+    start(member_, config, bounds_);
     drain();
     return true;
   }
@@ -305,16 +340,18 @@ Member::Member(raft::NodeId id, const Bounds& bounds) : now(Instant{} + Duration
     disk.hard_state.term = {1};
     disk.entries = {raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload)};
   }
-  start(*this, {.group = group,
-                .self = id,
-                .election_timeout = base_timeout * bounds.timeouts[id.value - 1],
-                .heartbeat_interval = bounds.has_heartbeat_interval ? moment : Duration{},
-                .log_bytes_retained = 0,
-                .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U},
-                .lease_reads = bounds.has_leases,
-                .lease_margin_percent = lease_margin_percent,
-                .quiesce_after = bounds.has_quiescence ? moment : Duration{},
-                .check_laws = true});
+  start(*this,
+        {.group = group,
+         .self = id,
+         .election_timeout = base_timeout * bounds.timeouts[id.value - 1],
+         .heartbeat_interval = bounds.has_heartbeat_interval ? moment : Duration{},
+         .log_bytes_retained = 0,
+         .replication = {.append_bytes_max = bounds.sends_entries_singly ? 1U : 4096U},
+         .lease_reads = bounds.has_leases,
+         .lease_margin_percent = lease_margin_percent,
+         .quiesce_after = bounds.has_quiescence ? moment : Duration{},
+         .check_laws = true},
+        bounds);
   static_cast<void>(core->take_output());
 }
 

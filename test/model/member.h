@@ -44,6 +44,10 @@ struct Member {
   std::optional<raft::Fetch> fetch;
   std::uint64_t attempts = 0;
   bool hangs = false;
+  // With Bounds::has_old_log: the entries up to the base of the disk, and the one before them.
+  raft::Position before_old;
+  std::vector<raft::Record> old;
+  std::vector<raft::ReadOldLog> old_reads;  // in progress
 };
 
 // The term of an entry on the disk. Empty: it is not there, or a snapshot covers it.

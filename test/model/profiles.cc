@@ -23,6 +23,10 @@ constexpr std::string_view overwritten = "timeout 1,settle,propose 1,copy 1,time
 constexpr std::string_view proposing = "timeout 1,settle,propose 1";
 // Member 1 leads term 2, and has begun a change that nobody else knows.
 constexpr std::string_view changing = "timeout 1,settle,change 1 0";
+// Member 1 has two entries of term 2 that nobody else has. Member 3 leads term 4, and has other ones only on its disk.
+constexpr std::string_view outrun =
+    "timeout 1,settle,propose 1,propose 1,timeout 2,settle 2 3,propose 2,propose 2,settle 2 3,timeout 3,settle 2 3,"
+    "snapshot 3";
 // Member 3 lacks the last entry.
 constexpr std::string_view unequal = "wait 2,wait 3,timeout 1,settle,propose 1,settle 1 2,crash 1,wait 1,wait 2,wait 3";
 // Member 2 has forgotten what is committed.
@@ -65,6 +69,8 @@ constexpr auto all = std::to_array<Profile>({
     {"priorities", "terms=2 priorities=1,2,0 propose=1 hang=1", led},
     {"hung_machine", "terms=2 propose=1 hang=1", led},
     {"snapshots", "terms=2 propose=2 snapshot=2 crash=1", led},
+    {"old_log", "terms=2 propose=2 snapshot=1 old_log", led},
+    {"old_log_diverged", "terms=5 propose=1 snapshot=1 old_log depth=9", outrun},
     {"reads", "terms=2 propose=1 read=2 depth=8", led},
     {"two_reads", "members=12 terms=2 propose=1 read=2", led},
     {"deposed_reads", "terms=3 read=1", deposed},
@@ -95,6 +101,8 @@ constexpr auto all = std::to_array<Profile>({
     {"removal_large", "terms=3 change=1 to=12", led},
     {"handover_large", "terms=3 transfer=1 wait=1", led},
     {"snapshots_large", "terms=3 snapshot=2", led},
+    {"old_log_large", "terms=2 propose=2 snapshot=2 crash=1 old_log", led},
+    {"old_log_diverged_large", "terms=5 propose=1 snapshot=1 old_log depth=14", outrun},
     {"reads_large", "terms=3 read=1 depth=13", led},
     {"quiescence_large", "terms=2 clocks=common quiescence pass=3 propose=1 heartbeats", led},
     {"leases_large", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=2 shorten=1", led},

@@ -36,7 +36,7 @@ std::string Script::command_for(Action action) const {
     const auto place = std::ranges::find(alike, action.argument) - alike.begin();
     return verb + (place == 0 ? "" : "#" + std::to_string(place + 1)) + " " + text;
   }
-  const bool has_number = action.kind == Kind::change || action.kind == Kind::transfer;
+  const bool has_number = action.kind == Kind::change || action.kind == Kind::transfer || action.kind == Kind::read_old;
   return verb + " " + std::to_string(action.member + 1) + (has_number ? " " + std::to_string(action.argument) : "");
 }
 

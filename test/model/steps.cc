@@ -72,7 +72,8 @@ Facts Steps::facts_of(const Member& member) {
               .is_leader = leader != nullptr,
               .has_lease = core.has_lease(member.now),
               .is_incomplete = member.disk.hard_state.is_incomplete,
-              .is_removed = core.is_removed()};
+              .is_removed = core.is_removed(),
+              .reads_old = !member.old_reads.empty()};
   // A repeated request of a follower begins a new round each time.
   const std::uint64_t rounds_max = bounds_.budget[static_cast<std::size_t>(Kind::read)] + 1U;
   facts.is_in_bounds = core.term().value <= bounds_.terms && core.log().last().index.value <= bounds_.length &&

@@ -49,6 +49,7 @@ struct Facts {
   bool has_lease = false;
   bool is_incomplete = false;
   bool is_removed = false;
+  bool reads_old = false;
   bool is_in_bounds = false;
   Id snapshot = none;
 };

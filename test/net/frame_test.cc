@@ -114,7 +114,7 @@ TEST(Frame, AChunkOfASnapshotUsesOnlyMemoryForItsLength) {
 
 TEST(Frame, RejectsInvalidFrames) {
   EXPECT_EQ(error_of("GET / HTTP/1.1\r\nHost: x\r\n").text, "data that is not a zraft frame");
-  EXPECT_EQ(error_of("GET /raft/stream/message/1 HTTP/1.1\r\n").text, sent_by_etcd);
+  EXPECT_EQ(error_of("GET /raft/stream/message/1 HTTP/1.1\r\n").code, Code::bad_request);
   EXPECT_EQ(error_of(header_of(0x465a, 9, 2, 1)).code, Code::unsupported);
   EXPECT_EQ(error_of(header_of(0x465a, 1, 9, 1)).code, Code::ok);
   EXPECT_EQ(error_of(header_of(0x465a, 1, 0, 1)).code, Code::unsupported);

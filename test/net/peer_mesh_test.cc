@@ -672,7 +672,7 @@ TEST_F(PeerMeshTest, AnOlderHostLearnsWhichRequestsAreOfOutsiders) {
   for (const bool is_of_outsider : {false, true}) {
     forward(Forwarder::Lane::entries, is_of_outsider);
     const FakeLink& link = *network_.attempts.back();
-    EXPECT_EQ(decode_hello(link.sent.at(0).body)->name, is_of_outsider ? http_front_end : etcd_front_end);
+    EXPECT_EQ(decode_hello(link.sent.at(0).body)->origin, is_of_outsider ? Origin::front_end : Origin::node);
   }
 }
 

@@ -356,6 +356,22 @@ TEST(Wire, StartPeerContainsOnlyLaterVersions) {
   EXPECT_FALSE(decode_request(early).has_value());
 }
 
+TEST(Wire, OnlyEarlierHostsTellACauseByTheirText) {
+  const Reply with_text{.error = {Code::too_large, write_was_applied}};
+  EXPECT_EQ(decode_reply(encode(with_text)).value().cause, node::Cause::none);
+  EXPECT_EQ(decode_reply(encode(with_text, 11), 11).value().cause, node::Cause::answer_is_too_large);
+  const Reply with_cause{.error = {Code::busy, "any text"}, .cause = node::Cause::session_is_full};
+  EXPECT_EQ(decode_reply(encode(with_cause)).value().cause, node::Cause::session_is_full);
+}
+
+TEST(Wire, OnlyEarlierClientsTellTheirOriginByTheirName) {
+  const auto origin_of = [](const Hello& hello) { return decode_hello(encode(hello)).value().origin; };
+  EXPECT_EQ(origin_of(hello_of_client("etcd", Origin::outside)), Origin::outside);
+  EXPECT_EQ(origin_of(hello_of_client("etcd", Origin::outside, 11)), Origin::node);
+  EXPECT_EQ(origin_of(hello_of_client("any", Origin::front_end)), Origin::front_end);
+  EXPECT_EQ(hello_of_client("any", Origin::node).name, "etcd");
+}
+
 TEST(Wire, BuildsBeforeVersionTenGetNoNotes) {
   PeerStatus member{.membership = raft::membership_of({{{1}, "a@a:1"}})};
   member.membership.notes[{1}] = "a note";

@@ -77,7 +77,7 @@ class FakeMachine final : public Machine {
 
   [[nodiscard]] bool is_vital(raft::EntryType, BytesView data, BytesView) const override { return data == "!"; }
 
-  Result<> apply_into(const raft::Record& record, Outcome& outcome) override {
+  Result<> apply_into(const raft::Record& record, void* /*context*/, Outcome& outcome) override {
     if (record.type() != raft::EntryType::command && record.type() != raft::EntryType::session) return {};
     look_where();
     const BytesView data = record.payload();

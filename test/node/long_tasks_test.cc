@@ -11,15 +11,15 @@ namespace {
 
 class FakeFetch final : public Fetch {
  public:
-  FakeFetch(std::uint64_t bytes, std::function<void()> work) : bytes_(bytes), work_(std::move(work)) {}
+  FakeFetch(std::uint64_t bytes, std::function<Result<>()> work) : bytes_(bytes), work_(std::move(work)) {}
   [[nodiscard]] std::uint64_t bytes() const override { return bytes_; }
   [[nodiscard]] std::size_t values() const override { return 1; }
   void announce() const override {}
-  void run() override { work_(); }
+  Result<> run() override { return work_(); }
 
  private:
   std::uint64_t bytes_;
-  std::function<void()> work_;
+  std::function<Result<>()> work_;
 };
 
 // Its state is the text of all commands. It notes what runs on the worker.
@@ -27,7 +27,7 @@ class MachineWithLongTasks final : public Machine, public LargeState {
  public:
   explicit MachineWithLongTasks(const Place& place) : place_(place) {}
 
-  Result<> apply_into(const raft::Record& record, Outcome& /*outcome*/) override {
+  Result<> apply_into(const raft::Record& record, void* /*context*/, Outcome& /*outcome*/) override {
     note(record.payload());
     state_ += record.payload();
     return {};
@@ -41,12 +41,13 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   void begin_trial(std::shared_ptr<Fetch> fetched) override { has_fetched_ = fetched != nullptr; }
   [[nodiscard]] std::shared_ptr<Fetch> end_trial() override {
     if (!misses_) return nullptr;
-    return std::make_shared<FakeFetch>(missed_bytes_, [this] {
+    return std::make_shared<FakeFetch>(missed_bytes_, [this]() -> Result<> {
       note("+");
       failure_ = read_error;
+      return read_error ? std::unexpected(*read_error) : Result<>();
     });
   }
-  [[nodiscard]] std::optional<Error> failure() const override { return failure_; }
+  [[nodiscard]] std::optional<Error> damage() const override { return failure_; }
   [[nodiscard]] Task take_chore() override {
     return std::exchange(has_chore, false) ? Task([this] { note("chore"); }) : nullptr;
   }
@@ -69,16 +70,11 @@ class MachineWithLongTasks final : public Machine, public LargeState {
   [[nodiscard]] bool is_long_command(BytesView command) const override { return command.front() <= 'Z'; }
   [[nodiscard]] bool is_long_expiry(SessionId /*session*/) const override { return false; }
   [[nodiscard]] bool is_long_query(BytesView query) const override { return is_long_command(query); }
-  void on_answered(raft::Index, ClusterTime) override {}
-  [[nodiscard]] std::vector<Bytes> ends_of_leases(ClusterTime, ClusterTime) override { return {}; }
-  [[nodiscard]] StateUsage usage() const override {
-    StateUsage usage;
-    usage.data_bytes = state_.size();
-    usage.snapshot_work = snapshot_work;
-    usage.snapshot_after = snapshot_after;
-    usage.stored_bytes = stored_bytes;
-    usage.unsaved_percent = unsaved_percent;
-    return usage;
+  [[nodiscard]] SnapshotNeeds needs() const override {
+    return {.snapshot_work = snapshot_work,
+            .snapshot_after = snapshot_after,
+            .stored_bytes = stored_bytes,
+            .unsaved_percent = unsaved_percent};
   }
 
   mutable std::string on_worker;
@@ -114,7 +110,7 @@ class LongTasks : public MachineRunnerBench {
       const std::string text = answer ? answer->result + "@" + std::to_string(seen.value) : "";
       answers.push_back(query + ": " + (answer ? text : std::string(name_of(answer.error().code))));
     };
-    runner->ask(query, note, deadline);
+    runner->queries().ask(query, note, deadline);
   }
 
   using Texts = std::vector<std::string>;
@@ -130,7 +126,6 @@ TEST_F(LongTasks, ALongCommandRunsOnTheWorkerAndInItsTurn) {
   feed("d");
   EXPECT_EQ(large_->on_worker, "C");
   EXPECT_EQ(answers, Texts{"q: abC@3"});
-  EXPECT_EQ(runner->usage().data_bytes, 4U);
 }
 
 TEST_F(LongTasks, ASnapshotIsDueByItsWorkAndNotByTheSizeOfItsSharedParts) {
@@ -161,7 +156,7 @@ TEST_F(LongTasks, CommandsAndOtherQueriesPassAQueryThatWaitsForTheDisk) {
   feed("a");
   ask_until("q");
   EXPECT_EQ(answers, Texts{"q: a@1"});
-  EXPECT_EQ(runner->questions(), 10U);
+  EXPECT_EQ(runner->queries().size(), 10U);
   loop.run();
   EXPECT_EQ(std::ranges::count(answers, "cold: a@1"), 10);
   EXPECT_EQ(large_->on_worker, std::string(10, '+'));
@@ -214,17 +209,17 @@ TEST_F(LongTasks, WritesOutrunOnlyASnapshotThatNobodyHasAskedFor) {
   snapshots.is_prompt = false;
   make_runner();
   for (int i = 0; i < 3; ++i) feed_and_run("x");
-  ASSERT_TRUE(runner->is_saving());
-  EXPECT_FALSE(runner->is_outrun());
+  ASSERT_TRUE(runner->saver().is_saving());
+  EXPECT_FALSE(runner->saver().is_outrun());
   large_->unsaved_percent = 100;
   feed_and_run("x");
-  EXPECT_TRUE(runner->is_outrun());
+  EXPECT_TRUE(runner->saver().is_outrun());
   save_now("operator");
   snapshots.finish_save();
   loop.run();
   feed_and_run("x");
-  ASSERT_TRUE(runner->is_saving());
-  EXPECT_FALSE(runner->is_outrun());
+  ASSERT_TRUE(runner->saver().is_saving());
+  EXPECT_FALSE(runner->saver().is_outrun());
 }
 
 TEST_F(LongTasks, WritesKeepThePaceOfTheLastSnapshot) {
@@ -236,12 +231,12 @@ TEST_F(LongTasks, WritesKeepThePaceOfTheLastSnapshot) {
   snapshots.finish_save();
   loop.run();
   for (int i = 0; i < 3; ++i) feed_and_run("x");
-  ASSERT_TRUE(runner->is_saving());
+  ASSERT_TRUE(runner->saver().is_saving());
   const auto pause_at = [this](std::uint64_t percent) {
     large_->unsaved_percent = percent;
     feed_and_run("x");
     int milliseconds = 0;
-    for (; runner->is_ahead_of_snapshot(); ++milliseconds) loop.advance(Duration::milliseconds(1));
+    for (; runner->saver().is_ahead_of_snapshot(); ++milliseconds) loop.advance(Duration::milliseconds(1));
     return milliseconds;
   };
   EXPECT_EQ(pause_at(10), 0);

@@ -43,12 +43,12 @@ class MachineRunnerBench : public ::testing::Test, protected MachineRunner::Owne
     loop.run();
   }
   void ask(const std::string& query) {
-    runner->ask(query, [this, query](const Result<Queried>& answer, raft::Index) {
+    runner->queries().ask(query, [this, query](const Result<Queried>& answer, raft::Index) {
       answers.push_back(query + ": " + (answer ? answer->result : answer.error().text));
     });
   }
   void save_now(const std::string& who) {
-    runner->save_now([this, who](const Result<raft::SnapshotMeta>& saved_now) {
+    runner->saver().save_now([this, who](const Result<raft::SnapshotMeta>& saved_now) {
       told.push_back(who + ": " + (saved_now ? std::to_string(saved_now->last.index.value) : saved_now.error().text));
     });
   }

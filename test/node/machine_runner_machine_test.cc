@@ -128,11 +128,11 @@ TEST_P(MachineRunnerInstall, QueriesWaitForIt) {
   ask("q");
   loop.run();
   EXPECT_TRUE(answers.empty());
-  EXPECT_EQ(runner->questions(), 1U);
+  EXPECT_EQ(runner->queries().size(), 1U);
   snapshots.finish_read();
   loop.run();
   EXPECT_EQ(answers, std::vector<std::string>{"q: ABCDE"});
-  EXPECT_EQ(runner->questions(), 0U);
+  EXPECT_EQ(runner->queries().size(), 0U);
 }
 
 TEST_P(MachineRunnerInstall, AFailureIsFinalAndReported) {
@@ -249,7 +249,7 @@ TEST_F(BlockingMachineRunner, DoesNotSplitBatchesWhileASnapshotIsWritten) {
   snapshots.is_prompt = false;
   make();
   feed_and_run("a");
-  ASSERT_TRUE(runner->is_saving());
+  ASSERT_TRUE(runner->saver().is_saving());
   applied_to.clear();
   feed_and_run(std::string(1000, 'x'));
   EXPECT_EQ(applied_to, Indices{1001});
@@ -260,7 +260,7 @@ TEST_F(BlockingMachineRunner, AlternatesBetweenCommandsAndQueries) {
   // Each answer triggers the next query, without end.
   int asked = 0;
   std::function<void()> ask_again = [&] {
-    if (++asked < 100) runner->ask("q", [&](const Result<Queried>&, raft::Index) { ask_again(); });
+    if (++asked < 100) runner->queries().ask("q", [&](const Result<Queried>&, raft::Index) { ask_again(); });
   };
   ask_again();
   feed(std::string(3000, 'x'));
@@ -284,10 +284,10 @@ TEST_F(BlockingMachineRunner, DropsQueriesThatNobodyWaitsForAndAppliesBetweenSlo
   };
   worker.inner.hold();
   feed("a");
-  runner->ask("first", note);
-  runner->ask("too late", note, loop.now() + Duration::seconds(5));
-  runner->ask("abandoned", note, Instant::never(), is_abandoned);
-  runner->ask("last", note);
+  runner->queries().ask("first", note);
+  runner->queries().ask("too late", note, loop.now() + Duration::seconds(5));
+  runner->queries().ask("abandoned", note, Instant::never(), is_abandoned);
+  runner->queries().ask("last", note);
   feed("b");
   *is_abandoned = true;
   worker.inner.release();

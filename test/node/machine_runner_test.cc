@@ -62,7 +62,7 @@ TEST_P(MachineRunnerSnapshot, OfALargeStateIsDueEarlierWhenTheGroupIsIdle) {
   make();
   for (const std::uint64_t entries : {4, 5, 9, 10}) {
     while (fed < entries) feed_and_run("x");
-    runner->on_idle();
+    runner->saver().on_idle();
     loop.run();
   }
   EXPECT_EQ(saved, (Indices{5, 10}));
@@ -72,7 +72,7 @@ TEST_P(MachineRunnerSnapshot, IsNeverDueWithoutARule) {
   entry_bytes = std::size_t{1} << 20;
   make();
   feed_and_run(std::string(5000, 'x'));
-  runner->on_idle();
+  runner->saver().on_idle();
   loop.run();
   EXPECT_EQ(machine.snapshots_asked, 0);
 }
@@ -83,7 +83,7 @@ TEST_P(MachineRunnerSnapshot, W61_IsWrittenWhileCommandsAreApplied) {
   snapshots.is_prompt = false;
   make();
   feed_and_run("abcd");
-  EXPECT_TRUE(runner->is_saving());
+  EXPECT_TRUE(runner->saver().is_saving());
   feed_and_run("e");
   ask("q");
   loop.run();
@@ -92,7 +92,7 @@ TEST_P(MachineRunnerSnapshot, W61_IsWrittenWhileCommandsAreApplied) {
   loop.run();
   EXPECT_EQ(stored(3), "abc");
   EXPECT_EQ(saved, Indices{3});
-  EXPECT_FALSE(runner->is_saving());
+  EXPECT_FALSE(runner->saver().is_saving());
 }
 
 TEST_P(MachineRunnerSnapshot, IsSkippedIfAnotherOneIsBeingWritten) {

@@ -179,6 +179,7 @@ class OneCore {
   [[nodiscard]] const std::vector<Write>& writes() const { return writes_; }
   [[nodiscard]] const std::vector<Record>& applied() const { return applied_; }
   [[nodiscard]] const std::vector<Fetch>& fetched() const { return fetched_; }
+  [[nodiscard]] std::vector<ReadOldLog> take_old_reads() { return std::exchange(old_reads_, {}); }
   [[nodiscard]] std::vector<Bytes> story() const {
     std::vector<Bytes> out;
     for (const Event& event : events_) out.push_back(describe({1}, event));
@@ -218,6 +219,7 @@ class OneCore {
       events_.insert(events_.end(), output.events.begin(), output.events.end());
       applied_.insert(applied_.end(), output.apply.begin(), output.apply.end());
       if (output.fetch) fetched_.push_back(*output.fetch);
+      old_reads_.insert(old_reads_.end(), output.old_reads.begin(), output.old_reads.end());
       if (output.write) {
         pending_.push_back(output.write->id);
         writes_.push_back(std::move(*output.write));
@@ -238,6 +240,7 @@ class OneCore {
   std::vector<Event> events_;
   std::vector<Record> applied_;
   std::vector<Fetch> fetched_;
+  std::vector<ReadOldLog> old_reads_;
   std::vector<Write> writes_;
 };
 

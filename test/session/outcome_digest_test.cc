@@ -50,10 +50,12 @@ TEST(OutcomeDigestTest, P67_IsTheSameOnlyForTheSameOutcomes) {
 TEST(OutcomeDigestTest, IsTheSameForChangesThatAreListedLater) {
   const auto digest_of = [](const node::Outcome& outcome) {
     OutcomeDigest digest(1);
-    EXPECT_TRUE(digest.add({1}, outcome));
+    EXPECT_TRUE(digest.add({1}, outcome).value());
     return digest.end(0);
   };
-  const node::LongChanges listed = [](const node::ShowChange& show) { show("key", [] { return Bytes("event"); }); };
+  const node::LongChanges listed = [](const node::ShowChange& show) {
+    return show("key", [] { return Bytes("event"); });
+  };
   EXPECT_EQ(digest_of({.result = {}, .long_changes = listed}),
             digest_of({.result = {}, .changes = {{"key", "event"}}}));
 }
@@ -62,8 +64,8 @@ TEST(OutcomeDigestTest, P67_CoversTheChangesTheStateAndTheNumberOfSessions) {
   const raft::Index end{interval};
   const auto digest_of = [&](const node::Outcome& outcome, std::uint64_t state) {
     OutcomeDigest digest(interval);
-    for (std::uint64_t index = 1; index < end.value; ++index) EXPECT_FALSE(digest.add({index}, {}));
-    EXPECT_TRUE(digest.add(end, outcome));
+    for (std::uint64_t index = 1; index < end.value; ++index) EXPECT_FALSE(digest.add({index}, {}).value());
+    EXPECT_TRUE(digest.add(end, outcome).value());
     return digest.end(state);
   };
   const std::uint64_t plain = digest_of({}, 1);

@@ -52,15 +52,16 @@ class WatchesTest : public ::testing::Test, private Watches::Sink {
 TEST_F(WatchesTest, CopyOfALongListOnlyWhatTheyOrTheHistoryCanUse) {
   int count = 10;
   const node::LongChanges changes = [&count](const node::ShowChange& show) {
-    for (int key = 0; key < count; ++key) show("k" + std::to_string(key), [] { return Bytes("gone"); });
+    for (int key = 0; key < count; ++key) EXPECT_TRUE(show("k" + std::to_string(key), [] { return Bytes("gone"); }));
+    return Result<>();
   };
-  apply(11, watches.choose(changes, 1'000));
+  apply(11, watches.choose(changes, 1'000).value());
   ASSERT_TRUE(add(first, {{"k9"}, {"k9999"}}, 10));
   EXPECT_EQ(take(), (Strings{"1.1 at 11: k9=gone"})) << "the history has room for these";
 
   ASSERT_TRUE(add(second, {{"k", true}}, 11));
   count = 10'000;
-  std::vector<node::Change> chosen = watches.choose(changes, 1'000);
+  std::vector<node::Change> chosen = watches.choose(changes, 1'000).value();
   EXPECT_LT(chosen.size(), 200U);
   EXPECT_TRUE(take().at(0).starts_with("1.2 ended: one write has changed more bytes"));
   apply(12, std::move(chosen));
@@ -70,11 +71,12 @@ TEST_F(WatchesTest, CopyOfALongListOnlyWhatTheyOrTheHistoryCanUse) {
 
 TEST_F(WatchesTest, ThatNeedMostOfTheMemoryForALongListEnd) {
   const node::LongChanges changes = [](const node::ShowChange& show) {
-    for (int key = 0; key < 10'000; ++key) show("k" + std::to_string(key), [] { return Bytes("gone"); });
+    for (int key = 0; key < 10'000; ++key) EXPECT_TRUE(show("k" + std::to_string(key), [] { return Bytes("gone"); }));
+    return Result<>();
   };
   ASSERT_TRUE(add(first, {{"k9999"}}, 10));
   ASSERT_TRUE(add(second, {{"k", true}}, 10));
-  std::vector<node::Change> chosen = watches.choose(changes, SIZE_MAX, 30'000);
+  std::vector<node::Change> chosen = watches.choose(changes, SIZE_MAX, 30'000).value();
   EXPECT_LT(chosen.size(), 300U);
   EXPECT_TRUE(take().at(0).contains("than the node has memory for"));
   apply(11, std::move(chosen));

@@ -17,13 +17,15 @@ TOTALS = "SELECT count(*), sum(number = before) FROM numbers"
 
 
 class Sqlite(Node):
+    program = ("example_sqlite",)
     peers = ()
 
     def start(self):
         self.output_path = self.log_path.with_suffix(".out")
         self.lines_read = 0
         with open(self.log_path, "ab") as log, open(self.output_path, "wb") as output:
-            self.process = subprocess.Popen([BIN / "example_sqlite", self.data, self.peer, *self.peers],
+            words = [BIN / self.program[0], *self.program[1:], self.data, self.peer, *self.peers]
+            self.process = subprocess.Popen(words,
                                             stdin=subprocess.PIPE, stdout=output, stderr=log,
                                             preexec_fn=die_with_parent)  # noqa: PLW1509 (no threads)
 
@@ -36,11 +38,11 @@ class Sqlite(Node):
         self.process.stdin.write("".join(line + "\n" for line in lines).encode())
         self.process.stdin.flush()
 
-    def read(self, count):
+    def read(self, count, last=("failed", "error")):
         def lines():
             assert self.is_running(), self.log()
             found = self.output_path.read_text().split("\n")[self.lines_read:-1][:count]
-            return found if len(found) == count or any(line.startswith(("failed", "error")) for line in found) else None
+            return found if len(found) == count or any(line.startswith(last) for line in found) else None
         found = wait.until(f"{self.name} prints {count} lines", lines, patience=90)
         self.lines_read += count
         return found

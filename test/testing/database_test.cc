@@ -31,6 +31,14 @@ class Folder final : public zraft::SnapshotWriter, public zraft::SnapshotReader 
   std::string path_;
 };
 
+// Puts the number of each repetition in place of '#'.
+std::string repeated(const std::string& part, int count) {
+  std::string all;
+  for (int number = 1; number <= count; ++number)
+    all += std::string(part).replace(part.find('#'), 1, std::to_string(number));
+  return all;
+}
+
 class SqliteExample : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -89,6 +97,16 @@ TEST_F(SqliteExample, AFailingCommandHasNoEffectAndKeepsItsBatch) {
            "CREATE TABLE u(a DEFAULT CURRENT_TIMESTAMP); INSERT INTO u DEFAULT VALUES",
            "INSERT INTO t VALUES (9223372036854775807, 1), (NULL, 2)",
            "UPDATE sqlite_sequence SET seq = 9223372036854775807",
+           "UPDATE sqlite_sequence SET rowid = 9223372036854775807",
+           "INSERT INTO t(v) VALUES (zeroblob(900000000))",
+           "WITH n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO t(v) SELECT zeroblob(1900000) FROM n",
+           "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT zeroblob(1900000) FROM n ORDER BY i",
+           "CREATE INDEX i ON t(\"b\")",
+           "CREATE INDEX i ON t(true); ALTER TABLE t ADD COLUMN true",
+           "EXPLAIN SELECT * FROM t",
+           "CREATE VIEW u AS SELECT 1",
+           "WITH a0 AS (SELECT 1)" + repeated(", a# AS (SELECT * FROM a0)", 300) + " SELECT 1",
+           "SELECT CASE" + repeated(" WHEN length(hex(zeroblob(990000 - #))) = 1 THEN 1", 1'000) + " END",
            "SELECT hex(zeroblob(600000))",
            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) UPDATE t SET v = (SELECT max(i) FROM n)"}) {
     const std::string answer = apply("UPDATE t SET v = 'lost'; " + wrong);
@@ -100,6 +118,25 @@ TEST_F(SqliteExample, AFailingCommandHasNoEffectAndKeepsItsBatch) {
   EXPECT_EQ(query("SELECT * FROM u ORDER BY id"), "ok\n1|a\n2|b");
   EXPECT_EQ(database_->bookmark(), "second");
   EXPECT_FALSE(std::filesystem::exists(directory_ + "/other"));
+}
+
+TEST_F(SqliteExample, TheResultsDoNotDependOnTheBatchesOrThePages) {
+  EXPECT_EQ(apply("UPDATE t SET v = length(printf('%.*c', 1500000, 'x') || 'y')"), "ok");
+  apply("UPDATE t SET v = length(printf('%.*c', 3000000, 'x'))");
+  const std::string before = apply("SELECT v FROM t");
+  EXPECT_TRUE(apply("INSERT OR ROLLBACK INTO t VALUES (1, 'x')").starts_with("error: "));
+  EXPECT_EQ(apply("SELECT v FROM t"), before);
+  EXPECT_EQ(apply("SELECT rootpage FROM sqlite_master WHERE name = 't'"), "ok\nNULL");
+}
+
+// SQLite calls this a full disk.
+TEST_F(SqliteExample, ATableWithoutAFurtherKeyIsAnAnswer) {
+  EXPECT_EQ(apply("CREATE UNIQUE INDEX i ON t(v); INSERT OR IGNORE INTO t VALUES (9223372036854775807, 'a')"), "ok");
+  EXPECT_TRUE(apply("INSERT INTO t(v) VALUES ('b')").starts_with("error: "));
+  EXPECT_EQ(apply("INSERT INTO t VALUES (2, 'c')"), "ok");
+  ASSERT_TRUE(database_->commit("second"));
+  EXPECT_EQ(query("SELECT * FROM t ORDER BY id"), "ok\n1|a\n2|c");
+  EXPECT_EQ(query("SELECT seq FROM sqlite_sequence"), "ok\n9223372036854775807");
 }
 
 TEST_F(SqliteExample, AQueryCannotWrite) {
@@ -131,7 +168,8 @@ TEST_F(SqliteExample, ADiskThatTakesNoMoreIsAFailureAndNoResult) {
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   const rlimit small{.rlim_cur = 1'000'000, .rlim_max = before.rlim_max};
   ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
-  const std::string beyond_the_cache = apply("INSERT INTO t(v) VALUES (zeroblob(20000000))");
+  const std::string beyond_the_cache =
+      apply("INSERT INTO t(v) SELECT zeroblob(1900000) FROM (VALUES (1), (2), (3), (4), (5))");
   reopen();
   const std::string in_the_cache = apply("INSERT INTO t(v) VALUES (zeroblob(1200000))");
   const zraft::Result<> committed = database_->commit("second");

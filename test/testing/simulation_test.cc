@@ -304,6 +304,80 @@ TEST(Simulation, FindsEffectsThatAreStoredOutsideTheCommit) {
   expect_found<Wrong>("was created after a restart");
 }
 
+TEST(Simulation, FindsAContextThatLeadsToAnotherResult) {
+  struct WithContext : InMemory {
+    Applied apply(const Command& command) override {
+      const auto* text = static_cast<const std::string*>(command.context);
+      return InMemory::apply(
+          {.index = command.index, .time = command.time, .data = text != nullptr ? BytesView(*text) : command.data});
+    }
+  };
+  Simulation simulation = simulation_of<WithContext>(1);
+  simulation.context = [](BytesView command) { return std::make_shared<std::string>(command); };
+  EXPECT_TRUE(simulate(simulation));
+  simulation.context = [](BytesView /*command*/) { return std::make_shared<std::string>("1"); };
+  expect_fails(simulation, "but the reference has");
+}
+
+TEST(Simulation, ShowsWhereTwoLongAnswersDiffer) {
+  struct Wrong : Forgetful {
+    [[nodiscard]] Result<Queried> query(BytesView /*query*/) const override {
+      return Queried{std::string(5'000, '-') + "count=" + std::to_string(tally_.count)};
+    }
+  };
+  const std::string failure = expect_fails(simulation_of<Wrong>(5), "they differ from byte 500");
+  EXPECT_TRUE(failure.contains("--count=")) << failure;
+}
+
+// The present release has a new command, which the earlier one would take for a number.
+template <bool waits_for_upgrade>
+struct Doubling : InMemory {
+  Applied apply(const Command& command) override {
+    const bool is_known = !waits_for_upgrade || command.program_version >= 2;
+    if (is_known && command.data == "0") tally_.sum = tally_.sum % 1'000 * 2;
+    return InMemory::apply(command);
+  }
+};
+
+template <class Present>
+Simulation update_to() {
+  Simulation simulation = simulation_of<Present>(2);
+  simulation.command = [](Random& random) { return std::to_string(random.below(5)); };
+  simulation.program_version = 2;
+  simulation.earlier = {
+      .factory = [] { return std::make_unique<InMemory>(); }, .command = simulation.command, .program_version = 1};
+  return simulation;
+}
+
+TEST(Simulation, AnUpdateThatWaitsForTheUpgradePasses) {
+  Simulation simulation = update_to<Doubling<true>>();
+  std::uint64_t later_commands = 0;
+  simulation.command = [&later_commands](Random& /*random*/) { return ++later_commands, "0"; };
+  const Result<Counts> counts = simulate(simulation);
+  ASSERT_TRUE(counts) << counts.error().text;
+  EXPECT_GE(counts->updates, 2U);
+  EXPECT_GT(later_commands, 0U);
+}
+
+TEST(Simulation, FindsAnUpdateThatChangesAnOldCommand) {
+  expect_fails(update_to<Doubling<false>>(), "It runs the earlier release");
+}
+
+TEST(Simulation, FindsAnUpdateThatCannotReadEarlierSnapshots) {
+  struct Wrong : InMemory {
+    Result<SnapshotTask> snapshot() override { return snapshot_of("new format" + tally_.encoded()); }
+    Result<> restore(SnapshotReader& reader) override {
+      const Bytes state = state_of(reader).value();
+      if (!state.starts_with("new format")) return fail(Code::corrupt, "unknown format");
+      Decoder in(BytesView(state).substr(10));
+      tally_ = Tally::decoded(in);
+      return {};
+    }
+  };
+  EXPECT_TRUE(simulate(simulation_of<Wrong>(1)));
+  expect_fails(update_to<Wrong>(), "restore");
+}
+
 TEST(Simulation, ASeedRepeatsItsFailureAndItsTrace) {
   Simulation simulation = simulation_of<Forgetful>(5);
   simulation.first_seed = 41;

@@ -5,7 +5,9 @@
 #include "zraft/backup/backup.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -17,12 +19,17 @@
 #include "zraft/backup/restore_job.h"
 #include "zraft/backup/trial_restore.h"
 #include "zraft/base/codec.h"
+#include "zraft/base/versions.h"
 #include "zraft/net/address.h"
 #include "zraft/net/event_loop.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
+#include "zraft/node/guarded.h"
+#include "zraft/session/machine_files.h"
+#include "zraft/session/session_table.h"
 #include "zraft/storage/real_files.h"
+#include "zraft/storage/snapshot_store.h"
 
 namespace zraft::backup {
 namespace {
@@ -56,6 +63,52 @@ Result<> check_names(const std::vector<std::string>& names, const std::string& f
     if (const auto parsed = parse(name); !parsed) return fail(parsed);
   }
   return {};
+}
+
+class TemporaryDirectory {
+ public:
+  TemporaryDirectory() = default;
+  ~TemporaryDirectory() {
+    std::error_code ignored;
+    if (!path_.empty()) std::filesystem::remove_all(path_, ignored);
+  }
+  TemporaryDirectory(const TemporaryDirectory&) = delete;
+  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
+
+  Result<std::string> make(const std::string& parent) {
+    std::error_code error;
+    const std::filesystem::path base =
+        parent.empty() ? std::filesystem::temp_directory_path(error) : std::filesystem::absolute(parent, error);
+    std::string path = base / "zraft-import-XXXXXX";
+    if (!error && ::mkdtemp(path.data()) == nullptr) error.assign(errno, std::generic_category());
+    if (error) return fail(Code::io, "cannot create " + path + ": " + error.message() + "; choose another directory");
+    return path_ = path;
+  }
+
+ private:
+  std::string path_;
+};
+
+Result<RestoreSource> write_import(storage::Files& files, const ImportOptions& options, node::SnapshotTask write) {
+  const std::string directory = "snapshots";
+  if (Result<> made = files.make_directory(directory); !made) return fail(made);
+  session::SessionTable sessions(false);
+  sessions.set_version(versions::newest, options.program_version);
+  node::SnapshotTask careful = [&write](node::SnapshotWriter& writer) {
+    return node::guarded([&] { return write(writer); }, "the task of the import");
+  };
+  // The transfer replaces the id and the members.
+  const raft::SnapshotMeta meta{.last = {{1}, {std::max<std::uint64_t>(options.last_index, 1)}},
+                                .membership = raft::membership_of({{.id = {1}, .peer = options.group.peers.front()}}),
+                                .membership_index = {1},
+                                .time = {}};
+  auto manifest =
+      storage::write_snapshot(files, directory, raft::GroupId{1}, options.group.backend, meta,
+                              session::with_file(std::move(careful), session::sessions_file, sessions.encode()));
+  if (!manifest) return fail(manifest);
+  auto opened = storage::open_snapshot_to_send(files, directory, *manifest);
+  if (!opened) return fail(opened);
+  return RestoreSource{.summary = {}, .manifest = std::move(*manifest), .files = std::move(*opened)};
 }
 
 // Runs the loop until the job that `begin` returns has called its callback.
@@ -127,6 +180,30 @@ Result<Restoration> restore_backup(const RestoreOptions& options) {
                                         static_cast<std::uint64_t>(std::max<std::int64_t>(now.count(), 0)),
                                         Random(net::seed_of_the_system()), std::move(done));
   });
+}
+
+Result<> import_group(const ImportOptions& options, node::SnapshotTask write) {
+  const client::NewGroup& group = options.group;
+  if (Result<> valid = check_names(group.peers, "name@host:port", net::parse_peer); !valid) return valid;
+  if (options.last_index >= std::uint64_t{1} << 48) return fail(Code::bad_request, "last_index must be below 2^48");
+  if (write == nullptr) return fail(Code::bad_request, "the task of the import is empty");
+  auto tls = net::TlsContext::load(options.tls);
+  if (!tls) return fail(tls);
+  TemporaryDirectory temporary;
+  const auto directory = temporary.make(options.directory);
+  if (!directory) return fail(directory);
+  const auto place = place_of(*directory + "/import");
+  if (!place) return fail(place);
+  Result<RestoreSource> source = write_import(*place->files, options, std::move(write));
+  if (!source) return fail(source);
+  net::TcpNetwork network(*place->loop, {.tls = std::move(*tls)});
+  const RestoreOptions restore{
+      .group = group.name, .peers = group.peers, .timeout = options.timeout, .progress = options.progress};
+  const auto restored = wait_for<Restoration>(*place->loop, [&](auto done) {
+    return std::make_unique<RestoreJob>(*place->loop, network, restore, std::move(*source),
+                                        Random(net::seed_of_the_system()), std::move(done));
+  });
+  return restored ? Result<>() : fail(restored);
 }
 
 std::uint64_t quota_in(const net::Reply& reply) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Backup and restore of a group. A backup is one file with the state of a group at one position in its log
-// (docs/backup_format.md). All functions block until they are done, and are thread-safe.
+// Backup and restore of a group, and the import of a state that no group has yet. A backup is one file with the state
+// of a group at one position in its log (docs/backup_format.md). All functions block, and are thread-safe.
 //
 //   const auto backup = take_backup({.hosts = {"127.0.0.1:7101"}, .group = "kv", .file = "kv.bak"});
 //   if (!backup) ...   // backup.error().text says what to do
@@ -93,5 +93,22 @@ struct Restoration {
 // when the first peer runs with the state, and the others have started. After an error there is no group, unless the
 // error names hosts that could not be reached. Errors: corrupt, unsupported, and those of Client::create_group().
 [[nodiscard]] Result<Restoration> restore_backup(const RestoreOptions& options);
+
+// Options of import_group().
+struct ImportOptions {
+  client::NewGroup group = {};  // its nodes must run, and must not have created it
+  // Where the files are kept until they are sent. On the disk of the database, they can be hard links. Empty: $TMPDIR.
+  std::string directory = {};
+  std::uint32_t program_version = 0;        // that the state needs; see Options::program_version
+  Duration timeout = Duration::seconds(5);  // for everything but the transfer
+  client::Progress progress = nullptr;      // as in BackupOptions
+  net::TlsFiles tls = {};                   // as in BackupOptions
+  std::uint64_t last_index = 0;             // if the data holds indexes of an earlier log: all new ones are above this
+};
+
+// Creates a group that begins with existing data. `write` runs once, on this thread, and writes the files that
+// restore() of the state machine reads: for example a checkpoint of the database. They need no bookmark. Returns like
+// restore_backup(). Errors: those of `write` and of restore(), and those of Client::create_group().
+[[nodiscard]] Result<> import_group(const ImportOptions& options, node::SnapshotTask write);
 
 }  // namespace zraft::backup

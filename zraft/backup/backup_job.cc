@@ -18,9 +18,9 @@ constexpr Duration silence_max = Duration::seconds(60);      // a host may be co
 constexpr Duration progress_pause = Duration::milliseconds(250);
 
 bool can_deliver(const client::MemberStatus& member) {
-  const std::string& role = member.status.role;
-  return member.error.code == Code::ok && role != "removed" && role != "loading" && role != "stopped" &&
-         role != "damaged" && net::parse_peer(member.peer).has_value();
+  using enum net::MemberRole;
+  return member.error.code == Code::ok && !member.status.is(removed, loading, stopped, damaged) &&
+         net::parse_peer(member.peer).has_value();
 }
 
 }  // namespace
@@ -46,7 +46,7 @@ void BackupJob::choose(std::vector<client::MemberStatus> members) {
   std::erase_if(members, [](const client::MemberStatus& member) { return !can_deliver(member); });
   // Of members that have applied the same, the leader comes last: it has other work to do.
   std::ranges::sort(members, {}, [](const client::MemberStatus& member) {
-    return std::tuple(member.status.applied, member.status.role != "leader", member.peer);
+    return std::tuple(member.status.applied, !member.status.is(net::MemberRole::leader), member.peer);
   });
   members_ = std::move(members);
   ask_next();

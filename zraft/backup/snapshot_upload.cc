@@ -14,7 +14,7 @@ namespace {
 constexpr Duration watch_pause = Duration::milliseconds(250);
 constexpr std::uint64_t probe_id = 2;
 
-net::Hello upload_hello(const std::string& name) { return {.role = net::Hello::Role::client, .name = name}; }
+net::Hello upload_hello(net::Origin origin) { return net::hello_of_client("zraft restore", origin); }
 
 }  // namespace
 
@@ -31,7 +31,7 @@ SnapshotUpload::SnapshotUpload(node::Loop& loop, node::Network& network, Wanted 
   sender_ = std::make_unique<snapshots::SnapshotSender>(
       loop_, *link_, rate_,
       [this](const net::FetchSnapshot&, snapshots::SnapshotSender::Found found) { found(wanted_.snapshot); });
-  link_->send(node::FrameKind::hello, {piece_of(net::encode(upload_hello(wanted_.name)))});
+  link_->send(node::FrameKind::hello, {piece_of(net::encode(upload_hello(wanted_.origin)))});
   const net::Request request{.id = 1, .timeout_ms = 0, .body = wanted_.peer};
   link_->send(node::FrameKind::request, {piece_of(net::encode(request))});
   watch();
@@ -60,7 +60,7 @@ Result<> SnapshotUpload::take(node::FrameKind kind, BytesView body) {
 Result<> SnapshotUpload::greet(BytesView body) {
   const auto theirs = net::decode_hello(body);
   if (!theirs) return fail(theirs);
-  if (const auto version = net::agree(upload_hello(wanted_.name), *theirs); !version) return fail(version);
+  if (const auto version = net::agree(upload_hello(wanted_.origin), *theirs); !version) return fail(version);
   if (Result<> proved = net::check_identity(*theirs, link_->principal()); !proved) return proved;
   is_greeted_ = true;
   return {};

@@ -25,7 +25,7 @@ class SnapshotUpload final : private node::LinkHandler {
     Duration silence_max = Duration::seconds(60);         // without any sign of life
     Duration restore_timeout = Duration::seconds(3600);   // without progress, as while the host loads the state
     std::string address = {};                             // of the host; empty: that in `peer`
-    std::string name = "zraft restore";                   // in the hello
+    net::Origin origin = net::Origin::outside;
   };
 
   // `done` is called once, never from within a call. Requires: peer.peer is a "name@host:port". Errors: corrupt,

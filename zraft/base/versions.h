@@ -33,6 +33,7 @@ constexpr std::uint16_t v11 = 11;
 // offset for each life of the group. A host answers the first writes of a request early, and says when it is busy.
 // The parity of a snapshot's part covers its keys too. The default quota limits results. Sessions keep no large
 // conflicts. Members forward requests, a write can open its session, and a query can renew a lease.
+// Bookmarks may leave sessions to a journal. Replies have a cause, and hellos an origin.
 constexpr std::uint16_t v12 = 12;
 
 constexpr std::uint16_t newest = v12;

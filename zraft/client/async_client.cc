@@ -140,6 +140,11 @@ void AsyncClient::cancel(RequestNumber number) {
   });
 }
 
+bool AsyncClient::may_be_done(RequestNumber request) const {
+  const auto found = requests_.find(request.value);
+  return found == requests_.end() || may_be_done(found->second);
+}
+
 Error AsyncClient::last_failure(RequestNumber request) const {
   const auto found = requests_.find(request.value);
   return found == requests_.end() ? Error{} : found->second.last_failure;
@@ -318,6 +323,7 @@ void AsyncClient::on_served(const std::string& leader) {
 void AsyncClient::on_refusal(std::uint64_t id, Request& request, net::Reply&& reply) {
   if (std::holds_alternative<net::Data>(reply.body)) return end(id, std::move(reply));  // an error of the state machine
   ++request.refusals;
+  request.cause = reply.cause;
   const bool is_first = request.refusals <= refusals_at_once;
   const Code code = reply.error.code;
   const bool lacks_member = code == Code::not_found || code == Code::stopped || code == Code::loading;

@@ -98,6 +98,8 @@ class AsyncClient {
   // `cancelled`. Does nothing if the request has ended.
   void cancel(RequestNumber request);
 
+  // False if the request has certainly had no effect so far.
+  [[nodiscard]] bool may_be_done(RequestNumber request) const;
   // Returns the error of the newest failed attempt of a request, if any.
   [[nodiscard]] Error last_failure(RequestNumber request) const;
 
@@ -110,6 +112,7 @@ class AsyncClient {
                       MoveOnlyFunction<void(net::Reply)> done);
   // Learns the leader and the members from the answer to a GetStatus for this group.
   void learn(const net::Status& status);
+  void learn_host(const std::string& address) { hosts_.learn(address); }
 
   // A request to the leader that is safe to repeat: the group recognizes it by a nonce or sequence number, or it is a
   // Watch. It is retried until the leader answers or refuses it for good. At the deadline it ends with
@@ -180,6 +183,7 @@ class AsyncClient {
     std::size_t refusals = 0;       // in a row
     std::set<std::string> without;  // hosts that do not have the group
     Error last_failure;             // of the newest attempt
+    node::Cause cause{};            // of a refusal, until the request is taken back
   };
 
   // The writes of one session that go in order (ordered_writes.cc).

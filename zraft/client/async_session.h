@@ -59,6 +59,8 @@ class Session {
   RequestNumber query(Bytes query, net::ReadChoice choice, Instant deadline, Done done);
   // See AsyncClient::cancel(). A write with an unknown outcome is applied at most once.
   void cancel_write(std::uint64_t sequence);
+  // For a write without an outcome. False: it has had no effect so far.
+  [[nodiscard]] bool may_be_applied(std::uint64_t sequence) const;
 
   // See watch.h. The watches end with the session.
   WatchNumber watch(WatchOptions options, Instant deadline, OnEvent on_event);

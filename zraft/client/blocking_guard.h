@@ -48,7 +48,7 @@ class BlockingGuard {
     auto loop = net::EventLoop::open();
     if (!loop) return false;
     loop_ = std::move(*loop);
-    if (auto thread = net::LoopThread::start(*loop_)) thread_.emplace(std::move(*thread));
+    if (auto thread = net::LoopThread::start(*loop_, "guard")) thread_.emplace(std::move(*thread));
     return thread_.has_value();
   }
 

@@ -26,7 +26,7 @@ constexpr Duration session_end_timeout = Duration::milliseconds(100);
 
 }  // namespace
 
-struct Client::World {
+struct ClientInside::World {
   std::unique_ptr<net::EventLoop> loop;
   std::unique_ptr<node::Network> network;
   std::unique_ptr<AsyncClient> session;
@@ -40,7 +40,10 @@ struct Client::World {
   std::optional<net::LoopThread> thread;  // last, so it stops first
 };
 
-Client::Client(std::unique_ptr<World> world) : world_(std::move(world)) {}
+ClientInside::ClientInside(std::unique_ptr<World> world) : world_(std::move(world)) {}
+ClientInside::~ClientInside() = default;
+
+Client::Client(std::unique_ptr<World> world) : ClientInside(std::move(world)) {}
 
 // Closes the session of the writes, so that the group does not have to keep it until its timeout.
 Client::~Client() {
@@ -83,7 +86,7 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
       std::make_unique<AsyncClient>(*world->loop, *world->network, std::move(settings), world->random.fork());
   world->writes = std::make_unique<ExactlyOnce>(*world->loop, *world->session, world->random.fork());
   world->watches = std::make_unique<Watches>(*world->loop, *world->session, world->random.fork());
-  auto thread = net::LoopThread::start(*world->loop);
+  auto thread = net::LoopThread::start(*world->loop, "client");
   if (!thread) return fail(thread);
   world->thread_id = thread->id();
   world->thread.emplace(std::move(*thread));
@@ -92,9 +95,9 @@ Result<std::unique_ptr<Client>> Client::connect(Settings settings) {
 
 // --- the client's thread ---
 
-bool Client::is_in_child() const { return world_->loop->is_in_child(); }
+bool ClientInside::is_in_child() const { return world_->loop->is_in_child(); }
 
-Result<> Client::may_block() const {
+Result<> ClientInside::may_block() const {
   if (is_in_child()) {
     return fail(Code::stopped, "this process was forked from the one that runs the client; connect after fork()");
   }
@@ -103,17 +106,17 @@ Result<> Client::may_block() const {
               "blocking call in a callback: callbacks must not block; make this call on another thread");
 }
 
-Done Client::for_future(Duration timeout, Done done) {
+Done ClientInside::for_future(Duration timeout, Done done) {
   if (std::this_thread::get_id() != world_->thread_id || is_in_child()) return done;
   return world_->guard.guard(*world_->loop, deadline_of(*world_->loop, timeout), std::move(done));
 }
 
-void Client::post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
+void ClientInside::post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
   if (is_in_child()) return;
   world_->loop->post([world = world_.get(), task = std::move(task)]() mutable { task(*world->session, *world->loop); });
 }
 
-void Client::run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
+void ClientInside::run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task) {
   if (is_in_child()) return;
   if (std::this_thread::get_id() == world_->thread_id) return task(*world_->session, *world_->loop);
   Awaited<bool> done;
@@ -222,7 +225,7 @@ Result<Bytes> Client::query(Bytes query, Duration timeout, net::ReadChoice choic
   return begin_query(std::move(query), timeout, choice, std::move(stop)).get();
 }
 
-net::Reply Client::ask(const std::string& address, net::RequestBody body, Duration timeout) {
+net::Reply ClientInside::ask(const std::string& address, net::RequestBody body, Duration timeout) {
   if (Result<> good = may_block(); !good) return {.id = 0, .error = std::move(good.error()), .leader = {}, .body = {}};
   Awaited<net::Reply> answer;
   post([&](AsyncClient& session, node::Loop& loop) {

@@ -25,6 +25,7 @@
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
 #include "zraft/client/admin.h"
+#include "zraft/client/client_inside.h"
 #include "zraft/client/client_session.h"
 #include "zraft/client/members.h"
 #include "zraft/client/outcome.h"
@@ -32,19 +33,9 @@
 #include "zraft/client/watch.h"
 #include "zraft/net/read_choice.h"
 
-namespace zraft::node {
-class Loop;
-}
-namespace zraft::net {
-struct Reply;
-struct RequestBody;
-}  // namespace zraft::net
-
 namespace zraft::client {
 
-class AsyncClient;
-
-class Client {
+class Client : public ClientInside {
  public:
   // Starts the client's thread and returns at once. The client connects to a host when the first request needs it.
   // Errors: bad_request (no hosts, one that is not "host:port", or unusable certificates), io (the thread cannot be
@@ -120,27 +111,8 @@ class Client {
   // (no such member), all_failed. If the text names an unreachable host, call this again when the host is back.
   [[nodiscard]] Result<> destroy_group(const std::string& group, const std::string& at, Duration timeout);
 
-  // --- internal: client/async_client.h and net/wire.h are not installed ---
-
-  // Errors: a call that waits for the client's thread would never return. bad_request (this is that thread), stopped
-  // (this is a child of fork()).
-  [[nodiscard]] Result<> may_block() const;
-  [[nodiscard]] bool is_in_child() const;  // of fork()
-  // Wraps a Done that fulfils a future, so that a callback does not wait for ever for a request that it has begun.
-  [[nodiscard]] Done for_future(Duration timeout, Done done);
-  // Runs `task` on the client's thread. Destroys it in a child of fork().
-  void post(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
-  // The same, but waits until the task has run or was destroyed. On the client's thread, the task runs at once.
-  void run(MoveOnlyFunction<void(AsyncClient&, node::Loop&)> task);
-  // Sends a request to one host, without retries. Errors: timeout; all_failed (the host is unreachable, or the
-  // connection broke).
-  [[nodiscard]] net::Reply ask(const std::string& address, net::RequestBody body, Duration timeout);
-
  private:
-  struct World;
   explicit Client(std::unique_ptr<World> world);
-
-  std::unique_ptr<World> world_;
 };
 
 }  // namespace zraft::client

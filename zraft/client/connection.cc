@@ -16,7 +16,7 @@ constexpr std::int64_t ignored_counted_max = 3;
 const std::string& AsyncClient::cluster_of(const std::string& host) { return connection(host).cluster(); }
 
 net::Hello AsyncClient::Connection::hello() const {
-  return {.role = net::Hello::Role::client, .name = session_.settings_.name};
+  return net::hello_of_client(session_.settings_.name, session_.settings_.origin);
 }
 
 void AsyncClient::Connection::open() {

@@ -93,6 +93,11 @@ void ExactlyOnce::cancel(std::uint64_t write) {
   writes_.erase(write);
 }
 
+bool ExactlyOnce::may_be_applied(std::uint64_t write) const {
+  const Write* const found = writes_.find(write);
+  return found == nullptr || (found->session != nullptr && found->session->may_be_applied(found->sequence));
+}
+
 // The request to close may be lost, and a write of the old session could then take effect after those of the next.
 void ExactlyOnce::rest() {
   if (session_ == nullptr || !writes_.empty() || (keeps_order_ && unknown_ != 0)) return;

@@ -33,6 +33,9 @@ class ExactlyOnce {
   // See Session::cancel_write(). Does nothing if the write has ended.
   void cancel(std::uint64_t write);
 
+  // For a write in progress. False: it has had no effect so far.
+  [[nodiscard]] bool may_be_applied(std::uint64_t write) const;
+
   // Later writes use a new session. For a group that was created again: before version 12, its ids repeat.
   void forget_session();
   // Closes the session, so that it needs no keep-alives, unless a write is in progress, or could still take effect

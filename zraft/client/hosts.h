@@ -30,10 +30,9 @@ class Hosts {
   // Takes the leader and the members from the status of a host. Returns false, and changes nothing, if it names no
   // leader or a leader of a later term is known.
   bool take(const net::Status& status);
+  void learn(const std::string& address);  // until the next take()
 
  private:
-  void learn(const std::string& address);
-
   const std::vector<std::string> given_;
   const bool learns_;
   std::vector<std::string> all_;

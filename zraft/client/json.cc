@@ -118,7 +118,7 @@ Json json_of(const MemberStatus& member) {
                {"is_saving", peer.is_saving},
                {"fetching", progress_json(peer.fetching)},
                {"followers", followers_json(peer)}});
-  if (peer.role == "leader") json.update(Json{{"sessions", peer.sessions}, {"watches", peer.watches}});
+  if (peer.is(net::MemberRole::leader)) json.update(Json{{"sessions", peer.sessions}, {"watches", peer.watches}});
   if (!peer.problem.empty()) json["problem"] = peer.problem;
   return json;
 }

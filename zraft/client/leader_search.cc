@@ -25,7 +25,7 @@ bool can_run(const net::PeerStatus& member, const net::Query& query) {
     case net::Consistency::linearizable:
     case net::Consistency::lease: break;
   }
-  return member.role == "leader";
+  return member.is(net::MemberRole::leader);
 }
 
 }  // namespace
@@ -67,7 +67,8 @@ void AsyncClient::ask_who_leads(const std::string& host) {
 // A leader answers a write, or steps down. A second copy would only wait behind the first, and fill its links.
 void AsyncClient::judge_requests(const std::string& host, const net::Status& status) {
   const Instant now = loop_.now();
-  const bool leads = std::ranges::any_of(status.peers, [](const auto& peer) { return peer.role == "leader"; });
+  const bool leads =
+      std::ranges::any_of(status.peers, [](const auto& peer) { return peer.is(net::MemberRole::leader); });
   for (auto& [id, request] : requests_) {
     if (!request.is_out || request.host != host) continue;
     if (leads && request.session != node::SessionId{}) request.vouched = now;
@@ -93,7 +94,7 @@ void AsyncClient::probe_slow_readers(Instant now) {
 
 void AsyncClient::learn(const net::Status& status) {
   for (const net::PeerStatus& peer : status.peers) {
-    if (peer.role == "leader" || (has_member_at_home() && peer.version != 0)) group_version_ = peer.version;
+    if (peer.is(net::MemberRole::leader) || (has_member_at_home() && peer.version != 0)) group_version_ = peer.version;
   }
   if (hosts_.take(status)) leave_deposed();
 }

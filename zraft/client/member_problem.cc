@@ -7,8 +7,9 @@ namespace zraft::client {
 
 std::string problem_of(const net::PeerStatus& member) {
   if (!member.problem.empty()) return member.problem;
-  if (member.role == "loading") return "it is still loading its data, and cannot vote yet: wait until it has finished";
-  if (member.role == "incomplete") {
+  if (member.is(net::MemberRole::loading))
+    return "it is still loading its data, and cannot vote yet: wait until it has finished";
+  if (member.is(net::MemberRole::incomplete)) {
     return "its disk has lost entries, and it does not vote until it has fetched them from the leader";
   }
   if (member.leader.empty()) {

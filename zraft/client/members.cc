@@ -123,6 +123,11 @@ class Changing final : public Looking {
     for (const auto* peers : {&change_.voters, &change_.learners, &change_.gone}) {
       if (Result<> good = check_peers(*peers); !good) return end(good.error());
     }
+    for (const auto& [peer, note] : change_.notes) {
+      if (!note.empty() && note.size() <= raft::note_bytes_max) continue;
+      return end({Code::bad_request, "the note of " + peer + " has " + std::to_string(note.size()) +
+                                         " bytes: give 1 to " + std::to_string(raft::note_bytes_max)});
+    }
     find_moves();
     look();
   }
@@ -254,6 +259,10 @@ class Changing final : public Looking {
     for (const std::string& peer : change_.present) {
       if (member_at(now, peer) == nullptr) return fail(Code::bad_request, peer + " is not a member of " + group_);
     }
+    for (const auto& [peer, note] : change_.notes) {
+      if (member_at(now, peer) != nullptr || is_to_stay(peer)) continue;
+      return fail(Code::bad_request, peer + " is not a member of " + group_);
+    }
     std::erase_if(change_.gone, [this](const std::string& peer) { return is_to_stay(peer); });
     const bool is_any_new = std::ranges::any_of(
         change_.voters, [this](const std::string& peer) { return !renewed_.contains(peer); });
@@ -290,6 +299,9 @@ class Changing final : public Looking {
     for (raft::Member& member : wanted.members) {
       if (const auto found = change_.priorities.find(member.peer); found != change_.priorities.end()) {
         member.priority = found->second;
+      }
+      if (const auto found = change_.notes.find(member.peer); found != change_.notes.end()) {
+        wanted.notes[member.id] = found->second;
       }
     }
     if (!do_all_vote) return wanted;
@@ -458,7 +470,7 @@ class Transferring final : public Looking {
 const MemberStatus* leader_of(const Rows& rows) {
   const MemberStatus* found = nullptr;
   for (const MemberStatus& row : rows) {
-    if (row.error.code != Code::ok || row.status.role != "leader") continue;
+    if (row.error.code != Code::ok || !row.status.is(net::MemberRole::leader)) continue;
     if (found == nullptr || found->status.term < row.status.term) found = &row;
   }
   return found;

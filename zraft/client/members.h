@@ -30,6 +30,9 @@ struct MemberChange {
   std::optional<std::vector<std::string>> only_if = {};
   // Peers that must be members already, so that a wrong name adds nobody. Error otherwise: bad_request.
   std::vector<std::string> present = {};
+  // A text of 1 to 8,192 bytes for each of these members, such as the address of its own API. All members see it
+  // (GroupView), until it is replaced or its member is removed. Not for groups that serve clients of etcd.
+  std::map<std::string, std::string> notes = {};
 };
 
 // Returns the leader with the highest term, or null if there is none.

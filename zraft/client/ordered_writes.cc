@@ -38,7 +38,7 @@ bool AsyncClient::joins_line(std::uint64_t id, Request& request) {
 // Takes back a request whose attempt has failed. Returns false if it is retried by itself.
 bool AsyncClient::hold(std::uint64_t id, Request& request, Duration pause) {
   if (request.session == node::SessionId{}) return false;
-  if (!request.is_ordered && !request.last_failure.text.starts_with(node::session_is_full)) {
+  if (std::exchange(request.cause, {}) != node::Cause::session_is_full && !request.is_ordered) {
     leave_line(id, request, std::nullopt);
     request.line = {};
     return false;

@@ -94,6 +94,11 @@ void Session::cancel_write(std::uint64_t sequence) {
   if (done) refuse({Code::cancelled, "it was cancelled before it was sent"}, std::move(done));
 }
 
+bool Session::may_be_applied(std::uint64_t sequence) const {
+  const Write* const write = writes_.find(sequence);
+  return write != nullptr && write->request != RequestNumber{} && light_.may_be_done(write->request);
+}
+
 // --- writes that are not sent yet ---
 
 std::vector<std::uint64_t> Session::unsent_until(Instant deadline) const {
@@ -357,7 +362,7 @@ void Session::on_written(std::uint64_t sequence, Repeated&& answer) {
   }
   if (error.code == Code::session_expired && !was_closed_) on_expired(error);
   if (life.is_over()) return;
-  const bool is_known = error.code == Code::ok || (data != nullptr && error.text.ends_with(net::write_was_applied));
+  const bool is_known = error.code == Code::ok || answer.reply.cause == node::Cause::answer_is_too_large;
   if (answer.is_in_doubt && !is_known && error.code != Code::timeout_unknown_outcome) {
     error = {Code::timeout_unknown_outcome,
              "an attempt was not answered, and the write may have been applied; the last answer was: " + error.text};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 
 namespace zraft::net {
 class TlsContext;
+enum class Origin : std::uint8_t;
 }  // namespace zraft::net
 
 namespace zraft::client {
@@ -37,6 +39,7 @@ struct Settings {
   std::shared_ptr<net::TlsContext> loaded_tls = {};     // internal: certificates to use instead of `tls`
   // false: the client asks only `hosts`, and the leader that they name. It learns no other members.
   bool learns_hosts = true;
+  net::Origin origin = {};  // internal
 };
 
 }  // namespace zraft::client

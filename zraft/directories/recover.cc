@@ -14,6 +14,7 @@
 #include "zraft/directories/places.h"
 #include "zraft/node/new_life.h"
 #include "zraft/raft/lineage.h"
+#include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
@@ -102,7 +103,8 @@ Result<GroupCopy> copy_of(std::size_t number, const StoppedHost& host, const Cat
                    snapshots::snapshot_directory_of(entry.log) +
                    " reaches this index, so earlier data is missing. Restore these files, or pass the "
                    "snapshot_dir of the node with --snapshot-dir. A state machine on disk needs its files in " +
-                   snapshots::machine_directory_of(entry.log);
+                   snapshots::machine_directory_of(entry.log) + ", and any in " +
+                   snapshots::journal_directory_of(entry.log);
   }
   auto newest = check_entries(entry, copy.log);
   if (!newest) return fail(newest);
@@ -219,10 +221,14 @@ class Recovering {
 
   Result<> copy_machine() {
     if (!chosen_.has_machine) return {};
-    const Result<> linked = link_tree(host().files, snapshots::machine_directory_of(chosen_.entry.log),
-                                      snapshots::machine_directory_of(new_log_));
-    return linked ? snapshots::write_machine_mark(host().snapshot_files, new_log_, snapshots::MachineMark::whole)
-                  : linked;
+    for (const auto directory_of : {snapshots::machine_directory_of, snapshots::journal_directory_of}) {
+      const Result<bool> is_there = host().files.exists(directory_of(chosen_.entry.log));
+      if (!is_there) return fail(is_there);
+      if (!*is_there) continue;
+      Result<> linked = link_tree(host().files, directory_of(chosen_.entry.log), directory_of(new_log_));
+      if (!linked) return linked;
+    }
+    return snapshots::write_machine_mark(host().snapshot_files, new_log_, snapshots::MachineMark::whole);
   }
 
   // Errors are ignored: the next start of the host removes the rest.

@@ -243,7 +243,7 @@ Result<std::unique_ptr<FrontEnd>> FrontEnd::start(const Options& options, host::
   if (const Result<> open = world->open_ports(options, host, std::move(service), std::move(methods)); !open) {
     return fail(open);
   }
-  auto thread = net::LoopThread::start(*world->loop);
+  auto thread = net::LoopThread::start(*world->loop, "etcd");
   if (!thread) return fail(thread);
   world->thread.emplace(std::move(*thread));
   return std::unique_ptr<FrontEnd>(new FrontEnd(std::move(world)));

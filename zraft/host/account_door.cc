@@ -54,15 +54,15 @@ bool is_node_of(const raft::Member& member, const node::Principal& client) {
   return client.may_be_host && client.has(member.peer.substr(0, member.peer.find('@')));
 }
 
-bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name) {
-  if (!member.runner().usage().has_revisions) return true;
+bool is_trusted(const kv::StoreUsage& store, const raft::Membership& members, const node::Principal& client,
+                const std::string& own_name) {
+  if (!store.has_revisions) return true;
   const auto is_its = [&client](const raft::Member& one) { return is_node_of(one, client); };
-  return (client.may_be_host && client.has(own_name)) ||
-         std::ranges::any_of(member.core().membership().members, is_its);
+  return (client.may_be_host && client.has(own_name)) || std::ranges::any_of(members.members, is_its);
 }
 
 // A client's own signature is removed even while authentication seems to be off, because this member may lag.
-Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store, const node::Principal& client,
+Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store, const node::Principal& client,
                                                 net::RequestBody& request) {
   if (const auto* writes = std::get_if<net::SessionWrites>(&request)) {
     const bool is_plain = store.account_changes == 0 && std::ranges::none_of(writes->commands.list, kv::is_signed);

@@ -16,6 +16,7 @@
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/kv/accounts.h"
+#include "zraft/kv/store.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/node.h"
 
@@ -28,10 +29,11 @@ namespace zraft::host {
 [[nodiscard]] bool is_node_of(const raft::Member& member, const node::Principal& client);
 
 // True if the store accepts the caller that this client names in a message. `own_name`: the name of this host.
-[[nodiscard]] bool is_trusted(node::Node& member, const node::Principal& client, const std::string& own_name);
+[[nodiscard]] bool is_trusted(const kv::StoreUsage& store, const raft::Membership& members,
+                              const node::Principal& client, const std::string& own_name);
 
 // For untrusted clients. Returns the rights that ask_store() must confirm before the request is served. Errors: denied.
-[[nodiscard]] Result<std::optional<kv::Needs>> sign_for_store(const node::StateUsage& store,
+[[nodiscard]] Result<std::optional<kv::Needs>> sign_for_store(const kv::StoreUsage& store,
                                                               const node::Principal& client, net::RequestBody& request);
 
 // Checks `needs` against this member's current state, so no leader is needed. Errors: denied, those of Node::query().

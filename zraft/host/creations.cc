@@ -346,6 +346,8 @@ void Shard::Creations::destroy(directories::PeerKey key, Answer answer) {
   restored_.erase(key);
   if (entry.is_removed) shard_.left_.erase(entry.group);
   std::erase(shard_.catalogue_, entry);
+  const bool has_successor = entry.is_removed && shard_.has(entry.group);
+  if (!has_successor) shard_.tell_view(entry, {.state = GroupView::State::destroyed});
   // Remove the group from the catalogue first and from the log second. With the other order, a crash in between would
   // leave a catalogue that names a group without a log, and the next start would fail.
   shard_.save_catalogue(

@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <future>
 #include <map>
 #include <mutex>
@@ -27,6 +28,7 @@
 #include "zraft/host/host_memory.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/local_member_hub.h"
+#include "zraft/monitoring/host_metrics.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/worker_pool.h"
@@ -41,6 +43,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds busy_pause{20};
 constexpr Duration certificates_pause = Duration::seconds(5);
+constexpr Duration drain_time_max = Duration::seconds(std::int64_t{365} * 24 * 3600);
 constexpr std::size_t known_shards_max = 100'000;  // then all are learned again, and destroyed groups are forgotten
 constexpr std::size_t memory_for_thread = std::size_t{64} << 20;  // its task takes a few MiB
 // Snapshots always take a while, and more of them at a time only compete for the disk.
@@ -150,6 +153,7 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
   }
   for (auto* one : {&log_worker, &worker, &snapshot_worker}) {
     net::WorkerPool::Growth growth{.threads_max = one == &log_worker ? 1 : pool_threads_max, .on_start = adopt_thread};
+    growth.job = one == &log_worker ? "log" : one == &worker ? "machine" : "snapshot";
     if (one == &snapshot_worker) growth.patience = snapshot_pool_patience;
     if (options.host.memory != nullptr) {
       const auto of_shard = static_cast<std::size_t>(options.host.memory->account->limit()) / options.shards;
@@ -182,9 +186,13 @@ Result<> ShardWorld::open(const EmbedOptions& options, std::size_t number, std::
   return {};
 }
 
-struct EmbeddedHost::World {
+struct HostInside::World {
   ~World() { stop(); }
   [[nodiscard]] bool is_in_child() const { return process != ::getpid(); }
+  void adopt_thread() const {
+    world_of_thread = this;
+    hub->adopt_thread();
+  }
   // Whether the caller is on a loop or a worker, which stop() joins, or inside stop().
   [[nodiscard]] bool is_host_thread();
   // Whether the caller is a callback or a state machine. These must not wait for the host.
@@ -227,7 +235,7 @@ struct EmbeddedHost::World {
   std::vector<std::unique_ptr<node::Listener>> further_listeners;
 };
 
-Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends& backends, const LogSink& sink) {
+Result<> HostInside::World::start(const EmbedOptions& options, const Backends& backends, const LogSink& sink) {
   if (sink) {
     log_sink = [this, sink](LogLevel level, std::string_view text) {
       const std::lock_guard lock(speaking);
@@ -242,9 +250,11 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   if (!certificates) return fail(certificates);
   tls = std::move(*certificates);
   shards.resize(options.shards);
-  const auto adopt_thread = [this] { world_of_thread = this; };
   for (std::size_t number = 0; number < shards.size(); ++number) {
-    if (Result<> opened = shards[number].open(options, number, tls, adopt_thread); !opened) return opened;
+    if (Result<> opened = shards[number].open(options, number, tls, [this] { adopt_thread(); }); !opened) {
+      return opened;
+    }
+    shards[number].loop->post([this] { hub->adopt_thread(); });
   }
   {
     const std::lock_guard lock(mutex);
@@ -264,7 +274,8 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
                      .snapshot_worker = *shard.snapshot_worker,
                      .files = *shard.files,
                      .log_files = shard.writing(),
-                     .snapshot_files = shard.snapshots()});
+                     .snapshot_files = shard.snapshots(),
+                     .on_view = std::bind_front(&MemberHub::on_view, hub.get())});
   }
   const std::string log_dir = shards.front().log_files ? options.log_dir : options.data_dir;
   auto running = Host::open(std::move(seams), std::move(wanted), backends, log_sink);
@@ -289,7 +300,7 @@ Result<> EmbeddedHost::World::start(const EmbedOptions& options, const Backends&
   return {};
 }
 
-Options EmbeddedHost::World::with_callbacks(const Options& given) {
+Options HostInside::World::with_callbacks(const Options& given) {
   Options wanted = given;
   wanted.on_failed = [this, also = given.on_failed](const Error& why) {
     if (also) call_back("on_failed", [&] { also(why); });
@@ -302,7 +313,6 @@ Options EmbeddedHost::World::with_callbacks(const Options& given) {
     has_news.notify_all();
   };
   wanted.on_member = [this, also = given.on_member, on_failed = given.on_failed](const MemberEvent& event) {
-    hub->on_event(event);
     if (also) return also(event);
     if (event.what == MemberEvent::What::failed) on_failure(event, on_failed);
   };
@@ -310,24 +320,24 @@ Options EmbeddedHost::World::with_callbacks(const Options& given) {
 }
 
 // Tells a program without Options::on_member that a member has failed.
-void EmbeddedHost::World::on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed) {
+void HostInside::World::on_failure(const MemberEvent& event, const std::function<void(const Error&)>& on_failed) {
   const Error why{event.why.code, "the member of the group " + event.group + " has failed: " + event.why.text};
   if (on_failed) return call_back("on_failed", [&] { on_failed(why); });
   if (!event.was_running || event.is_retried || hub->hears_failures()) return;
   submit({.request = {.body = net::GetStatus{}}, .answer = [this, why](const net::Reply& reply) {
             const auto is_down = [](const net::PeerStatus& member) {
-              return member.role == "stopped" || member.role == "damaged" || member.role == "removed";
+              return member.is(net::MemberRole::stopped, net::MemberRole::damaged, net::MemberRole::removed);
             };
             if (std::ranges::all_of(std::get<net::Status>(reply.body).peers, is_down)) end(std::unexpected(why));
           }});
 }
 
-void EmbeddedHost::World::call_back(const char* name, const std::function<void()>& callback) const {
+void HostInside::World::call_back(const char* name, const std::function<void()>& callback) const {
   const Result<> called = client::call_guarded(name, callback);
   if (!called && log_sink) log_sink(LogLevel::error, called.error().text);
 }
 
-MemberHub::Door EmbeddedHost::World::door(const EmbedOptions& options) {
+MemberHub::Door HostInside::World::door(const EmbedOptions& options) {
   const auto serve = [this](net::Request request, Host::Answer answer) {
     submit({.request = std::move(request), .answer = std::move(answer)});
   };
@@ -336,23 +346,35 @@ MemberHub::Door EmbeddedHost::World::door(const EmbedOptions& options) {
             .answer = std::move(answer),
             .is_barrier = true});
   };
+  // All tasks pass the loop of the host, so none overtakes another.
+  const auto at_shard = [this](const std::string& group, MoveOnlyFunction<void(Shard&)> task) {
+    post([this, group, task = std::move(task)]() mutable {
+      if (host == nullptr) return;
+      Shard& shard = host->shard(host->shard_of(group));
+      if (&shard == &host->shard(0)) return task(shard);
+      shard.loop().post([&shard, task = std::move(task)]() mutable { task(shard); });
+    });
+  };
   const auto read_load = [this](MoveOnlyFunction<void(const monitoring::Load&)> then) {
     post([this, then = std::move(then)]() mutable {
       if (host != nullptr) then(host->load());
     });
   };
-  return {.name = options.host.name,
-          .address = address,
+  return {.hello = {.role = net::Hello::Role::host,
+                    .cluster = options.host.cluster,
+                    .name = options.host.name,
+                    .address = address},
           .network = {.tls = tls, .is_unix = options.uses_unix_sockets},
           .election_timeout = options.host.election_timeout,
           .submit = serve,
           .read_barrier = read_barrier,
+          .at_shard = at_shard,
           .read_load = read_load,
-          .adopt_thread = [this] { world_of_thread = this; },
+          .adopt_thread = [this] { adopt_thread(); },
           .log_sink = log_sink};
 }
 
-Result<> EmbeddedHost::World::listen_also(const std::vector<std::string>& addresses) {
+Result<> HostInside::World::listen_also(const std::vector<std::string>& addresses) {
   for (const std::string& further : addresses) {
     auto listener = shards.front().network->listen(
         further, [this](std::unique_ptr<node::Link> link) { host->accept(std::move(link)); });
@@ -365,10 +387,10 @@ Result<> EmbeddedHost::World::listen_also(const std::vector<std::string>& addres
 // The threads keep the policy and priority of the process. SCHED_BATCH makes puts 6 to 8 % faster, but 43 to 76 %
 // slower when other programs use the processor; shorter time slices have no effect. A lower priority for the threads
 // that write snapshots gains 2 to 4 % with 400,000 keys.
-Result<> EmbeddedHost::World::run_loops() {
+Result<> HostInside::World::run_loops() {
   const std::lock_guard lock(mutex);
   for (ShardWorld& shard : shards) {
-    auto begun = net::LoopThread::start(*shard.loop);
+    auto begun = net::LoopThread::start(*shard.loop, "shard-" + std::to_string(threads.size()));
     if (!begun) return fail(begun);
     threads.push_back(begun->id());
     shard.thread.emplace(std::move(*begun));
@@ -376,14 +398,14 @@ Result<> EmbeddedHost::World::run_loops() {
   return {};
 }
 
-bool EmbeddedHost::World::is_host_thread() {
+bool HostInside::World::is_host_thread() {
   if (is_in_child()) return false;  // the mutex may be locked there for ever
   if (world_of_thread == this) return true;
   const std::lock_guard lock(mutex);
   return std::ranges::find(threads, std::this_thread::get_id()) != threads.end();
 }
 
-Result<> EmbeddedHost::World::check_wait(bool is_possible) const {
+Result<> HostInside::World::check_wait(bool is_possible) const {
   if (is_in_child()) {
     return fail(Code::stopped, "this process was forked from the one that runs the node; start a node after fork()");
   }
@@ -392,13 +414,13 @@ Result<> EmbeddedHost::World::check_wait(bool is_possible) const {
               "blocking call in a callback or state machine of the same node; make this call on another thread");
 }
 
-void EmbeddedHost::World::post(node::Task task) {
+void HostInside::World::post(node::Task task) {
   const std::lock_guard lock(mutex);
   if (has_loop) shards.front().loop->post(std::move(task));
 }
 
 // Only the first call to a group passes through the loop of the host, which knows its shard.
-void EmbeddedHost::World::submit(InnerCall call) {
+void HostInside::World::submit(InnerCall call) {
   const std::lock_guard lock(mutex);
   if (!has_loop) return;
   const auto known = known_shards.find(roles::group_of(call.request.body));
@@ -409,7 +431,7 @@ void EmbeddedHost::World::submit(InnerCall call) {
   });
 }
 
-void EmbeddedHost::World::serve_at_host(InnerCall call) {
+void HostInside::World::serve_at_host(InnerCall call) {
   if (host == nullptr) return;
   const std::string& group = roles::group_of(call.request.body);
   const std::size_t number = host->shard_of(group);
@@ -425,7 +447,7 @@ void EmbeddedHost::World::serve_at_host(InnerCall call) {
 }
 
 // The group may have been destroyed, and created again on another shard.
-void EmbeddedHost::World::serve_at_shard(std::size_t number, InnerCall call) {
+void HostInside::World::serve_at_shard(std::size_t number, InnerCall call) {
   Shard& shard = host->shard(number);
   const std::string& group = roles::group_of(call.request.body);
   if (shard.keys_of(group)) return call.serve_at(shard);
@@ -436,13 +458,13 @@ void EmbeddedHost::World::serve_at_shard(std::size_t number, InnerCall call) {
   post([this, call = std::move(call)]() mutable { serve_at_host(std::move(call)); });
 }
 
-void EmbeddedHost::World::end(Result<> how) {
+void HostInside::World::end(Result<> how) {
   const std::lock_guard lock(mutex);
   if (!ending) ending = std::move(how);
   has_news.notify_all();
 }
 
-void EmbeddedHost::World::stop() {
+void HostInside::World::stop() {
   const std::lock_guard only_once(stopping);
   const void* const before = std::exchange(world_of_thread, this);  // this thread may destroy state machines
   hub->stop();
@@ -486,7 +508,10 @@ void EmbeddedHost::World::stop() {
   end({});
 }
 
-EmbeddedHost::EmbeddedHost(std::unique_ptr<World> world) : world_(std::move(world)) {}
+HostInside::HostInside(std::unique_ptr<World> world) : world_(std::move(world)) {}
+HostInside::~HostInside() = default;
+
+EmbeddedHost::EmbeddedHost(std::unique_ptr<World> world) : HostInside(std::move(world)) {}
 
 EmbeddedHost::~EmbeddedHost() {
   if (world_->is_in_child()) {
@@ -528,26 +553,26 @@ Result<std::unique_ptr<EmbeddedHost>> EmbeddedHost::start(EmbedOptions options, 
 }
 
 const std::string& EmbeddedHost::address() const { return world_->address; }
-const std::shared_ptr<net::TlsContext>& EmbeddedHost::tls() const { return world_->tls; }
-bool EmbeddedHost::uses_unix_sockets() const { return world_->uses_unix_sockets; }
+const std::shared_ptr<net::TlsContext>& HostInside::tls() const { return world_->tls; }
+bool HostInside::uses_unix_sockets() const { return world_->uses_unix_sockets; }
 
-void EmbeddedHost::post(MoveOnlyFunction<void(Host&)> task) {
+void HostInside::post(MoveOnlyFunction<void(Host&)> task) {
   if (world_->is_in_child()) return;
   world_->post([world = world_.get(), task = std::move(task)]() mutable {
     if (world->host) task(*world->host);
   });
 }
 
-void EmbeddedHost::set_page(net::PlainPage page) {
+void HostInside::set_page(net::PlainPage page) {
   post([world = world_.get(), page = std::move(page)](Host&) { world->shards.front().network->set_page(page); });
 }
 
-void EmbeddedHost::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
+void HostInside::submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done) {
   world_->submit({.request = {.id = 0, .timeout_ms = milliseconds_of(timeout), .body = std::move(body)},
                   .answer = std::move(done)});
 }
 
-net::Reply EmbeddedHost::call(net::RequestBody body, Duration timeout) {
+net::Reply HostInside::call(net::RequestBody body, Duration timeout) {
   if (const Result<> good = world_->check_wait(!world_->is_own_thread()); !good) return reply_of(good);
   auto waiter = std::make_unique<Waiter>();
   std::future<net::Reply> answer = waiter->future();
@@ -555,7 +580,7 @@ net::Reply EmbeddedHost::call(net::RequestBody body, Duration timeout) {
   return answer.get();
 }
 
-Audited EmbeddedHost::from_any_thread(Audited audited) {
+Audited HostInside::from_any_thread(Audited audited) {
   if (audited == nullptr) return nullptr;
   return [this, audited = std::move(audited)](const Error& outcome) mutable {
     post([audited = std::move(audited), outcome](Host&) mutable { audited(outcome); });
@@ -564,7 +589,7 @@ Audited EmbeddedHost::from_any_thread(Audited audited) {
 
 Result<std::unique_ptr<LocalMember>> EmbeddedHost::member(const std::string& group, MemberCallbacks callbacks) {
   if (const Result<> good = world_->check_wait(/*is_possible=*/true); !good) return fail(good);
-  return LocalMember::make(world_->hub, group, std::move(callbacks));
+  return make_local_member(world_->hub, group, std::move(callbacks));
 }
 
 Result<Bytes> EmbeddedHost::propose(const std::string& group, Bytes command, Duration timeout) {
@@ -573,6 +598,27 @@ Result<Bytes> EmbeddedHost::propose(const std::string& group, Bytes command, Dur
 
 Result<Bytes> EmbeddedHost::query(const std::string& group, Bytes query, Duration timeout) {
   return data_of(call(net::Query{.group = group, .data = std::move(query)}, timeout));
+}
+
+Result<std::string> EmbeddedHost::metrics() {
+  net::Reply reply = call(net::GetStatus{}, Duration::seconds(1));
+  if (reply.error.code != Code::ok) return std::unexpected(std::move(reply.error));
+  auto waiter = std::make_unique<Waiter>();
+  std::future<net::Reply> page = waiter->future();
+  post([status = std::get<net::Status>(std::move(reply.body)), waiter = std::move(waiter)](Host& host) {
+    waiter->give({.body = net::Data{monitoring::page_of(status.peers, host.load())}});
+  });
+  return data_of(page.get());
+}
+
+Result<> EmbeddedHost::drain(Duration timeout) {
+  if (Result<> good = world_->check_wait(!world_->is_own_thread()); !good) return good;
+  const std::chrono::nanoseconds patience(std::min(timeout, drain_time_max).ns);
+  post([](Host& host) { host.announce_end(); });
+  const std::size_t left = world_->hub->drain(Clock::now() + patience);
+  hand_over();
+  if (left == 0) return {};
+  return fail(Code::timeout, std::to_string(left) + " proposals have not ended in time; stop() ends them");
 }
 
 Result<> EmbeddedHost::wait() {

@@ -22,23 +22,12 @@
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/result.h"
 #include "zraft/base/time.h"
+#include "zraft/host/embed_inside.h"
 #include "zraft/host/local_member.h"
 #include "zraft/host/options.h"
 #include "zraft/net/tls_files.h"
 
-namespace zraft::net {
-class TlsContext;
-struct PlainPage;
-struct Reply;
-struct RequestBody;
-}  // namespace zraft::net
-namespace zraft::node {
-struct Principal;
-}
-
 namespace zraft::host {
-
-class Host;
 
 // Options of EmbeddedHost::start().
 struct EmbedOptions {
@@ -67,7 +56,7 @@ struct EmbedOptions {
   net::TlsRules tls_rules = {};
 };
 
-class EmbeddedHost {
+class EmbeddedHost : public HostInside {
  public:
   // Opens the port, reads the data directory, and returns when all members of this host run. Errors: bad_request (an
   // invalid option), busy (another process uses the directory), wrong_owner (the directory belongs to another host),
@@ -80,27 +69,24 @@ class EmbeddedHost {
 
   [[nodiscard]] const std::string& address() const;  // "host:port", with the actual port if `listen` has port 0
 
-  // Returns a handle for the member of a group on this host: it proposes at any member without blocking, and reports
-  // leadership and failure. Errors: bad_request (the name is empty), stopped, io (no thread can be started).
+  // Returns a handle for the member of a group on this host: it writes, reads, shows the group and changes it,
+  // without blocking. Errors: bad_request (the name is empty), stopped, io (no thread can be started).
   [[nodiscard]] Result<std::unique_ptr<LocalMember>> member(const std::string& group, MemberCallbacks callbacks = {});
 
-  // Sends a command to a group that this host leads (Options::on_leadership), without a socket. Blocks until it is
-  // applied, and returns the answer of the state machine. On other hosts, use member() or a Client, which find
-  // the leader. Errors: not_leader (not applied; the text names the leader), timeout_unknown_outcome (this host lost
-  // the leadership, or the timeout passed, before the command was committed; it may still be applied), busy, ...
-  [[nodiscard]] Result<Bytes> propose(const std::string& group, Bytes command, Duration timeout);
-  // Reads the state of such a group. Sees every command that was acknowledged before the call. Blocks.
-  [[nodiscard]] Result<Bytes> query(const std::string& group, Bytes query, Duration timeout);
+  // Returns the metrics of this node and of all its members, as one page in the text format of Prometheus. Blocks.
+  // Errors: stopped.
+  [[nodiscard]] Result<std::string> metrics();
 
   // Blocks until a signal arrives (catch_signals) or another thread calls stop(). Returns an error if the disk fails:
   // the host then acknowledges no more writes, and the process should end. Also returns the error of a member that has
-  // stopped for good, if no other member runs here, and the program has no callback that could tell it: neither
-  // Options::on_member, nor Options::on_failed, nor a handle with on_failed.
+  // stopped for good, if no other member runs here, and the program has no callback that could tell it: no handle
+  // with on_change, and none of the older forms.
   Result<> wait();
 
-  // Transfers the leadership of all groups to other hosts, so that clients need not wait for an election. Call it
-  // before stop() if the other hosts continue to run. Blocks for at most two election timeouts.
-  void hand_over();
+  // Prepares stop(), and cannot be undone. The handles refuse new proposals with `stopped`, and those in progress get
+  // their results. Then the members that lead hand over, so that the others need no election. Blocks for at most the
+  // timeout and two election timeouts. Errors: timeout (some proposals are still in progress).
+  Result<> drain(Duration timeout);
 
   // Ends the requests of all handles and waits for their callbacks. Closes all connections, waits for disk writes in
   // progress, and releases the directories. Not needed for durability: acknowledged writes are on disk already. A
@@ -108,27 +94,16 @@ class EmbeddedHost {
   // waits there should then stop the host.
   void stop();
 
-  // --- internal: host/host.h and net/wire.h are not installed ---
+  // --- older forms (docs/older_forms.md) ---
 
-  // The certificates of this host, for other servers and clients in the process. Null: no TLS.
-  [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
-  [[nodiscard]] bool uses_unix_sockets() const;
-  // Runs `task` on the loop of the first shard. Discards it if the host stops first.
-  void post(MoveOnlyFunction<void(Host&)> task);
-  void set_page(net::PlainPage page);  // on the port of this host; see net/tcp_network.h
-  // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
-  // stops first. Requests may overtake each other. Requires: this is not a child of fork().
-  void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
-  // The same, but blocks until it is answered. Error: stopped.
-  [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
-  // Lets any thread report the outcome of a request that Host::authorise has allowed. Null stays null.
-  [[nodiscard]] MoveOnlyFunction<void(const Error&)> from_any_thread(MoveOnlyFunction<void(const Error&)> audited);
+  // A command or a query for a group that this host leads. They block, and neither forward nor retry. Errors:
+  // not_leader (not applied), timeout_unknown_outcome (it may still be applied), busy, ...
+  [[nodiscard]] Result<Bytes> propose(const std::string& group, Bytes command, Duration timeout);
+  [[nodiscard]] Result<Bytes> query(const std::string& group, Bytes query, Duration timeout);
+  void hand_over();  // the second half of drain()
 
  private:
-  struct World;
   explicit EmbeddedHost(std::unique_ptr<World> world);
-
-  std::unique_ptr<World> world_;
 };
 
 }  // namespace zraft::host

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/host/account_door.h"
 #include "zraft/net/address.h"
 #include "zraft/net/frame.h"
 #include "zraft/raft/describe.h"
@@ -49,14 +50,22 @@ bool is_of_traces(raft::Event::Kind kind) {
   return kind == Kind::commits || kind == Kind::quiesces || kind == Kind::wakes;
 }
 
-std::string role_of(const node::Node& node) {
-  if (node.stopped()) return "stopped";
+net::MemberRole role_of(const node::Node& node) {
+  using enum net::MemberRole;
+  if (node.stopped()) return stopped;
   const raft::Core& core = node.core();
-  if (core.is_removed()) return "removed";
-  if (core.is_leader()) return "leader";
-  if (std::holds_alternative<raft::Candidate>(core.role())) return "candidate";
-  if (core.hard_state().is_incomplete) return "incomplete";
-  return core.membership().is_voter(core.config().self) ? "follower" : "learner";
+  if (core.is_removed()) return removed;
+  if (core.is_leader()) return leader;
+  if (std::holds_alternative<raft::Candidate>(core.role())) return candidate;
+  if (core.hard_state().is_incomplete) return incomplete;
+  return core.membership().is_voter(core.config().self) ? follower : learner;
+}
+
+// The pace of a quiesced group is not measured.
+bool lags(const raft::Core& core, const raft::Progress& progress, Instant now) {
+  const Duration timeout = core.config().election_timeout;
+  const bool is_slow = !core.is_quiesced() && !progress.pace().keeps_up() && timeout <= progress.pace().lag(now);
+  return timeout <= now - progress.heard() || progress.next() <= core.log().base().last.index || is_slow;
 }
 
 std::vector<net::FollowerStatus> followers_of(const raft::Core& core, Instant now) {
@@ -87,6 +96,15 @@ net::SnapshotProgress fetching_of(const std::optional<snapshots::SnapshotFetcher
           .bytes_per_second = progress->bytes_per_second};
 }
 
+std::vector<GroupView::Member> members_of(const raft::Membership& membership) {
+  std::vector<GroupView::Member> members;
+  for (const raft::Member& member : membership.members) {
+    members.push_back({member.peer, membership.is_voter(member.id), std::string(raft::note_of(membership, member.id))});
+  }
+  std::ranges::sort(members, {}, &GroupView::Member::peer);
+  return members;
+}
+
 Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, node::Worker& worker,
              const node::Node::Options& options, raft::Recovered recovered, Callbacks callbacks,
              std::size_t watch_history_bytes)
@@ -97,10 +115,12 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
       told_stopped_(std::move(callbacks.stopped)),
       watch_told_(std::move(callbacks.watch_told)),
       tell_(std::move(callbacks.tell)),
+      view_may_differ_(std::move(callbacks.view_may_differ)),
       measurements_(callbacks.measurements),
       slow_requests_(callbacks.slow_requests),
       loop_(loop),
       parts_(std::move(parts)),
+      store_(parts_.machine->large_state() == nullptr ? nullptr : parts_.machine->large_state()->store()),
       watches_(*this, watch_history_bytes, std::max(recovered.applied, recovered.snapshot.last.index)),
       node_({.loop = loop,
              .worker = worker,
@@ -112,11 +132,12 @@ Group::Group(directories::CatalogueEntry entry, Parts parts, node::Loop& loop, n
             options, std::move(recovered)),
       keeper_(loop, node_),
       comparison_(loop, node_),
-      store_keeper_(loop, node_, *parts_.transport, parts_.room, [this](LogLevel level, const std::string& text) {
+      store_keeper_(loop, node_, usage_, *parts_.transport, parts_.room, [this](LogLevel level, const auto& text) {
         if (log_sink_) log_sink_(level, "group " + entry_.group + ": " + entry_.peer + ": " + text);
       }) {
   parts_.snapshots->set_lost([this] { node_.replace_snapshot(); });
   entry_.peer = current_peer();
+  on_state_changed();
   if (callbacks.roles_read) {
     role_reader_ = std::make_unique<roles::RoleReader>(loop_, node_, log_sink_, std::move(callbacks.roles_read));
     node_.set_awaited(true);  // new roles are in force at once
@@ -134,6 +155,7 @@ void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
   told_term_ = applied;
   lease_keeper_.begin_leadership();
+  view_may_differ_();
   tell_({.what = MemberEvent::What::leadership_start, .group = entry_.group, .term = applied});
 }
 
@@ -178,6 +200,29 @@ Result<std::string> Group::limit_of(std::string client) const {
   return std::string();
 }
 
+bool Group::trusts(const node::Principal& client, const std::string& own_name) const {
+  return is_trusted(usage_, node_.core().membership(), client, own_name);
+}
+
+GroupView Group::view() const {
+  const raft::Core& core = node_.core();
+  const bool runs = !node_.stopped();
+  GroupView view{.state = runs ? GroupView::State::runs : GroupView::State::failed,
+                 .leads = runs && core.is_leader() && told_term_ == core.term(),
+                 .term = core.term(),
+                 .leader = runs ? peer_of(core.leader()) : std::string(),
+                 .self = current_peer(),
+                 .members = members_of(core.membership()),
+                 .failure = node_.stopped().value_or(Error{}),
+                 .program_version = parts_.machine->program_version(),
+                 .group_id = entry_.group_id};
+  for (const raft::NodeId id : lagging_) {
+    const auto member = std::ranges::find(view.members, peer_of(id), &GroupView::Member::peer);
+    if (member != view.members.end()) member->is_lagging = runs && core.is_leader();
+  }
+  return view;
+}
+
 net::PeerStatus Group::status(Instant now) const {
   const raft::Core& core = node_.core();
   const auto& snapshots = parts_.snapshots->complete();
@@ -188,7 +233,7 @@ net::PeerStatus Group::status(Instant now) const {
           .backend = entry_.backend,
           .peer = current_peer(),
           .self = entry_.self,
-          .role = role_of(node_),
+          .role = name_of(role_of(node_)),
           .leader = node_.stopped() ? std::string{} : peer_of(core.leader()),
           .term = core.term(),
           .first = core.log().first(),
@@ -197,9 +242,9 @@ net::PeerStatus Group::status(Instant now) const {
           .commit = core.commit(),
           .applied = core.applied(),
           .log_bytes = core.log().bytes(),
-          .snapshot = node_.runner().can_sync() ? written : core.snapshot().last.index,
+          .snapshot = node_.saver().can_sync() ? written : core.snapshot().last.index,
           .snapshot_bytes = newest == nullptr ? 0 : newest->bytes(),
-          .is_saving = node_.runner().is_saving(),
+          .is_saving = node_.saver().is_saving(),
           .fetching = fetching_of(parts_.snapshots->fetching()),
           .membership = core.membership(),
           .membership_index = core.log().membership_index(),
@@ -208,11 +253,11 @@ net::PeerStatus Group::status(Instant now) const {
           .sessions = keeper_.open(),
           .watches = watches_.size(),
           .version = parts_.machine->version(),
-          .data_bytes = node_.runner().usage().counted_bytes,
-          .history_bytes = node_.runner().usage().history_bytes,
+          .data_bytes = usage_.counted_bytes,
+          .history_bytes = usage_.history_bytes,
           .quota_bytes = store_keeper_.quota(),
           .program_version = parts_.machine->program_version(),
-          .has_revisions = node_.runner().usage().has_revisions};
+          .has_revisions = usage_.has_revisions};
 }
 
 void Group::add_lists(net::PeerStatus& status, Instant now) const {
@@ -254,7 +299,7 @@ std::string Group::problem() const {
     return "it leads, but answers no write until its state machine has applied " +
            std::to_string(core.commit() - core.applied()) + " earlier entries" + way_out;
   }
-  if (const auto& why = node_.runner().unreplaced(); why && node_.runner().can_sync()) {
+  if (const auto& why = node_.saver().unreplaced(); why && node_.saver().can_sync()) {
     return "it cannot write the snapshot that another member needs: " + why->text + way_out;
   }
   return difference();
@@ -281,19 +326,47 @@ std::string Group::difference() const {
 void Group::on_members_may_differ() {
   entry_.peer = current_peer();
   senders_ = {};
+  on_leader_changed();
+}
+
+void Group::on_leader_changed() {
   status_changes_.on_changed();
+  view_may_differ_();
+}
+
+void Group::on_tick() {
+  std::vector<raft::NodeId> lagging;
+  for (const raft::Progress& progress : std::get<raft::Leader>(node_.core().role()).progresses) {
+    if (lags(node_.core(), progress, loop_.now())) lagging.push_back(progress.id());
+  }
+  if (lagging == lagging_) return;
+  lagging_ = std::move(lagging);
+  view_may_differ_();
+}
+
+void Group::on_old_log(raft::NodeId member, const Error& why) {
+  if (!log_sink_) return;
+  const std::string what = why.code == Code::ok ? " sends entries from its disk to " + peer_of(member)
+                                                : " has to send a snapshot to " + peer_of(member) + ": " + why.text;
+  log_sink_(LogLevel::info, "group " + entry_.group + ": " + entry_.peer + what);
+}
+
+// A store with a history has clients of etcd. They read and watch at any member without asking the leader, and expect
+// it to know of a write as soon as the writer does.
+void Group::on_state_changed() {
+  if (store_ != nullptr) usage_ = store_->usage();
+  node_.set_announces_commits(usage_.has_history);
 }
 
 void Group::on_log_resized() {
   if (memory_ != nullptr) memory_->count();
 }
 
-void Group::on_state_changed() {
+void Group::follow_state() {
   on_log_resized();
   store_keeper_.on_applied();
   lease_keeper_.on_applied();
-  const node::StateUsage& usage = node_.runner().usage();
-  const std::tuple now(parts_.machine->version(), usage.has_alarm, usage.account_changes != 0);
+  const std::tuple now(parts_.machine->version(), usage_.has_alarm, usage_.account_changes != 0);
   if (std::exchange(store_status_, now) != now) status_changes_.on_changed();
 }
 
@@ -318,7 +391,7 @@ void Group::count_received(raft::NodeId from, std::size_t bytes) {
 
 monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) const {
   monitoring::MemberLoad load{.leaders_seen = history_.leaders_seen(),
-                              .store = node_.runner().usage(),
+                              .store = usage_,
                               .log_syncs = measurements_.of(monitoring::Measurements::Span::log_sync).read()};
   for (const raft::Member& member : node_.core().membership().members) {
     const auto peer = net::parse_peer(member.peer);
@@ -335,11 +408,13 @@ monitoring::MemberLoad Group::load(const std::vector<net::LinkStatus>& links) co
 void Group::on_event(const raft::Event& event) {
   if (const bool leads = node_.core().is_leader(); leads != std::exchange(leads_, leads)) {
     leads_since_ = loop_.now();
+    lagging_.clear();
     keeper_.on_leadership(leads);
     if (!leads) watches_.end_all({Code::leader_changed, entry_.peer + " is no longer the leader"});
   }
   if (!leads_ || told_term_ != node_.core().term()) end_leadership();
   if (!is_of_traces(event.kind)) on_members_may_differ();
+  if (leads_ && event.kind == raft::Event::Kind::quiesces) on_tick();
   if (event.kind == raft::Event::Kind::saves_snapshot) {
     on_log_resized();
     store_keeper_.on_applied();  // it may want another one
@@ -350,7 +425,7 @@ void Group::on_event(const raft::Event& event) {
   const Instant heard = node_.core().leader_heard();
   if (const auto cause = history_.on_event(event, entry_.peer, peer, heard, loop_.now())) measurements_.count(*cause);
   if (!log_sink_) return;
-  const bool is_sync = event.kind == raft::Event::Kind::saves_snapshot && node_.runner().saved() < event.position.index;
+  const bool is_sync = event.kind == raft::Event::Kind::saves_snapshot && node_.saver().saved() < event.position.index;
   std::string what = is_sync ? "has synced its state machine up to index " + std::to_string(event.position.index.value)
                              : raft::describe(event);
   if (!peer.empty()) {
@@ -366,12 +441,12 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
   end_watches_of_former_rights();
   if (effects.long_changes) {
     const std::size_t room = memory_ == nullptr ? SIZE_MAX : memory_->room_for_events();
-    effects.changes = watches_.choose(effects.long_changes, net::frame_body_max, room);
-    // An event may lack its value. The member stops with its next entry or query.
-    if (const auto failure = parts_.machine->large_state()->failure()) {
-      watches_.end_all({Code::stopped, failure->text});
+    auto chosen = watches_.choose(effects.long_changes, net::frame_body_max, room);
+    if (chosen) {
+      effects.changes = std::move(*chosen);
+    } else {
+      watches_.end_all({Code::stopped, chosen.error().text});
       watches_.on_installed(record.index());
-      effects.changes.clear();
     }
   }
   const bool has_changed = !effects.changes.empty();
@@ -387,7 +462,10 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
     keeper_.on_ended(effects.ended);
   }
   if (effects.digest) comparison_.on_digest({record.index(), *effects.digest});
-  if (record.type() == raft::EntryType::version) tell_program_version();
+  if (record.type() == raft::EntryType::version) {
+    tell_program_version();
+    view_may_differ_();
+  }
   begin_leadership(record.term());
   if (record.type() == raft::EntryType::command) ++commands_;
   if (record.type() != raft::EntryType::session) return;
@@ -404,7 +482,7 @@ void Group::on_applied(const raft::Record& record, node::Outcome& effects) {
 // The usage is that after the whole batch, so no event of a later entry slips through. The clients set their watches
 // again, and are checked again. Queries that wait for a change tell the front ends of etcd.
 void Group::end_watches_of_former_rights() {
-  const std::uint64_t now = node_.runner().usage().account_changes;
+  const std::uint64_t now = usage_.account_changes;
   if (std::exchange(account_changes_, now) == now || now == 0) return;
   watches_.end_all(rights_have_changed());
   if (!waiting_.empty()) answer_waiting();
@@ -413,7 +491,7 @@ void Group::end_watches_of_former_rights() {
 void Group::on_batch_applied(Duration took) {
   measurements_.of(monitoring::Measurements::Span::apply).observe(took);
   writes_.on_applied(std::exchange(commands_, 0), took);
-  on_state_changed();
+  follow_state();
 }
 
 void Group::on_ended(const node::RequestTimes& times) {
@@ -432,7 +510,7 @@ void Group::on_installed(const raft::SnapshotMeta& snapshot) {
   answer_waiting();
   comparison_.on_installed();
   tell_program_version();
-  on_state_changed();
+  follow_state();
   if (role_reader_ != nullptr) role_reader_->on_changed();
   if (watcher_ != nullptr) watcher_->on_installed(entry_, snapshot);
 }
@@ -460,7 +538,7 @@ void Group::on_removed() {
 
 void Group::on_stopped(const Error& why) {
   end_leadership();
-  status_changes_.on_changed();
+  on_leader_changed();
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
   told_stopped_(why);
@@ -469,13 +547,13 @@ void Group::on_stopped(const Error& why) {
 // Where revisions are counted, the client may have named the index of its write or the version of its keys. A member
 // that has reached both has the write.
 bool Group::needs_leader_for(raft::Index number) const {
-  const std::optional<std::uint64_t> revision = node_.runner().usage().revision;
+  const std::optional<std::uint64_t> revision = usage_.revision;
   return revision && std::min(*revision, node_.runner().applied().value) < number.value;
 }
 
 bool Group::should_await(raft::Index index) const {
   const raft::Index applied = node_.core().applied();
-  return node_.runner().usage().has_history && applied < index && overdue_ <= applied;
+  return usage_.has_history && applied < index && overdue_ <= applied;
 }
 
 void Group::await(raft::Index index, Instant deadline, MoveOnlyFunction<void()> then) {

@@ -15,6 +15,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/group_view.h"
 #include "zraft/host/host_memory.h"
 #include "zraft/host/lease_keeper.h"
 #include "zraft/host/options.h"
@@ -52,6 +53,9 @@ class Watcher {
 
 [[nodiscard]] net::SnapshotProgress fetching_of(const std::optional<snapshots::SnapshotFetcher::Progress>& progress);
 
+// Sorted by peer. None of them lags.
+[[nodiscard]] std::vector<GroupView::Member> members_of(const raft::Membership& membership);
+
 // An event of a watch. Like net::WatchEvent, but all watches share one copy of the changes.
 struct WatchTold {
   session::WatchId watch;
@@ -81,6 +85,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     std::function<void(const Error&)> stopped;  // the log or the state machine of this member has failed
     std::function<void(WatchTold)> watch_told;
     std::function<void(const MemberEvent&)> tell;  // all but failures
+    std::function<void()> view_may_differ;
     roles::RoleReader::Report roles_read;          // null: this is not the group `_roles`
     monitoring::Measurements& measurements;  // of the shard; outlives the group, like the next one
     monitoring::SlowRequests& slow_requests;
@@ -104,6 +109,9 @@ class Group final : private node::Observer, private session::Watches::Sink {
   [[nodiscard]] KeyFinder keys() const { return parts_.keys; }
   [[nodiscard]] const node::StateMachine& machine() const { return parts_.machine->machine(); }
   [[nodiscard]] const session::SessionTable& sessions() const { return parts_.machine->table(); }
+  [[nodiscard]] const kv::StoreUsage& store() const { return usage_; }  // after the last batch of entries
+  // See is_trusted() in account_door.h.
+  [[nodiscard]] bool trusts(const node::Principal& client, const std::string& own_name) const;
   [[nodiscard]] session::SessionKeeper& keeper() { return keeper_; }
   [[nodiscard]] MemberMemory* memory() { return memory_.get(); }  // null: the host has no limit
   [[nodiscard]] StatusChanges& status_changes() { return status_changes_; }
@@ -124,6 +132,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   // See net::QueryChanges.
   void query_changes(raft::Index after, Bytes query, Instant deadline, node::Done done);
   [[nodiscard]] std::size_t watches() const { return watches_.size(); }
+  [[nodiscard]] GroupView view() const;
   [[nodiscard]] net::PeerStatus status(Instant now) const;
   // Adds the lists that are only reported if the request names the group.
   void add_lists(net::PeerStatus& status, Instant now) const;
@@ -150,12 +159,16 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void on_event(const raft::Event& event) override;
   void on_applied(const raft::Record& record, node::Outcome& effects) override;
   void on_batch_applied(Duration took) override;
+  void on_state_changed() override;
+  void on_answering(raft::Index first) override { lease_keeper_.on_answering(first); }
   void on_log_resized() override;
+  void on_tick() override;
+  void on_old_log(raft::NodeId member, const Error& why) override;
   [[nodiscard]] bool is_short_of_memory() const override { return memory_ != nullptr && memory_->is_log_full(); }
   void on_ended(const node::RequestTimes& times) override;
   void on_installed(const raft::SnapshotMeta& snapshot) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
-  void on_leader_changed() override { status_changes_.on_changed(); }
+  void on_leader_changed() override;
   void on_removed() override;
   void on_stopped(const Error& why) override;
   void on_changed(session::WatchId watch, const session::Changed& changed, bool is_last) override;
@@ -172,7 +185,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   void answer_waiting();
   void end_watches_of_former_rights();
   void on_members_may_differ();
-  void on_state_changed();
+  void follow_state();
 
   [[nodiscard]] const std::string& current_peer() const;
 
@@ -185,6 +198,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
   const std::function<void(const Error&)> told_stopped_;
   const std::function<void(WatchTold)> watch_told_;
   const std::function<void(const MemberEvent&)> tell_;
+  const std::function<void()> view_may_differ_;
   monitoring::Measurements& measurements_;
   monitoring::SlowRequests& slow_requests_;
   node::Loop& loop_;
@@ -194,6 +208,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   StatusChanges status_changes_{loop_};
   std::tuple<raft::Version, bool, bool> store_status_;  // the version, the alarm, and authentication
   Parts parts_;
+  kv::Store* const store_;  // null: another state machine
+  kv::StoreUsage usage_ = store_ == nullptr ? kv::StoreUsage() : store_->usage();
   session::Watches watches_;
   node::Node node_;
   node::WriteQueue writes_{loop_, node_};
@@ -201,15 +217,17 @@ class Group final : private node::Observer, private session::Watches::Sink {
   session::SessionKeeper keeper_;
   session::StateComparison comparison_;
   const std::unique_ptr<MemberMemory> memory_ =
-      parts_.memory == nullptr ? nullptr
-                               : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, watches_);
+      parts_.memory == nullptr
+          ? nullptr
+          : std::make_unique<MemberMemory>(parts_.memory, loop_, node_, *parts_.machine, usage_, watches_);
   StoreKeeper store_keeper_;
-  LeaseKeeper lease_keeper_{loop_, node_, writes_};
+  LeaseKeeper lease_keeper_{loop_, node_, writes_, store_, usage_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
   bool leads_ = false;
   Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it
   std::optional<std::uint32_t> told_program_version_;
+  std::vector<raft::NodeId> lagging_;  // at the last tick of this leader
   struct Waiting {
     Bytes query;
     Instant until;
@@ -217,7 +235,7 @@ class Group final : private node::Observer, private session::Watches::Sink {
     node::Done done;
   };
   std::vector<Waiting> waiting_;  // for the next change
-  std::uint64_t account_changes_ = node_.runner().usage().account_changes;
+  std::uint64_t account_changes_ = usage_.account_changes;
   raft::Index changed_;           // index of the last change
   raft::Index overdue_;           // await() has waited for this entry in vain
   node::Lifetime lifetime_;

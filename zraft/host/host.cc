@@ -206,6 +206,14 @@ void Host::on_failed(const Error& why) {
   if (options_.on_failed) options_.on_failed(why);
 }
 
+void Host::announce_end() {
+  for (std::size_t number = 0; number < shards_.size(); ++number) {
+    at(number, [](Shard& shard) {
+      for (const auto& [key, peer] : shard.peers()) peer->node().announce_end();
+    });
+  }
+}
+
 void Host::hand_over(MoveOnlyFunction<void()> done) {
   struct Gathering {
     std::size_t left;
@@ -449,7 +457,7 @@ void Host::add_ports(net::Reply& reply) const {
   if (status == nullptr) return;
   for (net::PeerStatus& peer : status->peers) {
     if (ports_) peer.etcd_address = etcd_address_of(peer);
-    if (!peer.problem.empty() || peer.role == "removed") continue;
+    if (!peer.problem.empty() || peer.is(net::MemberRole::removed)) continue;
     if (const auto known = problems_.find(peer.group); known != problems_.end()) peer.problem = known->second;
     if (peer.problem.empty() && ports_) peer.problem = ports_->problem;
   }

@@ -64,6 +64,7 @@ class Host {
   // Called before the host stops: hands the leadership of its groups to other members and redirects clients to them.
   // `done` is called when this is finished, or after two election timeouts.
   void hand_over(MoveOnlyFunction<void()> done);
+  void announce_end();  // of all members; see node::Node
 
   // The other ports of the process, which the status of each member shows from now on.
   struct Ports {

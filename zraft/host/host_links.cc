@@ -33,7 +33,7 @@ Result<> Host::admit(std::uint64_t inbound, const net::Hello& theirs, bool has_t
                                 " client connections is reached (client_links_max)");
   }
   node::Allowance::Share memory;
-  if (options_.memory != nullptr && std::ranges::find(net::front_ends, theirs.name) == net::front_ends.end()) {
+  if (options_.memory != nullptr && theirs.origin == net::Origin::outside) {
     memory = options_.memory->connections.take(net::connection_bytes + (has_tls ? net::tls_connection_bytes : 0));
     if (memory == nullptr) return fail(Code::busy, "this node has no memory for more connections");
   }

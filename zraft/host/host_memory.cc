@@ -41,8 +41,9 @@ bool HostMemory::has_room_for_member() const {
 }
 
 MemberMemory::MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
-                           const session::SessionMachine& machine, session::Watches& watches)
-    : all_(std::move(all)), loop_(loop), node_(node), machine_(machine), watches_(watches) {
+                           const session::SessionMachine& machine, const kv::StoreUsage& usage,
+                           session::Watches& watches)
+    : all_(std::move(all)), loop_(loop), node_(node), machine_(machine), usage_(usage), watches_(watches) {
   ++all_->members;
   if (all_->vacancies > 0) --all_->vacancies;
   count();
@@ -55,13 +56,12 @@ MemberMemory::~MemberMemory() {
 
 // The relief is posted, because this function runs inside a callback of the node.
 void MemberMemory::count() {
-  const node::StateUsage& usage = node_.runner().usage();
   const raft::LogWindow& log = node_.core().log();
-  store_.set_roughly(member_bytes + usage.held_bytes);
-  reserve_.set_roughly(usage.deletion_bytes);
+  store_.set_roughly(member_bytes + usage_.held_bytes);
+  reserve_.set_roughly(usage_.deletion_bytes);
   sessions_.set_roughly(machine_.table_memory());
   const std::size_t entries = log.last().index - log.base().last.index;
-  log_.set_roughly(log.bytes() + entries * log_entry_overhead + node_.runner().copied_bytes() +
+  log_.set_roughly(log.bytes() + entries * log_entry_overhead + node_.saver().copied_bytes() +
                    watches_.history_bytes());
   if (is_relief_posted_ || !all_->are_logs_long() || excess() == 0) return;
   is_relief_posted_ = true;
@@ -86,7 +86,7 @@ std::size_t MemberMemory::unsaved_bytes(raft::Index up_to) const {
   const raft::Index first = last_saved();
   const raft::Index last = std::clamp(up_to, first, log.last().index);
   return log.bytes_after(first) - log.bytes_after(last) + (last - first) * log_entry_overhead +
-         node_.runner().copied_bytes();
+         node_.saver().copied_bytes();
 }
 
 // Members that lag need the entries before the snapshot, and watches need the recent changes. So a small part stays.
@@ -102,8 +102,8 @@ bool MemberMemory::relieve(bool may_save) {
     watches_.forget_history();
     count();
   }
-  const node::MachineRunner& runner = node_.runner();
-  if (!may_save || runner.is_saving() || !runner.may_save() || unsaved_bytes(runner.applied()) <= quarter) return false;
+  if (!may_save || node_.saver().is_saving() || !node_.saver().may_save()) return false;
+  if (unsaved_bytes(node_.runner().applied()) <= quarter) return false;
   node_.shorten_log();
   return true;
 }
@@ -113,7 +113,7 @@ bool MemberMemory::relieve(bool may_save) {
 bool MemberMemory::is_log_full() const {
   const raft::Core& core = node_.core();
   const std::size_t used = all_->logs.used();
-  if ((core.is_leader() ? used : used / 3 * 2) <= all_->logs.size() || !node_.runner().may_save()) return false;
+  if ((core.is_leader() ? used : used / 3 * 2) <= all_->logs.size() || !node_.saver().may_save()) return false;
   const std::size_t unsaved = unsaved_bytes(core.is_leader() ? core.log().last().index : core.commit());
   return excess() != 0 && unsaved > log_.bytes() / 4;
 }

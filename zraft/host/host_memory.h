@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <memory>
 
+#include "zraft/kv/store.h"
 #include "zraft/node/allowance.h"
 #include "zraft/node/node.h"
 #include "zraft/session/session_machine.h"
@@ -42,9 +43,9 @@ struct HostMemory {
 // Runs on the loop of the member.
 class MemberMemory {
  public:
-  // Requires: the loop, the node, its machine and the watches outlive this object.
+  // Requires: the loop, the node, its machine, the usage of its store and the watches outlive this object.
   MemberMemory(std::shared_ptr<HostMemory> all, node::Loop& loop, node::Node& node,
-               const session::SessionMachine& machine, session::Watches& watches);
+               const session::SessionMachine& machine, const kv::StoreUsage& usage, session::Watches& watches);
   ~MemberMemory();
   MemberMemory(const MemberMemory&) = delete;
   MemberMemory& operator=(const MemberMemory&) = delete;
@@ -69,6 +70,7 @@ class MemberMemory {
   node::Loop& loop_;
   node::Node& node_;
   const session::SessionMachine& machine_;
+  const kv::StoreUsage& usage_;
   session::Watches& watches_;
   node::Allowance::Charge store_{all_->stores};
   node::Allowance::Charge reserve_{all_->reserve};

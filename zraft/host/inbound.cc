@@ -31,8 +31,7 @@ std::string reachable_at(const std::string& told, const std::string& remote) {
 
 // A front end, or a host that forwards the requests of its own one.
 bool is_of_node(const net::Hello& hello) {
-  return hello.role == net::Hello::Role::host ||
-         std::ranges::find(net::front_ends, hello.name) != net::front_ends.end();
+  return hello.role == net::Hello::Role::host || hello.origin != net::Origin::outside;
 }
 
 }  // namespace
@@ -63,7 +62,7 @@ void Host::Inbound::on_object(std::any& object) {
 }
 
 void Host::Inbound::on_closed(const Error& why) {
-  if (why.text.ends_with(net::sent_by_etcd)) {
+  if (why.code == Code::bad_request) {  // see net::FrameReader
     host_.on_call_of_etcd(remote_);
     return close();
   }
@@ -244,7 +243,7 @@ bool Host::Inbound::is_front_end() const {
 // Without names in certificates, whoever reaches the port can send Raft messages, and so has all keys anyway. A front
 // end has the certificate of its node, which says nothing about its clients.
 std::shared_ptr<const node::Principal> Host::Inbound::as_outsider() const {
-  const bool speaks_as_node = theirs_->role == net::Hello::Role::host || theirs_->name == net::etcd_front_end;
+  const bool speaks_as_node = theirs_->role == net::Hello::Role::host || theirs_->origin == net::Origin::node;
   if (link_->principal() == nullptr) return speaks_as_node ? nullptr : std::make_shared<node::Principal>();
   node::Principal client = *link_->principal();
   if (is_front_end()) client.common_name.clear();

@@ -32,11 +32,16 @@ void LeaseKeeper::end_leadership() {
 }
 
 void LeaseKeeper::on_applied() {
-  const std::optional<ClusterTime> due = node_.runner().usage().lease_due;
+  const std::optional<ClusterTime> due = usage_.lease_due;
   if (!due || !leadership_ || leadership_->is_ending) return;
   const ClusterTime now = node_.core().cluster_time(loop_.now()).value_or(*due);
   const Duration pause = Duration::nanoseconds(std::max<std::int64_t>(due->ns - now.ns, 0));
   if (loop_.now() + pause < leadership_->due) after(pause, [this] { look(); });
+}
+
+void LeaseKeeper::on_answering(raft::Index first) {
+  if (!usage_.lease_due) return;
+  if (const auto now = node_.core().cluster_time(loop_.now())) store_->on_answered(first.value, *now);
 }
 
 // A late timer shows that the process has stood still, and renewals may wait in its sockets.
@@ -52,8 +57,12 @@ void LeaseKeeper::after(Duration pause, node::Task then) {
 
 void LeaseKeeper::look() {
   leadership_->is_ending = true;
-  node_.look_at_leases(leadership_->began, [this, life = leadership_->lifetime.watch()](std::vector<Bytes> ends) {
+  const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
+  if (!now) return;
+  node_.when_machine_is_free([this, life = leadership_->lifetime.watch(), now = *now] {
     if (life.is_over()) return;
+    std::vector<Bytes> ends = store_->ends_of_leases(now, leadership_->began);
+    usage_ = store_->usage();
     ends.empty() ? look_again_after(pause_between_looks) : await_writes(std::move(ends));
   });
 }
@@ -70,7 +79,7 @@ void LeaseKeeper::await_writes(std::vector<Bytes> ends) {
   if (node_.core().applied() == node_.core().log().last().index && writes_.is_empty()) return then({});
   // Posted by the timer, because this function may run inside a callback of the node.
   after({}, [this, then = std::move(then)]() mutable {
-    writes_.propose(raft::EntryType::command, from_node(node_, encode(kv::RevisionCommand(kv::KeepHistory{}))),
+    writes_.propose(raft::EntryType::command, from_node(usage_, encode(kv::RevisionCommand(kv::KeepHistory{}))),
                     loop_.now() + timeout_of_end, std::move(then));
   });
 }
@@ -86,7 +95,7 @@ void LeaseKeeper::propose(std::vector<Bytes> ends) {
     if (reply.error.code != Code::ok) round->pause = pause_after_failed_end;
     if (--round->missing == 0 && !life.is_over()) look_again_after(round->pause);
   };
-  for (Bytes& end : ends) node_.propose(from_node(node_, std::move(end)), loop_.now() + timeout_of_end, done);
+  for (Bytes& end : ends) node_.propose(from_node(usage_, std::move(end)), loop_.now() + timeout_of_end, done);
 }
 
 void LeaseKeeper::look_again_after(Duration pause) {

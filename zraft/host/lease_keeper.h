@@ -14,15 +14,16 @@
 #include <optional>
 #include <vector>
 
+#include "zraft/kv/store.h"
 #include "zraft/node/write_queue.h"
 
 namespace zraft::host {
 
 class LeaseKeeper {
  public:
-  // Requires: the arguments outlive this object.
-  LeaseKeeper(node::Loop& loop, node::Node& node, node::WriteQueue& writes)
-      : loop_(loop), node_(node), writes_(writes) {}
+  // Requires: the arguments outlive this object. `store` may be null. `usage` follows it, and this object updates it.
+  LeaseKeeper(node::Loop& loop, node::Node& node, node::WriteQueue& writes, kv::Store* store, kv::StoreUsage& usage)
+      : loop_(loop), node_(node), writes_(writes), store_(store), usage_(usage) {}
   ~LeaseKeeper() { end_leadership(); }
   LeaseKeeper(const LeaseKeeper&) = delete;
   LeaseKeeper& operator=(const LeaseKeeper&) = delete;
@@ -30,6 +31,7 @@ class LeaseKeeper {
   void begin_leadership();  // the member leads, and has applied an entry of its term
   void end_leadership();
   void on_applied();
+  void on_answering(raft::Index first);  // see node::Observer
 
  private:
   struct Leadership {
@@ -49,6 +51,8 @@ class LeaseKeeper {
   node::Loop& loop_;
   node::Node& node_;
   node::WriteQueue& writes_;
+  kv::Store* const store_;
+  kv::StoreUsage& usage_;
   std::optional<Leadership> leadership_;
 };
 

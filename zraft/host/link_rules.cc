@@ -97,7 +97,9 @@ void send_reply(node::Link& link, net::Reply&& reply, std::uint16_t version, boo
     const Error why{Code::too_large,
                     "the answer has " + std::to_string(body.size()) + " bytes, and a message can have at most " +
                         std::to_string(net::frame_body_max) + "; ask for less at a time. " + net::write_was_applied};
-    body = net::encode(net::Reply{.id = reply.id, .error = why, .leader = {}, .body = net::Data{}}, version);
+    body = net::encode(
+        net::Reply{.id = reply.id, .error = why, .body = net::Data{}, .cause = node::Cause::answer_is_too_large},
+        version);
   }
   link.send(node::FrameKind::reply, {piece_of(std::move(body))});
 }

@@ -10,22 +10,21 @@
 
 #include <algorithm>
 #include <atomic>
+#include <condition_variable>
 #include <deque>
 #include <utility>
 
 #include "zraft/client/exactly_once.h"
 #include "zraft/host/local_member_callbacks.h"
 #include "zraft/host/local_member_hub.h"
-#include "zraft/monitoring/host_metrics.h"
+#include "zraft/host/local_member_requests.h"
+#include "zraft/host/shard.h"
 #include "zraft/net/system_seed.h"
 
 namespace zraft::host {
 namespace {
 
 constexpr Duration handle_timeout_max = Duration::seconds(std::int64_t{365} * 24 * 3600);
-constexpr Duration barrier_attempt_max = Duration::seconds(3600);
-constexpr Duration barrier_pause_min = Duration::milliseconds(2);
-constexpr Duration barrier_pause_max = Duration::milliseconds(64);
 // After this time without a proposal the session is closed, because its keep-alives would keep an idle group awake.
 constexpr Duration session_rest_after = Duration::seconds(10);
 // See gather_during(). With 1,024 in flight, several batches of this size keep more threads busy than one of all.
@@ -35,16 +34,6 @@ constexpr const char* proposal_callback = "the callback of propose()";
 
 Duration within_limits(Duration timeout) { return std::clamp(timeout, Duration::nanoseconds(1), handle_timeout_max); }
 
-bool may_pass_barrier(Code code) {
-  return code == Code::not_leader || code == Code::leader_changed || code == Code::loading || code == Code::busy ||
-         code == Code::timeout;
-}
-
-Result<net::PeerStatus> member_status_of(net::Reply reply) {
-  if (reply.error.code != Code::ok) return std::unexpected(std::move(reply.error));
-  return std::move(monitoring::best_first(std::move(std::get<net::Status>(reply.body).peers)).front());
-}
-
 }  // namespace
 
 class LocalMember::State final : public MemberHub::Handle, public std::enable_shared_from_this<State> {
@@ -52,87 +41,85 @@ class LocalMember::State final : public MemberHub::Handle, public std::enable_sh
   State(MemberHub& hub, std::string group, MemberCallbacks callbacks);
 
   // --- on any thread ---
-  void begin(const MemberHub::Known& known) override;
-  void on_event(const MemberEvent& event) override;
+  void on_view(MemberHub::View view) override;
   [[nodiscard]] bool hears_failures() const override { return hears_failures_; }
+  void refuse_proposals() override;
+  std::size_t await_proposals(MemberHub::Deadline deadline) override;
   void close(const std::string& why) override;
   void wait_for_callbacks() override { queue_->finish(CallbackQueue::Until::earlier_have_run); }
   void leave();
+  [[nodiscard]] MemberHub::View view();
   [[nodiscard]] std::uint32_t program_version() const { return program_version_; }
   [[nodiscard]] Instant deadline_of(Duration timeout) const { return loop_.now() + within_limits(timeout); }
-  // Runs `start` on the loop, with a Done that passes the result on to `done`. Or refuses the request.
-  template <class T, class Start>
-  void accept(const char* name, Done<T> done, Start start);
-  void propose(Bytes command, Duration timeout, Done<Proposed> done);
-
-  // --- on the loop ---
-  void read_barrier(Instant deadline, Done<raft::Index> done);
-  void status(Done<net::PeerStatus> done);
-  void metrics(Done<std::string> done);
-  void upgrade(Instant deadline, Done<std::uint32_t> done);
+  // Calls this function of MemberRequests on the loop, and passes its result on to `done`. Or refuses the request.
+  template <class T, class Request, class... Arguments>
+  void accept(const char* name, std::size_t bytes, Done<T> done, Request request, Arguments... arguments);
+  void propose(Bytes command, Duration timeout, Done<Proposed> done, std::unique_ptr<node::Binding> binding = nullptr);
 
  private:
-  using Answer = MemberHub::Answer;
   struct Proposal {
     Bytes command;  // any thread may read it, until the last attempt has gone
     Duration timeout;
     Done<Proposed> done;
-    std::uint64_t asked_in = 0;  // see CallbackQueue
+    std::uint64_t asked_in = 0;              // see CallbackQueue
+    std::unique_ptr<node::Binding> binding;  // null: the command is for any leader
+    std::size_t bytes = command.size();
+    std::uint64_t write = 0;  // its number in `writes_`
+    bool is_refused = false;  // by a drain
+    bool has_ended = false;   // only for the loop, which leaves `result` to the callback
     std::optional<Result<Proposed>> result = {};
   };
-  struct Question {
-    Answer answer;
-    node::TimerId timer = {};
-    std::string obstacle = {};  // the last refusal
-  };
+  using Proposals = std::vector<std::shared_ptr<Proposal>>;
 
-  void tell_failure(const Error& why);
-  void tell_leadership(std::optional<raft::Term> term);
+  void set_view(MemberHub::View view);
+  void tell_older_forms(const GroupView& before);
+  void follow(const GroupView& view);
   void post(node::Task task);
-  void look_at_member(std::optional<Error> last_failure);
   void connect();
   void disconnect(const std::string& why);
   template <class T>
   [[nodiscard]] bool admits(const char* name, std::size_t bytes, Done<T>& done, std::unique_lock<std::mutex>& lock);
-  void count_out(std::size_t bytes);
+  void count_out(std::size_t bytes, bool is_awaited);
   void post_inbox();
   void gather_during(std::vector<CallbackQueue::Callback>& callbacks);
   void end_gathering(std::uint64_t number);
   void begin_proposals();
+  void propose_in_term(Proposals proposals);
   void on_written(Proposal& proposal, client::Outcome&& outcome);
+  void pass_results_soon();
   [[nodiscard]] CallbackQueue::Callback callback_of(std::shared_ptr<Proposal> proposal);
   void pass_results();
-  [[nodiscard]] std::uint64_t ask(Answer answer);
-  [[nodiscard]] Answer answer_from_any_thread(std::uint64_t number);
-  void answer(std::uint64_t number, net::Reply reply);
-  void try_barrier(std::uint64_t number, Instant deadline, Duration pause);
 
   MemberHub& hub_;
   net::EventLoop& loop_;
   const std::string group_;
   const bool hears_failures_;
   const std::shared_ptr<CallbackQueue> queue_;
-  std::atomic<std::uint32_t> program_version_ = 0;
+  std::atomic<std::uint32_t> program_version_ = 0;  // of the view; a program may ask before each proposal
 
-  std::mutex mutex_;  // guards the next nine members
+  std::mutex mutex_;  // guards the members up to the next empty line
   std::shared_ptr<const MemberCallbacks> callbacks_;
+  MemberHub::View view_;  // null before the first one
+  Error told_failure_;
   std::optional<Error> closed_;
-  std::optional<raft::Term> leadership_;  // as the program was told
-  bool has_told_failure_ = false;
+  // After close(): refusals wait here until the loop has ended the earlier requests.
+  std::optional<std::vector<CallbackQueue::Callback>> late_refusals_;
+  bool is_draining_ = false;
+  std::size_t awaited_ = 0;  // the proposals for which a drain waits
+  std::condition_variable has_drained_;
   std::size_t requests_ = 0;
   std::size_t bytes_ = 0;
-  std::vector<std::shared_ptr<Proposal>> inbox_;
+  Proposals inbox_;
   bool is_inbox_posted_ = false;
   std::uint64_t gathering_ = 0;  // not 0: proposals wait in the inbox; see gather_during()
 
   // Only for the loop.
   std::unique_ptr<client::AsyncClient> client_;  // null: the handle is closed
   std::unique_ptr<client::ExactlyOnce> writes_;
-  std::optional<raft::GroupId> group_id_;
+  std::unique_ptr<MemberRequests> others_;  // null until the first request
+  raft::GroupId group_id_;
   std::deque<std::shared_ptr<Proposal>> proposals_;  // in the order of the calls
   bool is_passing_posted_ = false;
-  std::map<std::uint64_t, Question> questions_;  // all other requests
-  std::set<std::uint64_t> upgrades_;             // the questions that wait for the client
   std::uint64_t last_number_ = 0;
   node::TimerId rest_timer_;
   node::TimerId gather_timer_;
@@ -142,55 +129,64 @@ LocalMember::State::State(MemberHub& hub, std::string group, MemberCallbacks cal
     : hub_(hub),
       loop_(hub.loop()),
       group_(std::move(group)),
-      hears_failures_(callbacks.on_failed != nullptr),
+      hears_failures_(callbacks.on_failed != nullptr || callbacks.on_change != nullptr),
       queue_(std::make_shared<CallbackQueue>(
           loop_, hub.pool(),
           [&hub, name = group_](const std::string& text) { hub.complain("group " + name + ": " + text); })),
       callbacks_(std::make_shared<const MemberCallbacks>(std::move(callbacks))) {}
 
-// --- events; the functions that tell the program require that the mutex is held ---
+// --- the view ---
 
-void LocalMember::State::begin(const MemberHub::Known& known) {
-  const std::lock_guard lock(mutex_);
-  program_version_ = known.program_version;
-  tell_leadership(known.leadership);
-  loop_.post([self = shared_from_this(), failure = known.failure] {
-    self->connect();
-    self->look_at_member(failure);
-  });
-}
-
-void LocalMember::State::on_event(const MemberEvent& event) {
+void LocalMember::State::on_view(MemberHub::View view) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
-  switch (event.what) {
-    case MemberEvent::What::leadership_start: return tell_leadership(event.term);
-    case MemberEvent::What::leadership_end:
-      if (leadership_ == event.term) tell_leadership(std::nullopt);
-      return;
-    case MemberEvent::What::failed: return tell_failure(event.why);
-    case MemberEvent::What::program_version:
-      program_version_ = event.program_version;
-      return post([this] { look_at_member(std::nullopt); });
+  if (view_ == nullptr) loop_.post([self = shared_from_this()] { self->connect(); });
+  post([this, view] { follow(*view); });
+  set_view(std::move(view));
+}
+
+MemberHub::View LocalMember::State::view() {
+  const std::lock_guard lock(mutex_);
+  return view_;
+}
+
+// Requires: the mutex is held.
+void LocalMember::State::set_view(MemberHub::View view) {
+  const MemberHub::View before = std::exchange(view_, std::move(view));
+  program_version_ = view_->program_version;
+  tell_older_forms(before == nullptr ? GroupView() : *before);
+  if (!callbacks_->on_change) return;
+  queue_->add(
+      {.name = "on_change", .task = [to = callbacks_, view = view_] { to->on_change(*view); }, .is_event = true});
+}
+
+// A member that starts again and again may fail for the same reason each time.
+void LocalMember::State::tell_older_forms(const GroupView& before) {
+  const auto tell = [this](const char* name, auto callback, const auto& argument) {
+    if (!(*callbacks_.*callback)) return;
+    queue_->add(
+        {.name = name, .task = [to = callbacks_, callback, argument] { (*to.*callback)(argument); }, .is_event = true});
+  };
+  const bool goes_on = before.leads && view_->leads && before.term == view_->term;
+  if (before.leads && !goes_on) tell("on_leadership_end", &MemberCallbacks::on_leadership_end, before.term);
+  if (view_->leads && !goes_on) tell("on_leadership_start", &MemberCallbacks::on_leadership_start, view_->term);
+  if (view_->group_id != before.group_id) told_failure_ = {};
+  if (view_->state == GroupView::State::failed && std::exchange(told_failure_, view_->failure) != view_->failure) {
+    tell("on_failed", &MemberCallbacks::on_failed, view_->failure);
   }
 }
 
-void LocalMember::State::tell_failure(const Error& why) {
-  has_told_failure_ = true;
-  if (!hears_failures_) return;
-  queue_->add({.name = "on_failed", .task = [to = callbacks_, why] { to->on_failed(why); }, .is_event = true});
-}
-
-void LocalMember::State::tell_leadership(std::optional<raft::Term> term) {
-  const std::optional<raft::Term> before = std::exchange(leadership_, term);
-  if (before && callbacks_->on_leadership_end) {
-    auto task = [to = callbacks_, before] { to->on_leadership_end(*before); };
-    queue_->add({.name = "on_leadership_end", .task = std::move(task), .is_event = true});
+// In a group that was created again, the id of the session may be that of another one.
+void LocalMember::State::follow(const GroupView& view) {
+  if (view.state == GroupView::State::runs) {
+    const raft::GroupId before = std::exchange(group_id_, view.group_id);
+    if (before != raft::GroupId{} && before != group_id_) {
+      disconnect("the group was created again");
+      connect();
+    }
   }
-  if (term && callbacks_->on_leadership_start) {
-    auto task = [to = callbacks_, term] { to->on_leadership_start(*term); };
-    queue_->add({.name = "on_leadership_start", .task = std::move(task), .is_event = true});
-  }
+  tell_hosts(view, *client_);
+  if (others_ != nullptr) others_->on_view(view);
 }
 
 // Drops the task if the handle is closed first.
@@ -200,56 +196,55 @@ void LocalMember::State::post(node::Task task) {
   });
 }
 
-// Runs when the handle is made, and when its member starts. In a group that was created again, the id of the session
-// may be that of another one.
-void LocalMember::State::look_at_member(std::optional<Error> last_failure) {
-  status([this, last_failure = std::move(last_failure)](const Result<net::PeerStatus>& member) {
-    if (!member) return;
-    if (std::exchange(group_id_, member->group_id).value_or(member->group_id) != member->group_id) {
-      disconnect("the group was created again");
-      connect();
-    }
-    const std::lock_guard lock(mutex_);
-    const bool is_down = member->role == "stopped" || member->role == "damaged";
-    if (last_failure && is_down && !has_told_failure_ && !closed_) tell_failure(*last_failure);
-  });
-}
-
 // --- the life of a handle ---
 
-// The name makes other nodes, also those of earlier versions, give this client the rights of its node.
 void LocalMember::State::connect() {
-  Random random(net::seed_of_the_system());
-  client::Settings settings{.hosts = {hub_.door().address},
-                            .group = group_,
-                            .name = net::etcd_front_end,
-                            .attempt_timeout = client::patience_for(hub_.door().election_timeout)};
-  client_ = std::make_unique<client::AsyncClient>(loop_, hub_.links(), std::move(settings), random.fork(),
-                                                  client::AsyncClient::Place::inside_first_host);
-  writes_ = std::make_unique<client::ExactlyOnce>(loop_, *client_, random.fork(), /*keeps_order=*/true);
+  client_ = client_of_handle(hub_, group_);
+  writes_ = std::make_unique<client::ExactlyOnce>(loop_, *client_, Random(net::seed_of_the_system()),
+                                                  /*keeps_order=*/true);
 }
 
 void LocalMember::State::disconnect(const std::string& why) {
   loop_.cancel(std::exchange(rest_timer_, {}));
+  for (const auto& proposal : proposals_) {
+    if (std::exchange(proposal->has_ended, true)) continue;
+    const bool is_in_doubt = proposal->binding != nullptr || writes_->may_be_applied(proposal->write);
+    proposal->result =
+        is_in_doubt ? fail(Code::timeout_unknown_outcome, why + " before the answer: the write may have been applied")
+                    : fail(Code::stopped, why + "; nothing was changed");
+  }
   writes_.reset();
   client_.reset();
-  for (const auto& proposal : proposals_) {
-    if (proposal->result) continue;
-    proposal->result = fail(Code::timeout_unknown_outcome, why + " before the answer: the write may have been applied");
-  }
   pass_results();
-  for (const std::uint64_t number : std::exchange(upgrades_, {})) answer(number, {.error = {Code::stopped, why}});
+}
+
+void LocalMember::State::refuse_proposals() {
+  const std::lock_guard lock(mutex_);
+  is_draining_ = true;
+}
+
+std::size_t LocalMember::State::await_proposals(MemberHub::Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  has_drained_.wait_until(lock, deadline, [this] { return awaited_ == 0; });
+  return awaited_;
 }
 
 void LocalMember::State::close(const std::string& why) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
   closed_ = Error{Code::stopped, why + "; nothing was changed"};
-  tell_leadership(std::nullopt);
+  late_refusals_.emplace();
+  GroupView last{.state = GroupView::State::stopped, .term = view_->term, .self = view_->self};
+  last.program_version = view_->program_version;
+  set_view(std::make_shared<const GroupView>(std::move(last)));
   post_inbox();
   post([this, why] {
     disconnect(why);
-    while (!questions_.empty()) answer(questions_.begin()->first, {.error = {Code::stopped, why}});
+    if (others_ != nullptr) others_->end(why);
+    others_.reset();
+    const std::lock_guard again(mutex_);
+    queue_->add_all(*late_refusals_);
+    late_refusals_.reset();
   });
 }
 
@@ -285,36 +280,49 @@ bool LocalMember::State::admits(const char* name, std::size_t bytes, Done<T>& do
       Error{Code::busy, "the handle has " + std::to_string(requests_) + " requests with " + std::to_string(bytes_) +
                             " bytes in flight: wait for their callbacks first; nothing was changed"});
   auto task = [done = std::move(done), why = std::move(why)]() mutable { done(std::unexpected(std::move(why))); };
-  queue_->add({.name = name, .task = std::move(task), .asked_in = queue_->current()});
+  CallbackQueue::Callback refusal{.name = name, .task = std::move(task), .asked_in = queue_->current()};
+  late_refusals_ ? late_refusals_->push_back(std::move(refusal)) : queue_->add(std::move(refusal));
   return false;
 }
 
 // Runs before the callback of the request, so this object still exists: leave() waits for it.
-void LocalMember::State::count_out(std::size_t bytes) {
+void LocalMember::State::count_out(std::size_t bytes, bool is_awaited) {
   const std::lock_guard lock(mutex_);
   --requests_;
   bytes_ -= bytes;
+  if (is_awaited && --awaited_ == 0 && is_draining_) has_drained_.notify_all();
 }
 
-template <class T, class Start>
-void LocalMember::State::accept(const char* name, Done<T> done, Start start) {
+template <class T, class Request, class... Arguments>
+void LocalMember::State::accept(const char* name, std::size_t bytes, Done<T> done, Request request,
+                                Arguments... arguments) {
   std::unique_lock<std::mutex> lock;
-  if (!admits(name, 0, done, lock)) return;
-  Done<T> pass_on = [this, name, asked_in = queue_->current(), done = std::move(done)](Result<T> result) mutable {
-    auto task = [this, done = std::move(done), result = std::move(result)]() mutable {
-      count_out(0);
+  if (!admits(name, bytes, done, lock)) return;
+  Done<T> pass_on = [this, name, bytes, asked_in = queue_->current(),
+                     done = std::move(done)](Result<T> result) mutable {
+    auto task = [this, bytes, done = std::move(done), result = std::move(result)]() mutable {
+      count_out(bytes, /*is_awaited=*/false);
       done(std::move(result));
     };
     queue_->add({.name = name, .task = std::move(task), .asked_in = asked_in});
   };
-  loop_.post(
-      [this, start = std::move(start), pass_on = std::move(pass_on)]() mutable { start(*this, std::move(pass_on)); });
+  loop_.post([this, request, ... arguments = std::move(arguments), pass_on = std::move(pass_on)]() mutable {
+    if (others_ == nullptr) {
+      others_ = std::make_unique<MemberRequests>(hub_, group_);
+      others_->on_view(*view());
+    }
+    (*others_.*request)(std::move(arguments)..., std::move(pass_on));
+  });
 }
 
-void LocalMember::State::propose(Bytes command, Duration timeout, Done<Proposed> done) {
-  auto proposal = std::make_shared<Proposal>(std::move(command), timeout, std::move(done), queue_->current());
+void LocalMember::State::propose(Bytes command, Duration timeout, Done<Proposed> done,
+                                 std::unique_ptr<node::Binding> binding) {
+  auto proposal =
+      std::make_shared<Proposal>(std::move(command), timeout, std::move(done), queue_->current(), std::move(binding));
   std::unique_lock<std::mutex> lock;
-  if (!admits(proposal_callback, proposal->command.size(), proposal->done, lock)) return;
+  if (!admits(proposal_callback, proposal->bytes, proposal->done, lock)) return;
+  proposal->is_refused = is_draining_;
+  if (!is_draining_) ++awaited_;
   inbox_.push_back(std::move(proposal));
   if (gathering_ == 0 || inbox_.size() >= gathered_max) post_inbox();
 }
@@ -327,47 +335,82 @@ void LocalMember::State::post_inbox() {
 
 void LocalMember::State::begin_proposals() {
   loop_.cancel(std::exchange(rest_timer_, {}));
-  std::vector<std::shared_ptr<Proposal>> batch;
+  Proposals batch;
+  bool is_closed = false;
   {
     const std::lock_guard lock(mutex_);
     batch.swap(inbox_);
     is_inbox_posted_ = false;
+    is_closed = closed_.has_value();
     if (gathering_ == 0) loop_.cancel(std::exchange(gather_timer_, {}));
     inbox_.reserve(std::min(batch.size(), gathered_max));
   }
   const Instant now = loop_.now();
   std::vector<CallbackQueue::Callback> refusals;
+  Proposals bound;
   for (std::shared_ptr<Proposal>& one : batch) {
     Proposal& proposal = *one;
     const Instant deadline = now + within_limits(proposal.timeout);
-    if (const Result<> admitted = writes_->admit(deadline); !admitted) {
+    if (proposal.is_refused || (is_closed && proposal.binding != nullptr)) {
+      proposals_.push_back(std::move(one));
+      on_written(proposal, {.error = {Code::stopped, "the node is about to stop; nothing was changed"}, .data = {}});
+    } else if (proposal.binding != nullptr) {
+      proposals_.push_back(one);
+      bound.push_back(std::move(one));
+    } else if (const Result<> admitted = writes_->admit(deadline); !admitted) {
       proposal.result = std::unexpected(admitted.error());
       refusals.push_back(callback_of(std::move(one)));
-      continue;
+    } else {
+      proposals_.push_back(one);
+      proposal.write =
+          writes_->write_shared({std::move(one), proposal.command}, deadline,
+                                [this, &proposal](client::Outcome&& told) { on_written(proposal, std::move(told)); });
     }
-    proposals_.push_back(one);
-    writes_->write_shared({std::move(one), proposal.command}, deadline,
-                          [this, &proposal](client::Outcome&& outcome) { on_written(proposal, std::move(outcome)); });
   }
+  if (!bound.empty()) propose_in_term(std::move(bound));
   if (!refusals.empty()) queue_->add_all(refusals);
+}
+
+// The loop of the group takes the command and the context, which nobody else uses.
+void LocalMember::State::propose_in_term(Proposals proposals) {
+  hub_.door().at_shard(group_, [self = shared_from_this(), proposals = std::move(proposals)](Shard& shard) {
+    for (const std::shared_ptr<Proposal>& proposal : proposals) {
+      const auto answer = [self, proposal](net::Reply reply) {
+        client::Outcome outcome{.error = std::move(reply.error), .data = {}};
+        if (auto* data = std::get_if<net::Data>(&reply.body)) {
+          outcome.data = std::move(data->data);
+          outcome.index = data->index.value;
+        }
+        self->post([state = self.get(), proposal, outcome = std::move(outcome)]() mutable {
+          if (!proposal->has_ended) state->on_written(*proposal, std::move(outcome));
+        });
+      };
+      shard.propose_in_term(self->group_, std::move(proposal->command), std::move(*proposal->binding),
+                            within_limits(proposal->timeout), answer);
+    }
+  });
 }
 
 CallbackQueue::Callback LocalMember::State::callback_of(std::shared_ptr<Proposal> proposal) {
   const std::uint64_t asked_in = proposal->asked_in;
   auto task = [this, proposal = std::move(proposal)] {
-    count_out(proposal->command.size());
+    count_out(proposal->bytes, !proposal->is_refused);
     std::exchange(proposal->done, nullptr)(std::move(*proposal->result));
   };
   return {.name = proposal_callback, .task = std::move(task), .asked_in = asked_in};
 }
 
 void LocalMember::State::on_written(Proposal& proposal, client::Outcome&& outcome) {
+  proposal.has_ended = true;
   if (outcome.error.code == Code::ok) {
     proposal.result.emplace(std::in_place, std::move(outcome.data), raft::Index{outcome.index});
   } else {
     proposal.result = std::unexpected(std::move(outcome.error));
   }
-  if (std::exchange(is_passing_posted_, true)) return;
+  if (!std::exchange(is_passing_posted_, true)) pass_results_soon();
+}
+
+void LocalMember::State::pass_results_soon() {
   post([this] {
     is_passing_posted_ = false;
     pass_results();
@@ -380,7 +423,7 @@ void LocalMember::State::on_written(Proposal& proposal, client::Outcome&& outcom
 void LocalMember::State::pass_results() {
   std::vector<CallbackQueue::Callback> callbacks;
   callbacks.reserve(std::min(proposals_.size(), gathered_max) + 1);
-  for (; !proposals_.empty() && proposals_.front()->result; proposals_.pop_front()) {
+  for (; !proposals_.empty() && proposals_.front()->has_ended; proposals_.pop_front()) {
     callbacks.push_back(callback_of(std::move(proposals_.front())));
   }
   if (callbacks.size() > 1) gather_during(callbacks);
@@ -407,108 +450,17 @@ void LocalMember::State::end_gathering(std::uint64_t number) {
   post_inbox();
 }
 
-std::uint64_t LocalMember::State::ask(Answer answer) {
-  questions_.emplace_hint(questions_.end(), ++last_number_, Question{.answer = std::move(answer)});
-  return last_number_;
-}
-
-MemberHub::Answer LocalMember::State::answer_from_any_thread(std::uint64_t number) {
-  return [self = shared_from_this(), number](net::Reply reply) {
-    self->post(
-        [state = self.get(), number, reply = std::move(reply)]() mutable { state->answer(number, std::move(reply)); });
-  };
-}
-
-void LocalMember::State::answer(std::uint64_t number, net::Reply reply) {
-  const auto question = questions_.extract(number);
-  if (question.empty()) return;
-  loop_.cancel(question.mapped().timer);
-  question.mapped().answer(std::move(reply));
-}
-
-void LocalMember::State::read_barrier(Instant deadline, Done<raft::Index> done) {
-  const std::uint64_t number = ask([done = std::move(done)](net::Reply reply) mutable {
-    if (reply.error.code != Code::ok) return done(std::unexpected(std::move(reply.error)));
-    done(std::get<net::Data>(reply.body).index);
-  });
-  questions_.at(number).timer = loop_.wake_at(deadline, [this, number] {
-    const std::string& obstacle = questions_.at(number).obstacle;
-    answer(number, {.error = {Code::timeout, "this member did not catch up with a leader in time" + obstacle}});
-  });
-  try_barrier(number, deadline, barrier_pause_min);
-}
-
-void LocalMember::State::try_barrier(std::uint64_t number, Instant deadline, Duration pause) {
-  if (!questions_.contains(number)) return;
-  const auto on_reply = [this, number, deadline, pause](net::Reply reply) {
-    if (!may_pass_barrier(reply.error.code) || !questions_.contains(number)) return answer(number, std::move(reply));
-    if (reply.error.code == Code::not_leader) {
-      reply.error.text = "no leader: a majority of the members must run and reach each other";
-    }
-    if (reply.error.code != Code::timeout) questions_.at(number).obstacle = "; " + reply.error.text;
-    loop_.wake_at(loop_.now() + pause, [self = shared_from_this(), number, deadline, pause] {
-      self->try_barrier(number, deadline, std::min(pause * 2, barrier_pause_max));
-    });
-  };
-  hub_.door().read_barrier(group_, std::min(deadline - loop_.now(), barrier_attempt_max),
-                           answer_from_any_thread(ask(on_reply)));
-}
-
-void LocalMember::State::status(Done<net::PeerStatus> done) {
-  const std::uint64_t number =
-      ask([done = std::move(done)](net::Reply reply) mutable { done(member_status_of(std::move(reply))); });
-  hub_.door().submit({.body = net::GetStatus{group_}}, answer_from_any_thread(number));
-}
-
-void LocalMember::State::metrics(Done<std::string> done) {
-  status([this, done = std::move(done)](Result<net::PeerStatus> member) mutable {
-    if (!member) return done(fail(member));
-    monitoring::Metrics of_member;
-    monitoring::add_members(of_member, {std::move(*member)});
-    const std::uint64_t number = ask([text = of_member.take(), done = std::move(done)](net::Reply reply) mutable {
-      if (reply.error.code != Code::ok) return done(std::unexpected(std::move(reply.error)));
-      done(text + std::get<net::Data>(reply.body).data);
-    });
-    hub_.door().read_load([then = answer_from_any_thread(number)](const monitoring::Load& load) mutable {
-      monitoring::Metrics of_node;
-      monitoring::add_load(of_node, load);
-      then({.body = net::Data{of_node.take()}});
-    });
-  });
-}
-
-void LocalMember::State::upgrade(Instant deadline, Done<std::uint32_t> done) {
-  const std::uint64_t number = ask([this, deadline, done = std::move(done)](net::Reply reply) mutable {
-    if (reply.error.code != Code::ok) return done(std::unexpected(std::move(reply.error)));
-    read_barrier(deadline, [this, done = std::move(done)](const Result<raft::Index>& passed) mutable {
-      if (!passed) return done(fail(passed));
-      // The status follows the event that sets the version.
-      status([this, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
-        if (!member) return done(fail(member));
-        done(program_version());
-      });
-    });
-  });
-  upgrades_.insert(number);
-  client_->repeat({.body = net::UpgradeGroup{group_},
-                   .deadline = deadline,
-                   .refresh = nullptr,
-                   .done = [this, number](client::Repeated ended) {
-                     upgrades_.erase(number);
-                     answer(number, std::move(ended.reply));
-                   }});
-}
-
 // --- LocalMember ---
 
-Result<std::unique_ptr<LocalMember>> LocalMember::make(std::shared_ptr<MemberHub> hub, const std::string& group,
+Result<std::unique_ptr<LocalMember>> make_local_member(std::shared_ptr<MemberHub> hub, const std::string& group,
                                                        MemberCallbacks callbacks) {
   if (group.empty()) return fail(Code::bad_request, "the name of the group is empty");
+  using State = LocalMember::State;
   std::shared_ptr<State> state;
   const Result<> added =
       hub->add(group, [&] { return state = std::make_shared<State>(*hub, group, std::move(callbacks)); });
   if (!added) return fail(added);
-  return std::unique_ptr<LocalMember>(new LocalMember(std::move(hub), std::move(state)));
+  return std::make_unique<LocalMember>(std::move(hub), std::move(state));
 }
 
 LocalMember::LocalMember(std::shared_ptr<MemberHub> hub, std::shared_ptr<State> state)
@@ -528,27 +480,75 @@ void LocalMember::propose(Bytes command, Duration timeout, Done<Proposed> done) 
   state_->propose(std::move(command), timeout, std::move(done));
 }
 
+void LocalMember::propose_in_term(const GroupView& seen, Bytes command, std::shared_ptr<void> context, Duration timeout,
+                                  Done<Proposed> done) {
+  state_->propose(std::move(command), timeout, std::move(done),
+                  std::make_unique<node::Binding>(seen.term, std::move(context), seen.group_id));
+}
+
+void LocalMember::query(Bytes query, Duration timeout, Done<Bytes> done) {
+  const std::size_t bytes = query.size();
+  state_->accept("the callback of query()", bytes, std::move(done), &MemberRequests::query, std::move(query),
+                 state_->deadline_of(timeout));
+}
+
 void LocalMember::read_barrier(Duration timeout, Done<raft::Index> done) {
-  state_->accept("the callback of read_barrier()", std::move(done),
-                 [deadline = state_->deadline_of(timeout)](State& state, auto then) {
-                   state.read_barrier(deadline, std::move(then));
-                 });
+  state_->accept("the callback of read_barrier()", 0, std::move(done), &MemberRequests::read_barrier,
+                 state_->deadline_of(timeout));
+}
+
+void LocalMember::ensure_group(client::NewGroup group, Duration timeout, Done<void> done) {
+  state_->accept("the callback of ensure_group()", 0, std::move(done), &MemberRequests::ensure_group, std::move(group),
+                 state_->deadline_of(timeout));
+}
+
+void LocalMember::change_members(client::MemberChange change, Duration timeout, Done<void> done) {
+  state_->accept("the callback of change_members()", 0, std::move(done), &MemberRequests::change_members,
+                 std::move(change), state_->deadline_of(timeout));
+}
+
+void LocalMember::transfer_leadership(std::string peer, Duration timeout, Done<std::string> done) {
+  state_->accept("the callback of transfer_leadership()", 0, std::move(done), &MemberRequests::transfer_leadership,
+                 std::move(peer), state_->deadline_of(timeout));
+}
+
+void LocalMember::destroy_group(std::string at, Duration timeout, Done<void> done) {
+  state_->accept("the callback of destroy_group()", 0, std::move(done), &MemberRequests::destroy_group, std::move(at),
+                 state_->deadline_of(timeout));
+}
+
+void LocalMember::take_snapshot(Duration timeout, Done<void> done) {
+  state_->accept("the callback of take_snapshot()", 0, std::move(done), &MemberRequests::take_snapshot,
+                 state_->deadline_of(timeout));
 }
 
 void LocalMember::status(Done<net::PeerStatus> done) {
-  state_->accept("the callback of status()", std::move(done), std::mem_fn(&State::status));
+  state_->accept("the callback of status()", 0, std::move(done), &MemberRequests::status);
 }
 
 void LocalMember::metrics(Done<std::string> done) {
-  state_->accept("the callback of metrics()", std::move(done), std::mem_fn(&State::metrics));
+  state_->accept("the callback of metrics()", 0, std::move(done), &MemberRequests::metrics);
+}
+
+void LocalMember::upgrade(Duration timeout, Done<std::uint32_t> done) {
+  Done<void> with_version = [state = state_.get(), done = std::move(done)](const Result<>& raised) mutable {
+    if (done != nullptr) done(raised ? Result<std::uint32_t>(state->program_version()) : fail(raised));
+  };
+  state_->accept("the callback of upgrade()", 0, std::move(with_version), &MemberRequests::upgrade,
+                 state_->deadline_of(timeout));
+}
+
+// In a child of fork(), the mutex of the handle may be locked for ever.
+GroupView LocalMember::view() const {
+  return hub_->loop().is_in_child() ? GroupView{.state = GroupView::State::stopped} : *state_->view();
 }
 
 std::uint32_t LocalMember::program_version() const { return state_->program_version(); }
 
-void LocalMember::upgrade(Duration timeout, Done<std::uint32_t> done) {
-  state_->accept(
-      "the callback of upgrade()", std::move(done),
-      [deadline = state_->deadline_of(timeout)](State& state, auto then) { state.upgrade(deadline, std::move(then)); });
+Result<> LocalMember::may_block() const {
+  if (!hub_->is_own_thread()) return {};
+  return fail(Code::bad_request,
+              "blocking call in a callback or state machine of the same node; make this call on another thread");
 }
 
 }  // namespace zraft::host

@@ -14,6 +14,7 @@ namespace zraft::host {
 namespace {
 
 thread_local const MemberHub* hub_of_thread = nullptr;  // whose callbacks this thread runs
+thread_local const MemberHub* adopted_by = nullptr;
 
 }  // namespace
 
@@ -36,6 +37,8 @@ MemberHub::~MemberHub() {
 }
 
 bool MemberHub::is_callback_thread() const { return hub_of_thread == this; }
+void MemberHub::adopt_thread() const { adopted_by = this; }
+bool MemberHub::is_own_thread() const { return is_callback_thread() || adopted_by == this; }
 
 // Requires: the mutex is held.
 Result<> MemberHub::start_threads() {
@@ -44,17 +47,17 @@ Result<> MemberHub::start_threads() {
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   loop_ = std::move(*loop);
-  auto pool = net::WorkerPool::start(*loop_, 1,
-                                     {.threads_max = pool_threads_max, .on_start = [this] { hub_of_thread = this; }});
+  auto pool = net::WorkerPool::start(
+      *loop_, 1, {.threads_max = pool_threads_max, .on_start = [this] { hub_of_thread = this; }, .job = "callback"});
   if (!pool) return fail(pool);
   pool_ = std::move(*pool);
-  auto thread = net::LoopThread::start(*loop_);
+  auto thread = net::LoopThread::start(*loop_, "handles");
   if (!thread) return fail(thread);
   thread_.emplace(std::move(*thread));
   loop_->post([this] {
     door_.adopt_thread();  // it calls the log sink
     network_ = std::make_unique<net::TcpNetwork>(*loop_, door_.network);
-    links_ = std::make_unique<MemberLinks>(*loop_, *network_, door_.name, door_.address, door_.submit);
+    links_ = std::make_unique<MemberLinks>(*loop_, *network_, door_.hello, door_.submit);
   });
   return {};
 }
@@ -65,7 +68,8 @@ Result<> MemberHub::add(const std::string& group, const std::function<std::share
   if (Result<> started = start_threads(); !started) return started;
   Group& here = groups_[group];
   here.handles.push_back(make());
-  here.handles.back()->begin(here.known);
+  here.handles.back()->on_view(here.view);
+  if (is_draining_) here.handles.back()->refuse_proposals();
   return {};
 }
 
@@ -77,23 +81,40 @@ void MemberHub::remove(const std::string& group, const Handle* handle) {
 
 // Requires: the mutex is held.
 void MemberHub::forget_if_empty(const std::string& group) {
-  const auto& [known, handles] = groups_[group];
-  if (handles.empty() && !known.leadership && !known.failure && known.program_version == 0) groups_.erase(group);
+  const auto& [view, handles] = groups_[group];
+  const bool is_here = view->state != GroupView::State::absent && view->state != GroupView::State::destroyed;
+  if (handles.empty() && !is_here) groups_.erase(group);
 }
 
-void MemberHub::on_event(const MemberEvent& event) {
+// Requires: the mutex is held.
+std::vector<std::shared_ptr<MemberHub::Handle>> MemberHub::all_handles() const {
+  std::vector<std::shared_ptr<Handle>> handles;
+  for (const auto& [name, group] : groups_) handles.insert(handles.end(), group.handles.begin(), group.handles.end());
+  return handles;
+}
+
+// A member that does not run has no version of its own.
+void MemberHub::on_view(const std::string& group, GroupView view) {
   const std::lock_guard lock(mutex_);
-  auto& [known, handles] = groups_[event.group];
-  switch (event.what) {
-    case MemberEvent::What::leadership_start: known.leadership = event.term; break;
-    case MemberEvent::What::leadership_end:
-      if (known.leadership == event.term) known.leadership.reset();
-      break;
-    case MemberEvent::What::failed: known.failure = event.why; break;
-    case MemberEvent::What::program_version: known.program_version = event.program_version; break;
+  auto& [last, handles] = groups_[group];
+  if (view.state != GroupView::State::runs && view.group_id == last->group_id) {
+    view.program_version = std::max(view.program_version, last->program_version);
   }
-  for (const auto& handle : handles) handle->on_event(event);
-  forget_if_empty(event.group);
+  if (view == *last) return;
+  last = std::make_shared<const GroupView>(std::move(view));
+  for (const auto& handle : handles) handle->on_view(last);
+  forget_if_empty(group);
+}
+
+std::size_t MemberHub::drain(Deadline deadline) {
+  std::unique_lock lock(mutex_);
+  is_draining_ = true;
+  const std::vector<std::shared_ptr<Handle>> handles = all_handles();
+  for (const auto& handle : handles) handle->refuse_proposals();
+  lock.unlock();
+  std::size_t left = 0;
+  for (const auto& handle : handles) left += handle->await_proposals(deadline);
+  return left;
 }
 
 bool MemberHub::hears_failures() {
@@ -107,7 +128,7 @@ void MemberHub::stop() {
   {
     const std::lock_guard lock(mutex_);
     if (std::exchange(is_stopped_, true) || !thread_) return;
-    for (const auto& [name, group] : groups_) handles.insert(handles.end(), group.handles.begin(), group.handles.end());
+    handles = all_handles();
   }
   for (const auto& handle : handles) handle->close("the node has stopped");
   run_on_loop([this] {

@@ -25,8 +25,7 @@ class MemberLinks::OwnLink final : public node::Link {
   void greet() {
     links_.loop_.post([this, life = lifetime_.watch()] {
       if (life.is_over()) return;
-      const net::Hello hello{.role = net::Hello::Role::host, .name = links_.name_};
-      handler_->on_frame(node::FrameKind::hello, std::make_shared<const Bytes>(net::encode(hello)));
+      handler_->on_frame(node::FrameKind::hello, std::make_shared<const Bytes>(net::encode(links_.own_)));
     });
   }
   void submit(net::Request request) {
@@ -46,7 +45,7 @@ class MemberLinks::OwnLink final : public node::Link {
 };
 
 std::unique_ptr<node::Link> MemberLinks::connect(const std::string& address, node::LinkHandler* handler) {
-  if (address == address_) return std::make_unique<OwnLink>(*this, handler);
+  if (address == own_.address) return std::make_unique<OwnLink>(*this, handler);
   return others_.connect(address, handler);
 }
 

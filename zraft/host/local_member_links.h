@@ -23,12 +23,8 @@ class MemberLinks final : public node::Network {
   using Submit = std::function<void(net::Request, MoveOnlyFunction<void(net::Reply)>)>;
 
   // Requires: the loop and `others` outlive this object, and it outlives its links.
-  MemberLinks(node::Loop& loop, node::Network& others, std::string name, std::string address, Submit submit)
-      : loop_(loop),
-        others_(others),
-        name_(std::move(name)),
-        address_(std::move(address)),
-        submit_(std::move(submit)) {}
+  MemberLinks(node::Loop& loop, node::Network& others, net::Hello own, Submit submit)
+      : loop_(loop), others_(others), own_(std::move(own)), submit_(std::move(submit)) {}
 
   Result<std::unique_ptr<node::Listener>> listen(const std::string& address,
                                                  std::function<void(std::unique_ptr<node::Link>)> accept) override {
@@ -41,8 +37,7 @@ class MemberLinks final : public node::Network {
 
   node::Loop& loop_;
   node::Network& others_;
-  const std::string name_;  // of this node, like the address
-  const std::string address_;
+  const net::Hello own_;  // of this node
   const Submit submit_;
 };
 

@@ -4,6 +4,7 @@
 #include "zraft/host/peer_start.h"
 
 #include <algorithm>
+#include <functional>
 #include <span>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "zraft/base/versions.h"
 #include "zraft/node/guarded.h"
 #include "zraft/session/records_check.h"
+#include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
@@ -99,7 +101,10 @@ class MachineStart {
                    .set_restoring = [&files = files_.snapshots, log = entry_.log](bool is_restoring) {
                      using Mark = snapshots::MachineMark;
                      return snapshots::write_machine_mark(files, log, is_restoring ? Mark::restoring : Mark::whole);
-                   }};
+                   },
+                   .journal = {std::bind_front(snapshots::read_journal_file, std::ref(files_.data), entry_.log),
+                               std::bind_front(snapshots::write_journal_file, std::ref(files_.data), entry_.log)},
+                   .measure = std::bind_front(snapshots::machine_bytes, std::ref(files_.data), entry_.log)};
     }
     auto with_sessions = session::SessionMachine::open(std::move(*machine), options_.entries_compared, options_.version,
                                                        std::move(home));
@@ -310,11 +315,13 @@ PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& en
 void remove_peer(PeerFiles files, const directories::CatalogueEntry& entry) {
   static_cast<void>(remove_if_there(files.snapshots, snapshots::snapshot_directory_of(entry.log)));
   static_cast<void>(remove_if_there(files.data, snapshots::machine_directory_of(entry.log)));
+  static_cast<void>(remove_if_there(files.data, snapshots::journal_directory_of(entry.log)));
 }
 
 Result<> remove_left_over(PeerFiles files, const directories::Catalogue& catalogue) {
   if (Result<> removed = remove_others(files.snapshots, snapshots::snapshots_directory, catalogue); !removed)
     return removed;
+  if (Result<> removed = remove_others(files.data, snapshots::journals_directory, catalogue); !removed) return removed;
   return remove_others(files.data, snapshots::machines_directory, catalogue);
 }
 

@@ -97,6 +97,7 @@ storage::Wal::Options Shard::log_options() {
   options.bytes_wanted = options_.max_log_size / around_.shards;
   options.logs_on_disk = around_.shards;
   options.on_pinned = [this](const storage::Pinned& pinned) { on_pinned(pinned); };
+  options.old_bytes_wanted = [this] { return old_log_wanted(); };
   options.scrub_rate = options_.scrub_rate / around_.shards;
   options.on_failed = [this](const Error& why) { on_failed(why); };
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);
@@ -104,6 +105,13 @@ storage::Wal::Options Shard::log_options() {
   options.covered = snapshots::covered_by(seams_.snapshot_files);
   options.tell = [this](const std::string& line) { say(LogLevel::warning, line); };
   return options;
+}
+
+// Until the members run, nobody knows who lags.
+std::uint64_t Shard::old_log_wanted() const {
+  std::uint64_t bytes = is_loading_ ? UINT64_MAX / 2 : 0;
+  for (const auto& [key, peer] : by_key_) bytes += peer->node().old_log_wanted();
+  return bytes;
 }
 
 void Shard::load(net::Hello hello, Loaded loaded) {
@@ -160,6 +168,7 @@ Result<> Shard::begin(Result<storage::Wal::Contents> contents) {
 Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
   for (const directories::CatalogueEntry& entry : catalogue_) {
     if (Result<> there = directories::check_presence(entry, logs); !there) return there;
+    if (entry.is_removed) tell_view(entry, {.state = GroupView::State::removed});
   }
   for (const directories::CatalogueEntry& entry : catalogue_) {
     raft::Recovered recovered = std::move(logs.extract(entry.log).mapped());
@@ -234,6 +243,7 @@ void Shard::run_or_set_aside(const directories::CatalogueEntry& entry, PreparedP
                {.group = entry.group,
                 .why = *prepared.problem,
                 .is_retried = prepared.lacks_snapshot || Quarantine::may_pass(prepared.problem->code)});
+  tell_failed_view(entry, prepared);
   quarantine_.add(entry, std::move(prepared));
 }
 
@@ -292,6 +302,22 @@ void Shard::tell(const MemberEvent& event) const {
   if (options_.on_leadership && (leads || event.what == MemberEvent::What::leadership_end)) {
     call("on_leadership", [&] { options_.on_leadership(event.group, leads); });
   }
+}
+
+void Shard::tell_view(const directories::CatalogueEntry& entry, GroupView view) {
+  if (!seams_.on_view) return;
+  view.self = entry.peer;
+  view.group_id = entry.group_id;
+  const Group* const running = find(entry.group);
+  seams_.on_view(entry.group, running == nullptr ? std::move(view) : running->view());
+}
+
+void Shard::tell_failed_view(const directories::CatalogueEntry& entry, const PreparedPeer& failed) {
+  const auto newest = directories::check_entries(entry, failed.recovered);
+  tell_view(entry, {.state = GroupView::State::failed,
+                    .term = failed.recovered.hard_state.term,
+                    .members = members_of(newest ? newest->membership : raft::Membership()),
+                    .failure = failed.problem.value_or(Error{})});
 }
 
 void Shard::tell_failure(directories::PeerKey key, const MemberEvent& event) {

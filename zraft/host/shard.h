@@ -64,6 +64,9 @@ class Shard {
     storage::Files& files;      // the directory of the catalogue
     storage::Files& log_files;  // the directory of the log; may be the same
     storage::Files& snapshot_files;  // the directory of the snapshots; may be the same
+    // Gets the view of a group whenever it may have changed. May be null.
+    std::function<void(const std::string& group, GroupView view)> on_view = nullptr;
+    std::uint64_t snapshot_overhead = 0;  // see node::Node::Options; for the simulator, whose states are small
   };
   // Supplied by the host. Everything here outlives the shard.
   struct Surroundings {
@@ -103,6 +106,8 @@ class Shard {
   void serve(net::Request&& request, Answer answer, std::uint64_t link = 0);
   // Answers with Data::index when the member here has applied every write that was acknowledged before the call.
   void read_barrier(const std::string& group, Duration timeout, Answer answer);
+  // Proposes a command without a session, if the member here leads in the term of the binding. Errors: not_leader.
+  void propose_in_term(const std::string& group, Bytes command, node::Binding binding, Duration timeout, Answer answer);
   // Serves a ChangeMembers, unless it would add one of `without_roles` to the group.
   void change_members(net::Request request, const std::vector<raft::Member>& without_roles, Answer answer);
   // Cancels a watch. Events that were sent before may still arrive.
@@ -180,6 +185,10 @@ class Shard {
   void say(LogLevel level, const std::string& text) const;
   void on_failed(const Error& why);
   void tell(const MemberEvent& event) const;
+  [[nodiscard]] std::uint64_t old_log_wanted() const;
+  // Tells the view of the member of this group that runs here, or else `view`.
+  void tell_view(const directories::CatalogueEntry& entry, GroupView view = {});
+  void tell_failed_view(const directories::CatalogueEntry& entry, const PreparedPeer& failed);
   void tell_failure(directories::PeerKey key, const MemberEvent& event);
 
   // --- shard_messages.cc ---

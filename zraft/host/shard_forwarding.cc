@@ -37,7 +37,7 @@ bool translate_refusal(net::Reply& reply) {
 }
 
 // Otherwise a lease or a session would expire while its renewal waits behind large writes.
-net::Forwarder::Lane lane_for(const net::RequestBody& request, const node::StateUsage& state) {
+net::Forwarder::Lane lane_for(const net::RequestBody& request, const kv::StoreUsage& state) {
   const auto* query = std::get_if<net::Query>(&request);
   const bool renews = query != nullptr && state.has_revisions && query->data.size() <= renewals_bytes_max &&
                       kv::is_renewing_query(kv::split_signed(query->data).message);
@@ -79,7 +79,7 @@ void Shard::forward(Group& group, net::Request&& request, Instant deadline, Answ
     member->await(index, deadline, [pass_on, reply = std::move(reply)]() mutable { pass_on(std::move(reply)); });
   };
   request.is_of_outsider = request.outsider != nullptr && !request.outsider->may_be_host;
-  const net::Forwarder::Lane lane = lane_for(request.body, group.node().runner().usage());
+  const net::Forwarder::Lane lane = lane_for(request.body, group.store());
   mesh_->forward(key, *leader, lane, std::move(request), std::move(on_reply));
 }
 

@@ -36,6 +36,7 @@ void fit_snapshots_to_log(node::Node::Options& options) {
 node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry) const {
   node::Node::Options options;
   options.sync_mode = options_.sync_mode;
+  options.snapshot_overhead = seams_.snapshot_overhead;
   options.core.group = entry.group_id;
   options.core.self = entry.self;
   options.core.election_timeout = options_.election_timeout;
@@ -82,8 +83,8 @@ std::unique_ptr<snapshots::PeerSnapshots> Shard::snapshots_of(const directories:
 }
 
 void Shard::await_root(Group* group, const node::Principal* outsider, MoveOnlyFunction<void(Result<>)> then) {
-  const bool is_free = group == nullptr || outsider == nullptr || group->node().runner().usage().account_changes == 0 ||
-                       is_trusted(group->node(), *outsider, options_.name);
+  const bool is_free = group == nullptr || outsider == nullptr || group->store().account_changes == 0 ||
+                       group->trusts(*outsider, options_.name);
   if (is_free) return then({});
   ask_store(group->node(), *outsider, {.rank = kv::Needs::Rank::root}, seams_.loop.now() + options_.request_timeout,
             [life = lifetime_.watch(), then = std::move(then)](Result<> may) mutable {
@@ -148,6 +149,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
                              .stopped = [this, key](const Error& why) { start_again_later(key, why); },
                              .watch_told = tell_watch_,
                              .tell = [this](const MemberEvent& event) { tell(event); },
+                             .view_may_differ = [this, key] { tell_view(find(key)->entry()); },
                              .roles_read = entry.group == roles::roles_group ? around_.roles_read : nullptr,
                              .measurements = measurements_,
                              .slow_requests = slow_requests_};
@@ -158,6 +160,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   by_key_.emplace(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first), key, peer->second.get());
   by_name_[entry.group].push_back(peer->second.get());
   member_starts_.on_changed();
+  tell_view(entry);
 }
 
 // Stops a member and returns its remains. For a retired member, returns the remains that were kept when it stopped.
@@ -227,7 +230,7 @@ void Shard::relieve_memory() {
   std::multimap<std::size_t, MemberMemory*, std::greater<>> longest;
   std::size_t saving = 0;
   for (const auto& [key, peer] : by_key_) {
-    if (peer->node().runner().is_saving()) ++saving;
+    if (peer->node().saver().is_saving()) ++saving;
     if (const std::size_t excess = peer->memory()->excess(); excess != 0) longest.emplace(excess, peer->memory());
   }
   for (const auto& [excess, member] : longest) {
@@ -241,7 +244,7 @@ void Shard::free_log(directories::PeerKey key, raft::Index to) {
   const auto found = peers_.find(key);
   if (found == peers_.end()) return quarantine_.free_log(key);
   node::Node& node = found->second->node();
-  if (!node.stopped() && node.runner().has_snapshots()) return node.free_log(to);
+  if (!node.stopped() && node.saver().has_snapshots()) return node.free_log(to);
   const raft::LogWindow& log = node.core().log();
   if (!node.stopped() && node.core().durable() != log.last().index) return;
   std::vector<raft::Record> entries;
@@ -280,6 +283,7 @@ void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovere
   PreparedPeer stopped;
   stopped.recovered = std::move(state);
   stopped.problem = why;
+  tell_failed_view(entry, stopped);
   quarantine_.add(entry, std::move(stopped));
 }
 
@@ -299,7 +303,10 @@ void Shard::retire(directories::PeerKey key) {
       say(LogLevel::info,
           "group " + entry.group + ": " + entry.peer + " was removed from the group and stops; " + "its data is kept");
     }
+    const directories::CatalogueEntry removed = peers_.at(key)->entry();
+    GroupView view{.state = GroupView::State::removed, .term = peers_.at(key)->node().core().term()};
     retired_[key] = end_peer(key);
+    tell_view(removed, std::move(view));
     save_catalogue(file, [this](const Result<>& saved) {
       // A failed save is harmless: if the member runs again after a restart, the group repeats that it was removed.
       if (!saved) say(LogLevel::warning, "cannot write the catalogue: " + saved.error().text);

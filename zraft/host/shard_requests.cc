@@ -28,6 +28,7 @@ constexpr std::size_t changes_told_max = 1'000;  // of leaders, in the status of
 net::Reply reply_of(node::Reply&& from, const Group* group) {
   net::Reply reply{.id = 0, .error = std::move(from.error), .leader = {}, .body = {}};
   reply.is_machine_busy = from.is_machine_busy;
+  reply.cause = from.cause;
   if (from.early_from) {
     reply.body = net::EarlyResults{.from = static_cast<std::uint32_t>(*from.early_from),
                                    .results = {.each = std::move(*from.each), .term = from.term}};
@@ -63,7 +64,7 @@ net::PeerStatus status_of(const directories::CatalogueEntry& entry) {
   status.backend = entry.backend;
   status.peer = entry.peer;
   status.self = entry.self;
-  status.role = entry.is_removed ? "removed" : "loading";
+  status.role = name_of(entry.is_removed ? net::MemberRole::removed : net::MemberRole::loading);
   return status;
 }
 
@@ -120,8 +121,8 @@ void Shard::serve(net::Request&& request, Answer answer, std::uint64_t link) {
   request.is_for_leader = false;  // it may come here again, without its sender
   const std::shared_ptr<const node::Principal> outsider = std::exchange(request.outsider, nullptr);
   Group* const group = outsider == nullptr ? nullptr : member_for(request.body);
-  if (group != nullptr && !is_trusted(group->node(), *outsider, options_.name)) {
-    const auto needs = sign_for_store(group->node().runner().usage(), *outsider, request.body);
+  if (group != nullptr && !group->trusts(*outsider, options_.name)) {
+    const auto needs = sign_for_store(group->store(), *outsider, request.body);
     if (!needs) return answer(reply_of(needs.error()));
     if (*needs) {
       const bool ends_member =
@@ -238,6 +239,18 @@ void Shard::on(net::Propose&& body, Instant deadline, Answer answer) {
   if (group == nullptr) return answer(refusal(body.group));
   group->writes().propose(raft::EntryType::command, std::move(body.data), deadline,
                           reply_later(*group, std::move(answer)));
+}
+
+void Shard::propose_in_term(const std::string& name, Bytes command, node::Binding binding, Duration timeout,
+                            Answer answer) {
+  Group* group = find(name);
+  const bool leads = group != nullptr && !group->node().stopped() && group->node().core().is_leader();
+  if (!leads || group->node().core().term() != binding.term || group->node().core().config().group != binding.group) {
+    return answer(reply_of({Code::not_leader, "this member does not lead in term " +
+                                                  std::to_string(binding.term.value) + "; nothing was changed"}));
+  }
+  group->writes().propose(raft::EntryType::command, std::move(command), seams_.loop.now() + timeout,
+                          reply_later(*group, std::move(answer)), {}, std::move(binding));
 }
 
 void Shard::on(net::Query&& body, Instant deadline, Answer answer) {
@@ -444,7 +457,7 @@ void Shard::on(net::GetStatus&& body, Instant, Answer answer) {
       changes += status.peers.back().leader_changes.size();
     }
     if (const Error* why = quarantine_.find(key)) {
-      status.peers.back().role = "damaged";
+      status.peers.back().role = name_of(net::MemberRole::damaged);
       status.peers.back().problem = why->text;
       status.peers.back().fetching = fetching_of(quarantine_.fetching(key));
     }
@@ -511,8 +524,8 @@ void Shard::on(net::SessionWrites&& body, Instant deadline, Answer answer) {
   const auto limit = group->limit_of(std::move(body.client));
   if (!limit) return answer(reply_of(limit.error()));
   auto [entries, sizes] = session::encode_all(write_of(body), body.commands.list, *limit);
-  // A machine that syncs stores all unacknowledged answers with each batch.
-  if (group->shared_machine()->version() >= versions::v11 && !group->node().runner().can_sync()) {
+  // A machine that syncs stores the newest unacknowledged answers with each batch.
+  if (group->shared_machine()->version() >= versions::v11 && !group->node().saver().can_sync()) {
     answer = with_window(std::move(answer));
   }
   group->writes().propose_all(raft::EntryType::session, std::move(entries), std::move(sizes), deadline,

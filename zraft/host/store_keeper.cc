@@ -23,8 +23,8 @@ constexpr Duration pause_after_failure = Duration::seconds(1);
 
 }  // namespace
 
-Bytes from_node(const node::Node& node, Bytes command) {
-  if (node.runner().usage().account_changes == 0) return command;
+Bytes from_node(const kv::StoreUsage& store, Bytes command) {
+  if (store.account_changes == 0) return command;
   return kv::signed_by({kv::Caller::Kind::node}, command);
 }
 
@@ -44,8 +44,9 @@ node::Room SharedRoom::now() const {
   return {.total = total, .left = std::min(total - taken, twice == 0 ? free : (free - twice) / 2)};
 }
 
-StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const node::Transport& transport, StoreRoom room, Say say)
-    : loop_(loop), node_(node), transport_(transport), room_(std::move(room)), say_(std::move(say)) {
+StoreKeeper::StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage,
+                         const node::Transport& transport, StoreRoom room, Say say)
+    : loop_(loop), node_(node), usage_(usage), transport_(transport), room_(std::move(room)), say_(std::move(say)) {
   on_applied();
 }
 
@@ -55,7 +56,7 @@ StoreKeeper::~StoreKeeper() {
 }
 
 void StoreKeeper::on_applied() {
-  const node::StateUsage& usage = node_.runner().usage();
+  const kv::StoreUsage& usage = usage_;
   const std::uint64_t bytes = usage.memory_bytes;
   if (bytes < bytes_ || !reports_.empty()) note_reports(bytes < bytes_);
   if (bytes < bytes_ && (bytes_ >= peak_bytes_ || peak_until_ <= loop_.now())) {
@@ -94,7 +95,7 @@ void StoreKeeper::count(std::uint64_t bytes, bool is_doubled) {
 }
 
 std::optional<std::uint64_t> StoreKeeper::default_quota() const {
-  const std::optional<std::uint64_t> named = node_.runner().usage().default_quota;
+  const std::optional<std::uint64_t> named = usage_.default_quota;
   if (!named) return std::nullopt;
   const auto own = static_cast<std::int64_t>(bytes_);
   const auto recent = static_cast<std::int64_t>(recent_bytes());
@@ -122,11 +123,11 @@ std::optional<std::uint64_t> StoreKeeper::default_quota() const {
 }
 
 std::uint64_t StoreKeeper::quota() const {
-  const std::uint64_t quota = node_.runner().usage().quota_bytes;
+  const std::uint64_t quota = usage_.quota_bytes;
   return quota != 0 ? quota : default_quota().value_or(0);
 }
 
-void StoreKeeper::warn(const node::StateUsage& usage) {
+void StoreKeeper::warn(const kv::StoreUsage& usage) {
   const std::uint64_t tenths = has_warned_ ? relieved_tenths : nearly_full_tenths;
   const bool is_nearly_full = usage.quota_bytes != 0 && usage.counted_bytes * 10 >= usage.quota_bytes * tenths;
   if (std::exchange(has_warned_, is_nearly_full) == is_nearly_full) return;
@@ -142,7 +143,7 @@ void StoreKeeper::warn(const node::StateUsage& usage) {
 void StoreKeeper::tend() {
   const std::optional<ClusterTime> now = node_.core().cluster_time(loop_.now());
   if (!now || is_proposing_) return;
-  const node::StateUsage& usage = node_.runner().usage();
+  const kv::StoreUsage& usage = usage_;
   if (const std::optional<std::uint64_t> wanted = default_quota()) {
     const std::uint64_t named = usage.default_quota.value_or(0);
     const std::uint64_t bytes = usage.data_bytes + usage.history_bytes;
@@ -177,7 +178,7 @@ void StoreKeeper::tend() {
 // The proposal is posted, because this function may run inside a callback of the node.
 void StoreKeeper::propose(const kv::RevisionCommand& command) {
   is_proposing_ = true;
-  loop_.post([this, life = lifetime_.watch(), data = from_node(node_, encode(command))]() mutable {
+  loop_.post([this, life = lifetime_.watch(), data = from_node(usage_, encode(command))]() mutable {
     if (life.is_over()) return;
     node_.propose(std::move(data), loop_.now() + proposal_timeout, [this, life](const node::Reply& reply) {
       if (life.is_over()) return;

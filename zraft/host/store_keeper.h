@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keeps the store of one member within the memory of all members (node/large_state.h).
+// Keeps the store of one member within the memory of all members (kv/store.h).
 //
 // All stores of a host share Options::quota_bytes, plus a quarter for their histories. A host's beats tell the other
 // hosts how much room it has left. A group may use its current size plus the least room among its members. The leader
@@ -21,6 +21,7 @@
 
 #include "zraft/base/log_sink.h"
 #include "zraft/kv/revisions.h"
+#include "zraft/kv/store.h"
 #include "zraft/node/memory_account.h"
 #include "zraft/node/node.h"
 
@@ -41,14 +42,15 @@ struct SharedRoom {
 using StoreRoom = std::shared_ptr<SharedRoom>;
 
 // Returns a command that the node itself proposes to its store: signed, if the store checks users.
-[[nodiscard]] Bytes from_node(const node::Node& node, Bytes command);
+[[nodiscard]] Bytes from_node(const kv::StoreUsage& store, Bytes command);
 
 class StoreKeeper {
  public:
   using Say = std::function<void(LogLevel, const std::string&)>;
 
-  // The loop, the node and the transport must outlive this object.
-  StoreKeeper(node::Loop& loop, node::Node& node, const node::Transport& transport, StoreRoom room, Say say);
+  // The referenced objects must outlive this one. `usage` follows the store.
+  StoreKeeper(node::Loop& loop, node::Node& node, const kv::StoreUsage& usage, const node::Transport& transport,
+              StoreRoom room, Say say);
   ~StoreKeeper();
   StoreKeeper(const StoreKeeper&) = delete;
   StoreKeeper& operator=(const StoreKeeper&) = delete;
@@ -68,12 +70,13 @@ class StoreKeeper {
   [[nodiscard]] std::uint64_t recent_bytes() const;
   void note_reports(bool shrinks);
   void count(std::uint64_t bytes, bool is_doubled);
-  void warn(const node::StateUsage& usage);
+  void warn(const kv::StoreUsage& usage);
   void tend();
   void propose(const kv::RevisionCommand& command);
 
   node::Loop& loop_;
   node::Node& node_;
+  const kv::StoreUsage& usage_;
   const node::Transport& transport_;
   const StoreRoom room_;
   const Say say_;

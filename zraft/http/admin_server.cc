@@ -57,9 +57,9 @@ std::vector<DiskSpace> space_of(const std::vector<std::string>& directories) {
 client::Settings settings_of(host::EmbeddedHost& host, Duration election_timeout) {
   return {.hosts = {host.address()},
           .group = "",
-          .name = net::http_front_end,
           .attempt_timeout = client::patience_for(election_timeout),
-          .loaded_tls = host.tls()};
+          .loaded_tls = host.tls(),
+          .origin = net::Origin::front_end};
 }
 
 }  // namespace

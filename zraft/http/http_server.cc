@@ -124,7 +124,7 @@ Result<> HttpServer::start(const PortOptions& options) {
   auto port = Port::open(options, *loop_, std::make_unique<Pages>(*this));
   if (!port) return fail(port);
   port_ = std::move(*port);
-  auto thread = net::LoopThread::start(*loop_);
+  auto thread = net::LoopThread::start(*loop_, "http");
   if (!thread) return fail(thread);
   thread_.emplace(std::move(*thread));
   return {};

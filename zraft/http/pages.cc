@@ -27,7 +27,7 @@ bool is_catching_up(const net::PeerStatus& peer) {
 }
 
 std::uint64_t count_members(const net::Status& status) {
-  const auto is_member = [](const net::PeerStatus& peer) { return peer.role != "removed"; };
+  const auto is_member = [](const net::PeerStatus& peer) { return !peer.is(net::MemberRole::removed); };
   return static_cast<std::uint64_t>(std::ranges::count_if(status.peers, is_member));
 }
 
@@ -41,7 +41,7 @@ std::string problems_of(const net::Status& status) {
   }
   std::string text;
   for (const net::PeerStatus& peer : status.peers) {
-    if (peer.role == "removed") continue;
+    if (peer.is(net::MemberRole::removed)) continue;
     std::string problem = client::problem_of(peer);
     if (problem.empty() && is_catching_up(peer)) problem = "it is catching up with its leader: wait until it has";
     if (!problem.empty()) text += "group " + peer.group + ", " + peer.peer + ": " + problem + "\n";

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // See memory_kv.h. The commands are implemented in kv_rules.cc and revision_rules.cc. Only a read of a value can fail.
-// The state may be wrong from then on, so all later calls fail too.
 #include "zraft/machines/memory_kv.h"
 
 #include <utility>
@@ -49,13 +48,12 @@ Result<> MemoryKv::admit(BytesView command) const { return admit_command(kv::spl
 void MemoryKv::begin_entry(const node::LogEntry& entry) { store_->begin_entry(entry); }
 
 node::Applied MemoryKv::apply(const node::Command& command) {
-  node::Applied applied = apply_checked(command);
+  Result<node::Applied> applied = apply_checked(command);
   values_->unpin();
-  if (std::optional<Error> failure = store_->disk()->failure()) applied = {.result = {}, .failure = std::move(failure)};
-  return applied;
+  return applied ? std::move(*applied) : node::Applied{.result = {}, .failure = std::move(applied.error())};
 }
 
-node::Applied MemoryKv::apply_checked(const node::Command& command) {
+Result<node::Applied> MemoryKv::apply_checked(const node::Command& command) {
   holds_->on_command(command.time);
   store_->forget(command.time, freed_by_command + command.data.size() / bytes_of_freed_change);
   const kv::Signed parts = kv::split_signed(command.data);
@@ -63,7 +61,7 @@ node::Applied MemoryKv::apply_checked(const node::Command& command) {
   if (!may) return denied_command(*store_, parts.message, may.error());
   const auto run = [this](const node::Command& bare) {
     return kv::is_revision_command(bare.data) ? apply_revision_command(*store_, *values_, bare)
-                                              : apply_command(*store_, *values_, bare).value();
+                                              : apply_command(*store_, *values_, bare);
   };
   if (!kv::is_signed(command.data)) return run(command);
   node::Command bare = command;
@@ -77,19 +75,13 @@ node::Applied MemoryKv::expire(raft::Index index, node::SessionId session) {
 }
 
 Result<node::Queried> MemoryKv::query(BytesView query) const {
-  Result<node::Queried> answered = answer(query);
-  if (const std::optional<Error> failure = store_->disk()->failure()) answered = fail(Code::stopped, failure->text);
-  return answered;
-}
-
-Result<node::Queried> MemoryKv::answer(BytesView query) const {
   const kv::Signed parts = kv::split_signed(query);
   const Admission user = check_query(*store_, parts);
   if (!user) return denied_query(*store_, parts.message, user.error());
   if (kv::is_hold(parts.message)) {
     const auto& hold = store_->query_in(parts.message);
     if (!hold) return fail(hold);
-    return node::Queried{encode(holds_->answer(std::get<kv::Hold>(*hold), *values_))};
+    return queried_of(holds_->answer(std::get<kv::Hold>(*hold), *values_));
   }
   return kv::is_revision_query(parts.message) ? answer_revision_query(*store_, *values_, parts.message, *user)
                                               : answer_query(*store_, *values_, parts.message, limits_);
@@ -124,6 +116,6 @@ std::uint64_t MemoryKv::state_digest() const {
 
 std::size_t MemoryKv::size() const { return store_->values().now().size(); }
 
-std::uint64_t MemoryKv::digest() const { return digest_of(*store_).value(); }
+std::uint64_t MemoryKv::digest() const { return digest_of(*store_).value_or(0); }
 
 }  // namespace zraft::machines

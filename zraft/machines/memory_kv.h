@@ -64,13 +64,12 @@ class MemoryKv : public node::StateMachine {
   [[nodiscard]] std::uint64_t state_digest() const override;
   [[nodiscard]] bool may_block() const override { return false; }
   [[nodiscard]] node::LargeState* large_state() noexcept override { return work_.get(); }
-  // Stores with the same contents have the same digest, also with different backends. Reads all data.
+  // Stores with the same contents have the same digest, also with different backends. Reads all data. 0: it cannot.
   [[nodiscard]] std::uint64_t digest() const;
   [[nodiscard]] std::size_t size() const;  // number of keys
 
  private:
-  [[nodiscard]] node::Applied apply_checked(const node::Command& command);
-  [[nodiscard]] Result<node::Queried> answer(BytesView query) const;
+  [[nodiscard]] Result<node::Applied> apply_checked(const node::Command& command);
 
   const KvLimits limits_;
   const std::unique_ptr<MemoryStore> store_;

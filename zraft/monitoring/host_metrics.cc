@@ -19,7 +19,7 @@ struct MemberMetric {
 
 constexpr MemberMetric member_metrics[] = {
     {"zraft_is_leader", "1 if this member is the leader of its group.",
-     [](const net::PeerStatus& peer) -> std::uint64_t { return peer.role == "leader"; }},
+     [](const net::PeerStatus& peer) -> std::uint64_t { return peer.is(net::MemberRole::leader); }},
     {"zraft_has_leader", "1 if this member knows a leader.",
      [](const net::PeerStatus& peer) -> std::uint64_t { return !peer.leader.empty(); }},
     {"zraft_is_running", "0 if this member cannot do its part, for example because it is damaged or its disk is full.",
@@ -48,7 +48,7 @@ constexpr MemberMetric member_metrics[] = {
 void add_leader_metrics(Metrics& metrics, const std::vector<net::PeerStatus>& peers) {
   const auto each_leader = [&](const std::function<void(const net::PeerStatus&)>& add) {
     for (const net::PeerStatus& peer : peers) {
-      if (peer.role == "leader") add(peer);
+      if (peer.is(net::MemberRole::leader)) add(peer);
     }
   };
   metrics.begin("zraft_sessions", "gauge", "Open client sessions. Reported by leaders.");
@@ -95,7 +95,8 @@ constexpr DurationMetric duration_metrics[] = {
 
 std::vector<net::PeerStatus> best_first(std::vector<net::PeerStatus> peers) {
   std::ranges::sort(peers, {}, [](const net::PeerStatus& peer) {
-    return std::tuple(peer.group, peer.role == "removed", peer.role != "leader", ~peer.term.value);
+    return std::tuple(peer.group, peer.is(net::MemberRole::removed), !peer.is(net::MemberRole::leader),
+                      ~peer.term.value);
   });
   return peers;
 }
@@ -141,6 +142,13 @@ void add_memory(Metrics& metrics, const node::MemoryAccount& account) {
     const std::int64_t held = account.held(static_cast<node::MemoryKind>(at));
     metrics.sample({{"kind", std::string(node::memory_kind_names.at(at))}}, static_cast<std::uint64_t>(held));
   }
+}
+
+std::string page_of(const std::vector<net::PeerStatus>& members, const Load& load) {
+  Metrics metrics;
+  add_members(metrics, members);
+  add_load(metrics, load);
+  return metrics.take();
 }
 
 }  // namespace zraft::monitoring

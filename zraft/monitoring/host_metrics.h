@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The metrics of a host and its members, for the admin port and for LocalMember::metrics().
+// The metrics of a host and its members, for the admin port and for Node::metrics().
 #pragma once
 
 #include <vector>
@@ -19,5 +19,8 @@ namespace zraft::monitoring {
 void add_members(Metrics& metrics, const std::vector<net::PeerStatus>& members);
 void add_load(Metrics& metrics, const Load& load);
 void add_memory(Metrics& metrics, const node::MemoryAccount& account);
+
+// The metrics of a node of the library.
+[[nodiscard]] std::string page_of(const std::vector<net::PeerStatus>& members, const Load& load);
 
 }  // namespace zraft::monitoring

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <map>
 
+#include "zraft/kv/store.h"
 #include "zraft/node/histogram.h"
-#include "zraft/node/large_state.h"
 #include "zraft/raft/numbers.h"
 
 namespace zraft::monitoring {
@@ -21,7 +21,7 @@ struct MemberLoad {
   };
 
   std::uint64_t leaders_seen = 0;
-  node::StateUsage store = {};
+  kv::StoreUsage store = {};
   node::Histogram::Reading log_syncs = {};  // sync durations of the shard's log
   std::map<raft::NodeId, Traffic> others = {};
 };

@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "zraft/base/check.h"
+#include "zraft/node/thread_name.h"
 
 namespace zraft::net {
 namespace {
@@ -343,9 +344,13 @@ Result<> EventLoop::on_signal(std::function<void(int signal)> callback) {
   return {};
 }
 
-Result<LoopThread> LoopThread::start(EventLoop& loop) {
+Result<LoopThread> LoopThread::start(EventLoop& loop, const std::string& job) {
+  const auto run = [&loop, job] {
+    node::name_thread(job);
+    loop.run();
+  };
   try {
-    return LoopThread(loop, std::thread([&loop] { loop.run(); }));
+    return LoopThread(loop, std::thread(run));
   } catch (const std::system_error& error) {
     return fail(Code::io, std::string("cannot start a thread: ") + error.what());
   }

@@ -66,8 +66,8 @@ class EventLoop final : public node::Loop {
 // Runs a loop on its own thread. The destructor stops the loop and waits for the thread.
 class LoopThread {
  public:
-  // Errors: io, if no thread can be started.
-  static Result<LoopThread> start(EventLoop& loop);
+  // `job`: see node::name_thread(). Errors: io, if no thread can be started.
+  static Result<LoopThread> start(EventLoop& loop, const std::string& job = "loop");
   LoopThread(LoopThread&&) = default;
   LoopThread& operator=(LoopThread&&) = delete;
   ~LoopThread();

@@ -29,14 +29,13 @@ void Forwarder::close(const std::string& why) {
   end(0, UINT64_MAX, why);
 }
 
-// An older host takes the rights of a client from its name.
+// An older host takes the rights of a client from its hello.
 node::Link& Forwarder::link_for(const Request& request, Lane lane) {
   if (version_ >= versions::v12) return lane == Lane::control ? *control_ : *entries_;
   AsClient& client = request.is_of_outsider ? as_outsider_ : as_node_;
   if (client.link == nullptr) {
     client.link = network_.connect(address_, &client);
-    const char* const name = request.is_of_outsider ? http_front_end : etcd_front_end;
-    const Hello hello{.version = version_, .role = Hello::Role::client, .name = name};
+    const Hello hello = hello_of_client({}, request.is_of_outsider ? Origin::front_end : Origin::node, version_);
     client.link->send(node::FrameKind::hello, {piece_of(encode(hello))});
   }
   return *client.link;

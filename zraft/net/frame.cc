@@ -60,7 +60,7 @@ Result<> FrameReader::read_header() {
   body_size_ = from.u32();
   checksum_ = from.u32();
   if (is_tls()) return fail(Code::corrupt, "TLS, but TLS is off here; set tls_cert, tls_key and tls_ca");
-  if (found_magic != magic && is_of_etcd(bytes)) return fail(Code::corrupt, sent_by_etcd);
+  if (found_magic != magic && is_of_etcd(bytes)) return fail(Code::bad_request, "a request of etcd");
   if (found_magic != magic) return fail(Code::corrupt, "data that is not a zraft frame");
   if (from.u32() != crc32c(bytes.substr(0, checksummed_header))) {
     return fail(Code::corrupt, "a frame with an invalid header checksum");

@@ -21,9 +21,6 @@
 
 namespace zraft::net {
 
-// The end of the text of an error, if the other side is a member of a cluster of etcd.
-constexpr const char* sent_by_etcd = "a request of etcd";
-
 constexpr std::size_t frame_header_size = 16;
 constexpr std::size_t frame_body_max = std::size_t{64} << 20;  // default limit
 
@@ -45,7 +42,8 @@ class FrameReader {
   explicit FrameReader(std::size_t body_max = frame_body_max) : body_max_(body_max) {}
 
   // Consumes bytes from the front of `input`. Returns a frame when it is complete, or nothing when `input` is empty.
-  // Memory grows with the received bytes, not with the announced length. Errors: corrupt, unsupported (another
+  // Memory grows with the received bytes, not with the announced length. Errors: bad_request (the other side is a
+  // member of a cluster of etcd), corrupt, unsupported (another
   // format version), too_large. After an error, every call returns the same error.
   [[nodiscard]] Result<std::optional<Frame>> take(BytesView& input);
 

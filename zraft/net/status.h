@@ -3,6 +3,9 @@
 // The status of a member of a group, for `zraft status` and Client::status.
 #pragma once
 
+#include <array>
+#include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -50,6 +53,26 @@ struct SessionStatus {
   std::uint64_t timeout_ms = 0;  // the session ends after this time without contact, in milliseconds
 };
 
+// The values of PeerStatus::role. docs/cli.md explains them.
+enum class MemberRole : std::uint8_t {
+  leader,
+  follower,
+  learner,
+  candidate,
+  incomplete,
+  loading,
+  stopped,
+  damaged,
+  removed,
+};
+
+// Returns the name of a role, for example "leader".
+[[nodiscard]] constexpr const char* name_of(MemberRole role) {
+  constexpr std::array names{"leader",  "follower", "learner", "candidate", "incomplete",
+                             "loading", "stopped",  "damaged", "removed"};
+  return names[static_cast<std::size_t>(role)];
+}
+
 // The status of a member, as it reports it itself.
 struct PeerStatus {
   std::string group;       // name of its group
@@ -57,7 +80,7 @@ struct PeerStatus {
   std::string backend;     // name of the state machine
   std::string peer;        // "name@host:port"
   raft::NodeId self;       // id of the member
-  std::string role;    // "leader", "follower", "incomplete", "damaged", ...; docs/cli.md lists all
+  std::string role;    // the name of a MemberRole
   std::string leader;  // "name@host:port"; empty: unknown
   raft::Term term;     // current term
   raft::Index first;                 // first entry in memory
@@ -94,6 +117,9 @@ struct PeerStatus {
   std::uint32_t program_version = 0;
   std::uint32_t program_version_newest = 0;
   bool has_revisions = false;  // the state machine can serve clients of etcd
+
+  // True if the member has one of these roles.
+  [[nodiscard]] bool is(std::same_as<MemberRole> auto... roles) const { return ((role == name_of(roles)) || ...); }
 };
 
 }  // namespace zraft::net

@@ -11,6 +11,8 @@
 #include <thread>
 #include <utility>
 
+#include "zraft/node/thread_name.h"
+
 namespace zraft::net {
 
 struct TcpResolver::State : std::enable_shared_from_this<State> {
@@ -39,6 +41,7 @@ void TcpResolver::State::begin(const Lookup& lookup) {
   ++in_progress;
   try {
     std::thread([self = shared_from_this(), lookup] {
+      node::name_thread("dns");
       Found found = lookup.run();
       const std::lock_guard lock(self->mutex);
       if (!self->is_open) return;

@@ -150,7 +150,15 @@ std::string abbreviated(const std::string& cluster) {
   return text;
 }
 
+// Hosts before version 12 know the origin of a client by its name, and a hello is sent before their version is known.
+const char* name_for(Origin origin) { return origin == Origin::node ? "etcd" : "http"; }
+
 }  // namespace
+
+Hello hello_of_client(std::string name, Origin origin, std::uint16_t version) {
+  if (origin != Origin::outside) name = name_for(origin);
+  return {.version = version, .name = std::move(name), .run = std::to_underlying(origin), .origin = origin};
+}
 
 Bytes encode(const Hello& hello) {
   Bytes out;
@@ -192,6 +200,11 @@ Result<Hello> decode_hello(BytesView bytes) {
     return fail(Code::corrupt, "hello: an address is longer than 256 bytes");
   }
   hello.role = static_cast<Hello::Role>(role);
+  if (hello.role == Hello::Role::host) return hello;
+  for (const Origin inside : {Origin::front_end, Origin::node}) {
+    const bool is_told = hello.version >= versions::v12;
+    if (is_told ? hello.run == std::to_underlying(inside) : hello.name == name_for(inside)) hello.origin = inside;
+  }
   return hello;
 }
 

@@ -32,10 +32,13 @@ constexpr std::uint16_t wire_version = versions::newest;
 constexpr std::uint16_t wire_version_oldest = versions::v4;  // the oldest version that this build supports
 
 constexpr std::size_t cluster_name_max = 8;
-// The names of clients that run in a node, and send what their own clients want.
-constexpr const char* etcd_front_end = "etcd";
-constexpr const char* http_front_end = "http";
-constexpr std::array<std::string_view, 2> front_ends{http_front_end, etcd_front_end};
+
+// For whom a client speaks. The numbers are used on the wire.
+enum class Origin : std::uint8_t {
+  outside = 0,
+  front_end = 1,  // it runs in a node, and sends what its own clients want, with their rights
+  node = 2,       // it runs in a node, and has the rights of that node
+};
 
 // The first frame of each side of a link. Both sides use the smaller of their versions. If one side no longer
 // supports it, the link is closed with an error.
@@ -49,7 +52,9 @@ struct Hello {
   std::string address;         // of a host: its address, "host:port"; empty: unknown
   std::uint64_t run = 0;       // of a host: random number, new at each start of the process; 0: unknown
   std::string bulk_address;    // of a host: address for fetching snapshots; empty: same as `address`
+  Origin origin = Origin::outside;  // of a client; it follows from `run`, or before version 12 from `name`
 };
+[[nodiscard]] Hello hello_of_client(std::string name, Origin origin, std::uint16_t version = wire_version);
 
 // Shows that a host is alive, for all groups at once. Beats can arrive out of order; the largest number counts.
 struct Beat {
@@ -341,7 +346,7 @@ struct WatchEvent {
   Error error;
 };
 
-// The end of the text of too_large, if an answer does not fit into a frame.
+// The end of the text for node::Cause::answer_is_too_large. Clients before version 12 look for it.
 constexpr const char* write_was_applied = "If this was a write, it was applied";
 
 struct Reply {
@@ -352,6 +357,7 @@ struct Reply {
   raft::Version newest = 0;  // that the host supports; not encoded: the client knows it from the hello
   // With Data, Results or EarlyResults of writes: the state machine has little time to spare. Since version 12.
   bool is_machine_busy = false;
+  node::Cause cause = node::Cause::none;  // of the error
 
   // True if another reply to the same request follows.
   [[nodiscard]] bool is_early() const { return std::holds_alternative<EarlyResults>(body); }

@@ -198,6 +198,16 @@ void add_load(Is<Reply> auto& reply, auto& fields, std::uint16_t version) {
   const bool is_of_writes =
       std::holds_alternative<Data>(reply.body) || std::holds_alternative<Results>(reply.body) || reply.is_early();
   if (is_of_writes && version >= versions::v12) fields(reply.is_machine_busy);
+  if (version < versions::v12 || (reply.error.code != Code::busy && reply.error.code != Code::too_large)) return;
+  fields.ending(reply.cause, [](node::Cause cause) {
+    return cause == node::Cause::session_is_full || cause == node::Cause::answer_is_too_large;
+  });
+}
+
+node::Cause cause_in_text(const Error& error) {
+  if (error.code == Code::busy && error.text.starts_with(node::session_is_full)) return node::Cause::session_is_full;
+  const bool is_of_answer = error.code == Code::too_large && error.text.ends_with(write_was_applied);
+  return is_of_answer ? node::Cause::answer_is_too_large : node::Cause::none;
 }
 
 // A message near the limit of a frame is encoded, so that it is refused as on any other link.
@@ -314,6 +324,7 @@ Result<Reply> decode_reply(BytesView bytes, std::uint16_t version) {
   std::visit([&](auto& body) { add_to(body, fields, version); }, reply.body);
   add_load(reply, fields, version);
   if (!from.ok()) return fail(Code::corrupt, "reply: invalid format");
+  if (version < versions::v12) reply.cause = cause_in_text(reply.error);
   // Earlier hosts do not tell what their stores support. Those of their backends that have revisions are known.
   if (auto* status = version < versions::v11 ? std::get_if<Status>(&reply.body) : nullptr) {
     for (PeerStatus& peer : status->peers) {

@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "zraft/node/thread_name.h"
+
 namespace zraft::net {
 
 struct WorkerPool::Impl : std::enable_shared_from_this<Impl> {
@@ -53,6 +55,7 @@ Result<> WorkerPool::Impl::add_threads(std::size_t count, bool is_further) {
 }
 
 void WorkerPool::Impl::work_until_stopped(bool is_further) {
+  node::name_thread(growth.job);
   if (growth.on_start) growth.on_start();
   const auto has_news = [this] { return is_stopping || !jobs.empty(); };
   std::unique_lock lock(mutex);

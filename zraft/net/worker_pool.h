@@ -22,6 +22,7 @@ class WorkerPool final : public node::Worker {
     Duration patience = Duration::milliseconds(25);
     Duration idle_max = Duration::seconds(30);  // a further thread ends after this time without a task
     std::function<void()> on_start = {};        // runs on each thread before its first task; may be null
+    const char* job = "worker";                 // see node::name_thread()
   };
 
   // `threads` always exist. Requires: threads > 0; the loop outlives the pool. Errors: io, if no thread can be started.

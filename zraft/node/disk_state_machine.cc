@@ -17,6 +17,9 @@ class OnDisk final : public StateMachine {
   Applied apply(const Command& command) override { return machine_->apply(command); }
   Applied expire(raft::Index index, SessionId session) override { return machine_->expire(index, session); }
   [[nodiscard]] Result<Queried> query(BytesView query) const override { return machine_->query(query); }
+  [[nodiscard]] Result<> admit(BytesView command) const override { return machine_->admit(command); }
+  [[nodiscard]] KeyFinder key_finder() const noexcept override { return machine_->key_finder(); }
+  [[nodiscard]] std::uint64_t state_digest() const override { return machine_->state_digest(); }
   Result<SnapshotTask> snapshot() override { return machine_->snapshot(); }
   Result<> restore(SnapshotReader& reader) override { return machine_->restore(reader); }
 

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The interface of a replicated state machine that keeps its state on disk, such as a database. All functions are pure
-// virtual, and zraft checks what the machine stores for it. docs/disk_state_machine.md builds one with SQLite.
+// The interface of a replicated state machine that keeps its state on disk, such as a database. The functions that
+// keep data safe are pure virtual, and zraft checks what the machine stores for it. docs/disk_state_machine.md is the
+// guide.
 //
 //   open, bookmark, then any of:   apply or expire ... commit   |   query   |   sync   |   snapshot   |   restore
 //
-// Only one function runs at a time, off the loop, and not always on the same thread. Like a StateMachine, the machine
-// must be deterministic. An error or an exception of any function but query() and snapshot() stops this member, as
-// Applied::failure does.
+// Only one function runs at a time, off the loop, and not always on the same thread; admit() may run beside them. Like
+// a StateMachine, the machine must be deterministic. An error or an exception of any function but admit(), query() and
+// snapshot() stops this member, as Applied::failure does.
 #pragma once
 
 #include "zraft/node/state_machine.h"
@@ -34,7 +35,8 @@ class DiskStateMachine {
 
   // Ends a batch, which may have no commands. Stores its effects and `bookmark` atomically: after a crash or a power
   // failure, the state is that after one of the commits, with the bookmark of that commit. No sync is needed, because
-  // zraft applies lost batches again. The bookmark is binary, and has the position in the log and the open sessions.
+  // zraft applies lost batches again. The bookmark is binary, and has the position in the log and what has lately
+  // changed of the sessions.
   virtual Result<> commit(BytesView bookmark) = 0;
 
   // Makes all commits durable. Then zraft drops the log that they cover.
@@ -52,6 +54,14 @@ class DiskStateMachine {
   // Replaces the whole state, with its bookmark, by that of a snapshot. It need not be atomic or durable: after a
   // crash, zraft calls open(), which must then succeed, and restores the snapshot again.
   virtual Result<> restore(SnapshotReader& reader) = 0;
+
+  // --- optional ---
+
+  // See StateMachine for all three.
+  [[nodiscard]] virtual Result<> admit(BytesView /*command*/) const { return {}; }
+  [[nodiscard]] virtual KeyFinder key_finder() const noexcept { return {}; }
+  // Also called within a batch. It then includes the commands that are not committed yet.
+  [[nodiscard]] virtual std::uint64_t state_digest() const { return 0; }
 };
 
 // For host::Factory: lets a DiskStateMachine take the place of a StateMachine. Null stays null.

@@ -7,10 +7,12 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "zraft/node/guarded.h"
 #include "zraft/node/large_state.h"
+#include "zraft/node/settled.h"
 #include "zraft/node/state_machine.h"
 #include "zraft/raft/record.h"
 
@@ -34,6 +36,7 @@ struct Outcome {
   OpenSession opened = {};  // the session that this entry has begun; its id is 0 if there is none
   raft::Index repeats = {};  // the earlier entry that has applied the same write, if it is known
   LongChanges long_changes = nullptr;  // if it is set, `changes` is empty
+  Cause cause = Cause::none;           // of the refusal
 };
 
 // A session that seems to have expired. `seen` is the time of its last activity. The entry that ends the session
@@ -54,11 +57,12 @@ struct Sessions {
 class Machine {
  public:
   virtual ~Machine() = default;
-  // Applies a committed entry of any type, and fills the empty `outcome`. Errors: this member cannot continue.
-  virtual Result<> apply_into(const raft::Record& record, Outcome& outcome) = 0;
+  // Applies a committed entry of any type, and fills the empty `outcome`. `context`: see Command. Errors: this member
+  // cannot continue.
+  virtual Result<> apply_into(const raft::Record& record, void* context, Outcome& outcome) = 0;
   Result<Outcome> apply(const raft::Record& record) {
     Outcome outcome;
-    if (const Result<> applied = apply_into(record, outcome); !applied) return fail(applied);
+    if (const Result<> applied = apply_into(record, nullptr, outcome); !applied) return fail(applied);
     return outcome;
   }
   // The entry is `data`, followed by `command` (Node::propose).
@@ -71,6 +75,8 @@ class Machine {
   // True if sync() makes the state durable. The log is then dropped without a snapshot.
   [[nodiscard]] virtual bool can_sync() const { return false; }
   virtual Result<> sync() { return {}; }  // errors: like apply()
+  // The size of its own files after the last sync or restore. Thread-safe.
+  [[nodiscard]] virtual std::uint64_t disk_bytes() const { return 0; }
   [[nodiscard]] virtual bool may_block() const = 0;
   // See large_state.h.
   [[nodiscard]] virtual LargeState* large_state() { return nullptr; }
@@ -79,14 +85,28 @@ class Machine {
   [[nodiscard]] virtual bool adds_data(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
     return false;
   }
-  // The same. True if the entry must be applied even after its caller has given up, because it ends a session or renews
-  // a lease.
+  // The same. True if the entry must be applied even after its caller has given up, because it ends a session or keeps
+  // something else from expiring.
   [[nodiscard]] virtual bool is_vital(raft::EntryType /*type*/, BytesView /*data*/, BytesView /*command*/) const {
     return false;
   }
 
   [[nodiscard]] virtual Sessions sessions(ClusterTime now) const = 0;
 };
+
+// Calls a function after whose error or exception the machine cannot continue.
+template <class Call>
+auto vital(raft::Index index, Call call) -> decltype(call()) {
+  bool has_returned = false;
+  auto result = guarded([&] {
+    auto returned = call();
+    has_returned = true;
+    return returned;
+  });
+  if (result) return result;
+  const std::string why = "at index " + std::to_string(index.value) + " " + result.error().text;
+  return has_returned ? fail(result.error().code, why) : fail(Code::stopped, why + "; fix it, then restart the node");
+}
 
 // Restores the machine from a snapshot that ends at `last`. Does not throw.
 [[nodiscard]] inline Result<> restore_machine(Machine& machine, SnapshotReader& reader, raft::Index last) {

@@ -33,15 +33,26 @@ constexpr Duration load_period = Duration::milliseconds(100);
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
 bool is_the_same_elsewhere(Code error) { return error != Code::loading; }
 
+// The present leader reacts at once to a full log. A new one hands over only to a member that applies its entries.
+void decline_lead(raft::Message& message) {
+  if (auto* appended = std::get_if<raft::Appended>(&message.body)) appended->applied = raft::Index{};
+  if (auto* reply = std::get_if<raft::HeartbeatReply>(&message.body)) {
+    reply->is_full = true;
+    reply->applied = raft::Index{};
+  }
+}
+
 }  // namespace
 
 Node::Node(Seams seams, Options options, raft::Recovered recovered)
     : seams_(seams),
       sync_mode_(options.sync_mode),
       requests_max_(options.requests_max),
+      snapshot_overhead_(options.snapshot_overhead),
       core_(options.core, std::move(recovered), seams.loop.now()),
       runner_({.loop = seams.loop, .worker = seams.worker, .snapshots = seams.snapshots, .machine = seams.machine},
               *this, options.snapshots, options.core.group, core_.applied(), core_.snapshot().last.index) {
+  weigh_old_log();
   want_turn();
 }
 
@@ -59,13 +70,18 @@ void Node::receive(raft::Message message) {
   want_turn();
 }
 
+void Node::announce_end() {
+  ends_soon_ = true;
+  wake();
+}
+
 void Node::wake() {
   if (stopped_ || !core_.is_quiesced()) return;
   inputs_.emplace_back(raft::Wake{});
   want_turn();
 }
 
-void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
+void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command, Binding binding) {
   Result<> admitted = runner_.admit(type, data, command.bytes);
   const bool is_of_machine = !admitted && is_the_same_elsewhere(admitted.error().code);
   if (admitted) admitted = check_growth(type, data, command.bytes, data.size() + command.bytes.size());
@@ -77,9 +93,9 @@ void Node::propose(raft::EntryType type, Bytes data, Instant deadline, Done done
   }
   const Instant now = seams_.loop.now();
   const raft::RequestId id =
-      ask({.done = std::move(done), .deadline = deadline, .query = {}, .term = {}, .arrived = now});
+      ask({.done = std::move(done), .deadline = deadline, .arrived = now, .context = std::move(binding.context)});
   if (id.value == 0) return;
-  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command)});
+  inputs_.emplace_back(raft::Propose{id, std::move(data), type, std::move(command), {}, binding.term});
   ++proposed_;
 }
 
@@ -112,12 +128,11 @@ std::size_t Node::unapplied() const {
 // `bytes`: of this entry, and of those that are proposed with it.
 Result<> Node::check_growth(raft::EntryType type, BytesView data, BytesView command, std::size_t bytes) {
   const bool has_room = may_grow(bytes);
-  const bool is_outrun = runner_.is_outrun() && core_.is_leader();
+  const bool is_outrun = runner_.saver().is_outrun() && core_.is_leader();
   const bool is_short = core_.is_leader() && seams_.observer.is_short_of_memory();
   if (has_room && !is_outrun && !is_short) return {};
-  // Only a store tells which commands add data.
-  const bool is_store = runner_.usage().has_revisions;
-  if (is_store ? !runner_.adds_data(type, data, command) : bytes <= small_entry) return {};
+  // Only a large state tells which commands add data.
+  if (runner_.has_large_state() ? !runner_.machine().adds_data(type, data, command) : bytes <= small_entry) return {};
   if (!has_room) return refuse_growth();
   // Otherwise the log would fill the memory, and the next start would have to apply all of it.
   return fail(Code::busy, "writes arrive faster than the disk takes them, and nothing was written: try again");
@@ -195,7 +210,7 @@ bool Node::admits(Request& request) {
   std::optional<Reply> refused;
   if (stopped_) {
     refused = refusal(Code::stopped, stopped_->text);
-  } else if (std::max(requests_.size(), runner_.questions()) >= requests_max_) {
+  } else if (std::max(requests_.size(), runner_.queries().size()) >= requests_max_) {
     refused = refusal(Code::busy, "too many requests are in progress (requests_max): try again later");
   }
   if (!refused) return true;
@@ -278,9 +293,9 @@ bool Node::finds_no_room(const raft::Input& input, std::size_t& taken) {
 
 // The next snapshot of a store writes the values of the log once more, so they need room twice, maybe on two disks.
 bool Node::may_grow(std::size_t bytes) const {
-  if (stopped_ || !core_.is_leader() || !runner_.usage().has_revisions) return true;
+  if (stopped_ || !core_.is_leader() || !runner_.has_large_state()) return true;
   const std::size_t unsaved =
-      bytes + core_.log().bytes_after(core_.snapshot().last.index) + runner_.usage().unlogged_bytes;
+      bytes + core_.log().bytes_after(core_.snapshot().last.index) + saver().needs().unlogged_bytes;
   return seams_.log.has_room_to_grow(bytes + unsaved) && seams_.snapshots.has_room(unsaved);
 }
 
@@ -290,17 +305,17 @@ std::unexpected<Error> Node::refuse_growth() {
   const raft::Index snapshot = core_.snapshot().last.index;
   const bool has_grown = snapshot != full_.snapshot && core_.log().bytes_after(snapshot) >= small_log;
   const Duration timeout = core_.config().election_timeout;
-  const std::uint64_t stored_bytes = runner_.usage().stored_bytes.value_or(0);
+  const std::uint64_t stored_bytes = saver().needs().stored_bytes.value_or(0);
   const bool has_shrunk = stored_bytes + small_log <= full_.stored_bytes;
   if (has_grown || has_shrunk || full_.last + timeout * yield_pause_min < now) {
     full_.since = now;
     full_.snapshot = snapshot;
     full_.stored_bytes = stored_bytes;
-    runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
+    runner_.saver().save_now([](const Result<raft::SnapshotMeta>&) {});
   }
   full_.last = now;
   if (now - full_.since >= timeout) let_another_lead();
-  const bool may_pass = runner_.is_saving() || now - full_.since < timeout * 2;
+  const bool may_pass = runner_.saver().is_saving() || now - full_.since < timeout * 2;
   return fail(may_pass ? Code::busy : Code::no_space,
               "the disk of the leader is nearly full, and nothing was written: delete keys and compact the history, "
               "or free space there");
@@ -326,11 +341,13 @@ Instant Node::next_look_at_call() const {
 // Other calls take as long at the other members. And while nothing is written, nothing else shows that a query hangs.
 void Node::look_at_call() {
   looked_at_call_ = turn_began_;
-  if (runner_.call()->function == std::string_view("query()") && !runner_.runs_wanted_query()) let_another_lead();
+  if (runner_.call()->function == std::string_view("query()") && !runner_.queries().runs_wanted_query())
+    let_another_lead();
 }
 
 bool Node::runs_long_query() const {
-  return runner_.runs_wanted_query() && core_.config().election_timeout <= turn_began_ - runner_.call()->since;
+  return runner_.queries().runs_wanted_query() &&
+         core_.config().election_timeout <= turn_began_ - runner_.call()->since;
 }
 
 void Node::turn() {
@@ -342,12 +359,14 @@ void Node::turn() {
   for (raft::Input& input : std::exchange(inputs_, {})) {
     if (!finds_no_room(input, taken)) give(now, std::move(input));
   }
-  if (next_tick() <= now && may_tick(now)) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
+  const bool ticks = next_tick() <= now && may_tick(now);
+  if (ticks) core_.step(now, raft::Tick{.runs_long_query = runs_long_query()});
   if (has_accepted()) commits_.note(core_.commit(), now);
-  if (core_.is_leader() && runner_.usage().has_history) announce_commit(has_proposals);
+  if (core_.is_leader() && announces_commits_) announce_commit(has_proposals);
   perform(core_.take_output());
   if (stopped_) return;
   if (std::exchange(log_bytes_, core_.log().bytes()) != core_.log().bytes()) seams_.observer.on_log_resized();
+  if (ticks && core_.is_leader()) seams_.observer.on_tick();
   answer_reads();
   watch_leadership();
   if (early_due_ <= now) tell_early();
@@ -360,7 +379,10 @@ void Node::turn() {
 
 void Node::perform(raft::Output output) {
   if (output.membership_changed) seams_.transport.connect(core_.reachable());
-  for (raft::Message& message : output.send) seams_.transport.send(std::move(message));
+  for (raft::Message& message : output.send) {
+    if (ends_soon_) decline_lead(message);
+    seams_.transport.send(std::move(message));
+  }
   if (output.write) start(std::move(*output.write));
   for (const raft::Event& event : output.events) seams_.observer.on_event(event);
   if (std::exchange(leader_, core_.leader()) != core_.leader()) {
@@ -369,6 +391,7 @@ void Node::perform(raft::Output output) {
   }
   for (const raft::Answer& answer : output.answers) take(answer);
   if (output.fetch && !stopped_) fetch(*output.fetch);
+  for (const raft::ReadOldLog& wanted : output.old_reads) read_old_log(wanted);
   is_performing_ = true;
   applies_later_ = may_apply_later();
   runner_.feed(std::move(output.apply), applies_later_);
@@ -376,7 +399,7 @@ void Node::perform(raft::Output output) {
   const auto has = [&output](raft::Event::Kind kind) {
     return std::ranges::find(output.events, kind, &raft::Event::kind) != output.events.end();
   };
-  if (has(raft::Event::Kind::quiesces)) runner_.on_idle();
+  if (has(raft::Event::Kind::quiesces)) runner_.saver().on_idle();
   if (has(raft::Event::Kind::is_removed) && !stopped_) seams_.observer.on_removed();
 }
 
@@ -412,7 +435,7 @@ void Node::on_applied(const raft::Record& record, Outcome& outcome) {
 }
 
 void Node::on_applied_to(raft::Index index) {
-  if (!was_warned_ && !runner_.has_snapshots() && is_nearly_full()) {
+  if (!was_warned_ && !runner_.saver().has_snapshots() && is_nearly_full()) {
     was_warned_ = true;
     seams_.observer.on_snapshot_failed(refusal_without_snapshots().error, {});
   }
@@ -436,6 +459,7 @@ void Node::measure_load() {
 }
 
 void Node::on_saved(const raft::SnapshotMeta& meta) {
+  weigh_old_log();
   give(seams_.loop.now(), raft::SnapshotSaved{meta});
   want_turn();
 }
@@ -443,6 +467,7 @@ void Node::on_saved(const raft::SnapshotMeta& meta) {
 // The core gets the snapshot at once, before any later entry is applied.
 void Node::on_restored(const raft::SnapshotMeta& meta) {
   give(seams_.loop.now(), raft::SnapshotInstalled{meta});
+  weigh_old_log();
   seams_.observer.on_installed(meta);
   while (auto request = take_up_to(Stage::accepted, meta.last.index)) {
     request.mapped().done(refusal(Code::timeout_unknown_outcome,
@@ -471,24 +496,24 @@ void Node::fetch(const raft::Fetch& wanted) {
   });
 }
 
-void Node::save_snapshot(MachineRunner::Saved done, bool tidies) {
+void Node::save_snapshot(SnapshotSaver::Saved done, bool tidies) {
   if (stopped_) {
     seams_.loop.post([done = std::move(done), why = *stopped_]() mutable { done(std::unexpected(why)); });
     return;
   }
-  runner_.save_now(std::move(done), tidies);
+  runner_.saver().save_now(std::move(done), tidies);
 }
 
 void Node::need_snapshot(raft::Index index) {
-  if (stopped_ || index <= runner_.saved() || runner_.applied() < index || runner_.is_saving()) return;
-  runner_.save_now([](const Result<raft::SnapshotMeta>&) {});
+  if (stopped_ || index <= runner_.saver().saved() || runner_.applied() < index || runner_.saver().is_saving()) return;
+  runner_.saver().save_now([](const Result<raft::SnapshotMeta>&) {});
 }
 
 void Node::free_log(raft::Index index) {
   if (stopped_) return;
   give(seams_.loop.now(), raft::FreeLog{index});
   want_turn();
-  if (core_.snapshot().last.index < index) runner_.shorten_log();
+  if (core_.snapshot().last.index < index) runner_.saver().shorten_log();
 }
 
 void Node::look_at_sessions(MoveOnlyFunction<void(ClusterTime now, Sessions)> then) {
@@ -498,13 +523,49 @@ void Node::look_at_sessions(MoveOnlyFunction<void(ClusterTime now, Sessions)> th
       *now, [now = *now, then = std::move(then)](Sessions sessions) mutable { then(now, std::move(sessions)); });
 }
 
-void Node::look_at_leases(ClusterTime since, MoveOnlyFunction<void(std::vector<Bytes>)> then) {
-  const auto now = core_.cluster_time(seams_.loop.now());
-  if (now && !stopped_) runner_.look_at_leases(*now, since, std::move(then));
+void Node::replace_snapshot() {
+  if (!stopped_) runner_.saver().replace();
 }
 
-void Node::replace_snapshot() {
-  if (!stopped_) runner_.replace();
+// --- the old log ---
+
+std::uint64_t Node::state_bytes() const {
+  return std::max(seams_.snapshots.newest_bytes(), runner_.machine().disk_bytes()) + snapshot_overhead_;
+}
+
+void Node::weigh_old_log() {
+  const bool is_cheaper = seams_.log.is_cheaper_than(state_bytes());
+  if (is_cheaper != core_.reads_old_log()) give(seams_.loop.now(), raft::OldLog{is_cheaper});
+}
+
+// Any member may be the next leader, but only the present one knows who lags.
+std::uint64_t Node::old_log_wanted() const {
+  if (!core_.reads_old_log()) return 0;
+  const auto* const role = std::get_if<raft::Leader>(&core_.role());
+  const auto may_lag = [&](const raft::Member& member) {
+    if (member.id == core_.config().self) return false;
+    const bool is_there = seams_.transport.heard(member.id) || seams_.transport.reached_since(member.id);
+    if (!core_.leader() || !is_there) return true;
+    const raft::Progress* const progress = role == nullptr ? nullptr : role->progresses.find(member.id);
+    return progress != nullptr && progress->next() <= core_.log().base().last.index;
+  };
+  return std::ranges::any_of(core_.membership().members, may_lag) ? state_bytes() : 0;
+}
+
+void Node::read_old_log(const raft::ReadOldLog& wanted) {
+  if (old_reads_ == nullptr) {
+    const auto done = [this](raft::OldEntries entries, const std::optional<Error>& news) {
+      if (stopped_) return;
+      if (news) seams_.observer.on_old_log(entries.member, *news);
+      inputs_.emplace_back(std::move(entries));
+      want_turn();
+    };
+    old_reads_ = std::make_unique<OldLogReads>(seams_.loop, seams_.worker, seams_.log, done);
+  }
+  old_reads_->read(wanted.member, {.bound = wanted.bound,
+                                   .base = core_.log().base().last,
+                                   .message_bytes = core_.config().replication.append_bytes_max,
+                                   .state_bytes = state_bytes()});
 }
 
 // --- the results of proposals ---
@@ -546,7 +607,8 @@ void Node::end_proposal(Request& request, raft::Index index, bool is_its, Outcom
                 .leader = {},
                 .index = outcome.repeats == raft::Index{} ? index : outcome.repeats,
                 .term = core_.term(),
-                .is_machine_busy = load_.is_busy});
+                .is_machine_busy = load_.is_busy,
+                .cause = outcome.cause});
 }
 
 // Only one request has results for a part of its entries: the one with the entry that was applied last.
@@ -590,6 +652,7 @@ void Node::take(const raft::Answer& answer) {
     request.term = accepted->position.term;
     request.count = std::min(request.count, accepted->count);
     request.settled.reserve(request.count);
+    if (request.context != nullptr) runner_.attach(accepted->position, std::move(request.context));
     move_to({Stage::accepted, accepted->position.index, id}, std::move(found));
   } else if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) {
     request.by_lease = ready->by_lease;
@@ -603,7 +666,7 @@ void Node::take(const raft::Answer& answer) {
     request.done({.error = {}, .data = {}, .leader = std::nullopt});
   } else {
     const auto& refused = std::get<raft::Refused>(answer);
-    const bool is_for_good = refused.code == Code::busy && is_nearly_full() && !runner_.has_snapshots();
+    const bool is_for_good = refused.code == Code::busy && is_nearly_full() && !runner_.saver().has_snapshots();
     request.done(is_for_good ? refusal_without_snapshots() : refusal_of(refused, core_.config()));
   }
 }
@@ -630,7 +693,7 @@ void Node::answer_query(Requests::node_type request) {
   auto give = [this, id, life = lifetime_.watch()](Result<Queried> answer, raft::Index seen) {
     if (!life.is_over()) give_answer(id, std::move(answer), seen);
   };
-  runner_.ask(std::move(query), std::move(give), deadline, std::move(is_abandoned));
+  runner_.queries().ask(std::move(query), std::move(give), deadline, std::move(is_abandoned));
 }
 
 void Node::give_answer(raft::RequestId id, Result<Queried> answer, raft::Index seen) {
@@ -688,9 +751,7 @@ void Node::set_awaited(bool is_awaited) {
   if (is_awaited_) ask_for_commit();
 }
 
-// A store with a history has clients of etcd. They read and watch at any member without asking the leader, and expect
-// it to know of a write as soon as the writer does. Other groups save these messages (W-49), and so does one under
-// load, whose next entries tell the commit index.
+// A group under load saves these messages, because its next entries tell the commit index (W-49).
 void Node::announce_commit(bool has_proposals) {
   if (has_proposals) proposed_at_ = turn_began_;
   if (core_.commit() <= announced_) return;

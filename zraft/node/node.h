@@ -17,6 +17,7 @@
 #include "zraft/base/move_only_function.h"
 #include "zraft/node/loop.h"
 #include "zraft/node/machine_runner.h"
+#include "zraft/node/old_log_reads.h"
 #include "zraft/node/request_times.h"
 #include "zraft/node/settings.h"
 #include "zraft/node/settled.h"
@@ -40,8 +41,16 @@ struct Reply {
   // Set in an early reply of propose_all(): `each` begins at the entry with this number, counted from 0.
   std::optional<std::size_t> early_from = {};
   bool is_machine_busy = false;  // after a proposal: the state machine has lately applied entries most of the time
+  Cause cause = Cause::none;     // of the error
 };
 using Done = MoveOnlyFunction<void(Reply)>;
+
+// Ties a command to one leadership of this member.
+struct Binding {
+  raft::Term term = {};                     // see raft::Propose
+  std::shared_ptr<void> context = nullptr;  // see Command
+  raft::GroupId group = {};                 // a group that is created again counts its terms anew
+};
 
 enum class ReadMode : std::uint8_t {
   linearizable,  // sees every write that was acknowledged before the read began; the leader answers
@@ -60,7 +69,14 @@ class Observer {
   virtual void on_applied(const raft::Record& record, Outcome& effects) { (void)record, (void)effects; }
   // The state machine has applied a batch of entries.
   virtual void on_batch_applied(Duration took) { (void)took; }
+  // For a machine with a LargeState: see MachineRunner::Owner.
+  virtual void on_state_changed() {}
+  virtual void on_answering(raft::Index first) { (void)first; }
   virtual void on_log_resized() {}
+  // The leader has looked at the clock. It does so at least once in an election timeout, unless it is quiesced.
+  virtual void on_tick() {}
+  // The member gets its next entries from the disk (code ok), or a snapshot for this reason.
+  virtual void on_old_log(raft::NodeId member, const Error& why) { (void)member, (void)why; }
   // True if the log must take no new commands now, because the host needs the memory.
   [[nodiscard]] virtual bool is_short_of_memory() const { return false; }
   // A proposal or a query has ended. Refused ones are not reported.
@@ -92,6 +108,7 @@ class Node final : private MachineRunner::Owner {
     SyncMode sync_mode = SyncMode::durable;
     SnapshotRules snapshots;
     std::size_t requests_max = 100'000;  // in progress; beyond: busy
+    std::uint64_t snapshot_overhead = 0;  // what the transfer of a snapshot counts beside its bytes
   };
 
   Node(Seams seams, Options options, raft::Recovered recovered);
@@ -102,6 +119,8 @@ class Node final : private MachineRunner::Owner {
   void receive(raft::Message message);
   // The process of a member was lost, or has returned (see Transport::heard).
   void wake();
+  // This member is about to stop. Its leader then takes it for full, and hands over to it only if there is no other.
+  void announce_end();
 
   // Replicates and applies `data`. ok: it was applied, and Reply::data is the result of the state machine. not_leader,
   // busy, too_large, stopped: it was not applied, and never will be. timeout_unknown_outcome: it may or may not be
@@ -111,7 +130,8 @@ class Node final : private MachineRunner::Owner {
   }
   // The same for an entry of the session layer, which may return error codes of its own (session/entry.h). The
   // `command` of a write may come apart from the rest of its entry, which saves a copy.
-  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
+  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {},
+               Binding binding = {});
   // The same for several entries, whose payloads have these sizes and follow each other in `data`. An error holds for
   // all. Otherwise Reply::each has the results of the first ones, and the others were not applied and never will be.
   // While some are applied and others wait, `done` gets early replies. The last reply repeats their results.
@@ -142,7 +162,7 @@ class Node final : private MachineRunner::Owner {
   void transfer(std::optional<raft::NodeId> target, Instant deadline, Done done);
 
   // Writes a snapshot, now or after more entries. ok: it is durable.
-  void save_snapshot(MachineRunner::Saved done, bool tidies = false);
+  void save_snapshot(SnapshotSaver::Saved done, bool tidies = false);
   // Writes a new snapshot because the newest one was lost, even if nothing was applied since.
   void replace_snapshot();
   // Another member needs a snapshot that reaches `index`. Writes one if there is none, and if that is possible now.
@@ -151,16 +171,21 @@ class Node final : private MachineRunner::Owner {
   // Drops the log up to `index` as soon as a snapshot or a sync covers it (raft::FreeLog), and asks for one.
   void free_log(raft::Index index);
   // Asks for a snapshot or a sync, after which the log keeps only its usual tail.
-  void shorten_log() { runner_.shorten_log(); }
+  void shorten_log() { runner_.saver().shorten_log(); }
+  // How many bytes of the old log the disk should keep now, because another member may need them.
+  [[nodiscard]] std::uint64_t old_log_wanted() const;
 
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
   // this member does not lead, or stops.
   void look_at_sessions(MoveOnlyFunction<void(ClusterTime now, Sessions)> then);
-  // The same for LargeState::ends_of_leases(). Requires: the state machine has leases.
-  void look_at_leases(ClusterTime since, MoveOnlyFunction<void(std::vector<Bytes>)> then);
+  // See MachineRunner::when_free().
+  void when_machine_is_free(Task task) { runner_.when_free(std::move(task)); }
+  // Whether a leader tells its followers of each commit at once, and not with the next entries or heartbeat.
+  void set_announces_commits(bool announces) { announces_commits_ = announces; }
 
   [[nodiscard]] const raft::Core& core() const { return core_; }
   [[nodiscard]] const MachineRunner& runner() const { return runner_; }
+  [[nodiscard]] const SnapshotSaver& saver() const { return runner_.saver(); }
   [[nodiscard]] const std::optional<Error>& stopped() const { return stopped_; }
   // Returns the state from which another node can continue, as after a restart of the process. First makes everything
   // durable that this node has received or promised. Requires: stopped(). Errors: the log has failed.
@@ -201,6 +226,7 @@ class Node final : private MachineRunner::Owner {
     std::size_t count = 0;              // of propose_all(): its entries. Its place is that of the first one
     std::vector<Settled> settled = {};  // those that were applied so far
     std::size_t told = 0;               // in early replies
+    std::shared_ptr<void> context = nullptr;
   };
   using Requests = std::map<Place, Request>;
   // The last read that other members have confirmed: `index` covers everything that was committed at `since`.
@@ -226,15 +252,17 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Instant next_batch_due() const;
   void start(raft::Write write);
   void fetch(const raft::Fetch& wanted);
+  [[nodiscard]] std::uint64_t state_bytes() const;
+  void weigh_old_log();
+  void read_old_log(const raft::ReadOldLog& wanted);
   void on_applied(const raft::Record& record, Outcome& outcome) override;
   void on_applied_to(raft::Index index) override;
   void on_saved(const raft::SnapshotMeta& meta) override;
   void on_restored(const raft::SnapshotMeta& meta) override;
   void on_broken(const Error& why) override;
   void on_snapshot_failed(const Error& why, Duration again) override;
-  [[nodiscard]] std::optional<ClusterTime> time_of_leader() const override {
-    return core_.cluster_time(seams_.loop.now());
-  }
+  void on_state_changed() override { seams_.observer.on_state_changed(); }
+  void on_answering(raft::Index first) override { seams_.observer.on_answering(first); }
   [[nodiscard]] raft::SnapshotMeta meta_at(raft::Index index) const override { return core_.log().meta_at(index); }
   [[nodiscard]] std::size_t log_bytes_between(raft::Index first, raft::Index last) const override;
   // The first request in this stage, if its index is at most `index`.
@@ -270,8 +298,10 @@ class Node final : private MachineRunner::Owner {
   Seams seams_;
   const SyncMode sync_mode_;
   const std::size_t requests_max_;
+  const std::uint64_t snapshot_overhead_;
   raft::Core core_;
   MachineRunner runner_;
+  std::unique_ptr<OldLogReads> old_reads_;  // null: there was none yet
   std::vector<raft::Input> inputs_;
   std::size_t proposed_ = 0;  // entries in `inputs_`
   std::size_t log_bytes_ = 0;  // as the observer knows it
@@ -305,6 +335,8 @@ class Node final : private MachineRunner::Owner {
   bool was_warned_ = false;        // the observer knows that the log is nearly full for good
   std::optional<raft::Term> led_;  // the term in which this member leads
   bool is_awaited_ = false;
+  bool announces_commits_ = false;
+  bool ends_soon_ = false;
   bool is_asking_ = false;    // a timer will ask the leader for its commit index, if this is still necessary
   raft::Index asked_up_to_;  // once for each entry
   raft::Index announced_;    // see announce_commit()

@@ -3,12 +3,21 @@
 // What a group tells its clients about writes in flight.
 #pragma once
 
+#include <cstdint>
+
 #include "zraft/base/bytes.h"
 #include "zraft/raft/numbers.h"
 
 namespace zraft::node {
 
-// The start of the text of `busy`, if a session has no room for another answer. All versions use it.
+// What a client must know about an error beside its code. The numbers are used on the wire.
+enum class Cause : std::uint8_t {
+  none = 0,
+  session_is_full = 1,      // of `busy`: the session has no room for another answer
+  answer_is_too_large = 2,  // of too_large: the request was carried out
+};
+
+// The start of the text for Cause::session_is_full. Clients before version 12 look for it.
 constexpr BytesView session_is_full = "too many unacknowledged answers in the session";
 
 // The result of one of several entries that were proposed together.

@@ -17,12 +17,12 @@ thread_local bool has_run_default = false;
 
 }  // namespace
 
-raft::Index StateMachine::durable() const {
+raft::Index OwnStorage::durable() const {
   has_run_default = true;
   return {};
 }
 
-Result<> StateMachine::commit(raft::Index /*index*/, const std::vector<SessionRecord>& /*aside*/) {
+Result<> OwnStorage::commit(raft::Index /*index*/, const std::vector<SessionRecord>& /*aside*/) {
   has_run_default = true;
   return {};
 }

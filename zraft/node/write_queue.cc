@@ -67,17 +67,19 @@ WriteQueue::~WriteQueue() {
   for (Waiting& write : waiting_) refuse(std::move(write), has_ended);
 }
 
-void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command) {
+void WriteQueue::propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command,
+                         Binding binding) {
   if (waiting_.empty() && room() > 0 && !is_slow(lasting_cost_)) {
     note_next_entries(1);
-    node_.propose(type, std::move(data), deadline, std::move(done), std::move(command));
+    node_.propose(type, std::move(data), deadline, std::move(done), std::move(command), std::move(binding));
     return;
   }
   keep({.type = type,
         .data = std::move(data),
         .deadline = deadline,
         .done = std::move(done),
-        .command = std::move(command)});
+        .command = std::move(command),
+        .binding = std::move(binding)});
 }
 
 void WriteQueue::propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline,
@@ -134,7 +136,7 @@ void WriteQueue::forget_applied() {
 // A member that does not lead refuses all writes itself.
 std::size_t WriteQueue::room() const {
   if (!node_.core().is_leader() || node_.stopped()) return SIZE_MAX;
-  if (node_.runner().is_ahead_of_snapshot()) return 0;
+  if (node_.saver().is_ahead_of_snapshot()) return 0;
   return allowance_ - std::min(allowance_, unapplied());
 }
 
@@ -149,11 +151,11 @@ Instant WriteQueue::earliest_answer() const {
 // A request is vital if one of its entries is.
 bool WriteQueue::is_too_late(Waiting& write, Instant earliest) const {
   if (write.is_vital || earliest < write.deadline) return false;
-  const MachineRunner& runner = node_.runner();
-  write.is_vital = write.sizes.empty() && runner.is_vital(write.type, write.data, write.command.bytes);
+  const Machine& machine = node_.runner().machine();
+  write.is_vital = write.sizes.empty() && machine.is_vital(write.type, write.data, write.command.bytes);
   std::size_t byte = write.proposed_bytes;
   for (std::size_t at = write.proposed; at < write.sizes.size() && !write.is_vital; byte += write.sizes[at++]) {
-    write.is_vital = runner.is_vital(write.type, BytesView(write.data).substr(byte, write.sizes[at]), {});
+    write.is_vital = machine.is_vital(write.type, BytesView(write.data).substr(byte, write.sizes[at]), {});
   }
   return !write.is_vital;
 }
@@ -198,7 +200,8 @@ void WriteQueue::release() {
 bool WriteQueue::pass_on(Waiting& write, std::size_t count_max) {
   note_next_entries(std::clamp<std::size_t>(write.sizes.size() - write.proposed, 1, count_max));
   if (write.sizes.empty()) {
-    node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command));
+    node_.propose(write.type, std::move(write.data), write.deadline, std::move(write.done), std::move(write.command),
+                  std::move(write.binding));
     return true;
   }
   if (write.parts == nullptr && write.sizes.size() <= count_max) {

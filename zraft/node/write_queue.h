@@ -39,7 +39,7 @@ class WriteQueue {
 
   // See Node. A write that has to wait gets `busy` as soon as it is too late for its deadline, unless it is vital
   // (Machine::is_vital).
-  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {});
+  void propose(raft::EntryType type, Bytes data, Instant deadline, Done done, Piece command = {}, Binding binding = {});
   void propose_all(raft::EntryType type, Bytes data, std::vector<std::uint32_t> sizes, Instant deadline, Done done);
 
   // The state machine has applied a batch with so many commands. May be called inside a callback of the node.
@@ -55,6 +55,7 @@ class WriteQueue {
     Instant deadline = {};
     Done done = nullptr;  // until the first part is proposed
     Piece command = {};
+    Binding binding = {};
     // Of propose_all(), whose entries may enter the log in several parts.
     std::vector<std::uint32_t> sizes = {};
     std::shared_ptr<Parts> parts = nullptr;

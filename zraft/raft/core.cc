@@ -172,7 +172,7 @@ Code Core::may_append(Leader& role, std::size_t payload_size, std::size_t taken)
 void Core::on(const Propose& input) {
   auto* role = std::get_if<Leader>(&role_);
   const auto refuse = [&](Code code) { out_.answers.emplace_back(Refused{input.id, code, leader()}); };
-  if (role == nullptr) return refuse(Code::not_leader);
+  if (role == nullptr || (input.term != Term{} && input.term != hard_.term)) return refuse(Code::not_leader);
   std::size_t count = 0;
   for (std::size_t taken = 0; count < input.count(); ++count) {
     const std::size_t size = input.sizes.empty() ? input.size() : input.sizes[count];

@@ -191,6 +191,7 @@ class Core {
   [[nodiscard]] std::vector<Member> reachable() const;
   // This leader sends no heartbeats, or this follower expects none.
   [[nodiscard]] bool is_quiesced() const { return is_quiesced_; }
+  [[nodiscard]] bool reads_old_log() const { return reads_old_log_; }  // see OldLog
   // This member was removed from its group, and can be stopped.
   [[nodiscard]] bool is_removed() const { return is_removed_; }
 
@@ -224,6 +225,8 @@ class Core {
   void on(const Wake&);
   void on(const Heard&);
   void on(const Announce&);
+  void on(const OldLog& input) { reads_old_log_ = input.is_readable; }
+  void on(const OldEntries&);
   void settle();
   void become(BecomeFollower);
   void become(BecomeCandidate);
@@ -307,6 +310,10 @@ class Core {
   void offer_snapshot(Progress& progress);
   void repeat_offer(Progress& progress);
 
+  // old_log.cc
+  void catch_up(Progress& progress);
+  void look_for_lost_message(Progress& progress);
+
   // lost_entries.cc
   [[nodiscard]] bool holds(const Heartbeat& body) const;
   void notice_loss(Follower& role, const Heartbeat& body);
@@ -377,6 +384,7 @@ class Core {
   std::optional<NodeId> told_removed_by_;  // who claimed that this member was removed, since it last heard a leader
   bool is_removed_ = false;
   bool is_quiesced_ = false;
+  bool reads_old_log_ = false;
   Instant next_ignored_;  // no ignored message is reported before this time
 };
 

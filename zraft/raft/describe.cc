@@ -95,6 +95,12 @@ Bytes words(const SnapshotInstalled& input) {
   return "snapshot up to " + describe(input.meta.last) + " is installed";
 }
 Bytes words(const Announce&) { return "announce the commit index"; }
+Bytes words(const OldLog& input) { return input.is_readable ? "the old log is readable" : "the old log is gone"; }
+Bytes words(const OldEntries& input) {
+  if (!input.previous) return "no old entries for " + text(input.member);
+  return std::to_string(input.entries.size()) + " old entries for " + text(input.member) + " after " +
+         describe(*input.previous);
+}
 Bytes words(const Wake&) { return "wake"; }
 Bytes words(const Heard& input) { return "heard " + std::to_string(input.members.size()) + " members"; }
 

@@ -34,6 +34,7 @@ struct Propose {
   // If not empty, `data` has the payloads of several entries, with these sizes. The core accepts the first ones, as far
   // as it would accept them one by one.
   std::vector<std::uint32_t> sizes = {};
+  Term term = {};  // if not 0: refused with not_leader, unless this member leads in this term
 
   [[nodiscard]] std::size_t size() const { return data.size() + rest.bytes.size(); }
   [[nodiscard]] std::size_t count() const { return sizes.empty() ? 1 : sizes.size(); }
@@ -99,6 +100,18 @@ struct FreeLog {
   Index to;
 };
 
+// From now on, the log on the disk may be asked for entries that the core has dropped (ReadOldLog), or it may not.
+struct OldLog {
+  bool is_readable = false;
+};
+// The answer to a ReadOldLog.
+struct OldEntries {
+  NodeId member;
+  Index asked;                       // the index of its `bound`
+  std::optional<Position> previous;  // empty: the member gets a snapshot instead
+  std::vector<Record> entries = {};  // those after `previous`; at least one
+};
+
 // Wake a quiesced group (quiesce.cc), because the process of a member was lost, has returned or was replaced. A caller
 // that sets Config::quiesce_after must monitor the processes of all members and give this input at each such change. A
 // process is lost if no message gets through to it for an election timeout.
@@ -110,6 +123,6 @@ struct Heard {
 };
 
 using Input = std::variant<Tick, Receive, Propose, ReadBarrier, Reconfigure, Transfer, Written, Applied, SnapshotSaved,
-                           SnapshotInstalled, FreeLog, Wake, Heard, Announce>;
+                           SnapshotInstalled, FreeLog, Wake, Heard, Announce, OldLog, OldEntries>;
 
 }  // namespace zraft::raft

@@ -76,6 +76,7 @@ void Core::on(Leader& role, const Message& message, const LostEntries& body) {
     progress->set_fence(body.attempt, log_.last().index);
   }
   progress->on_lost_entries(std::min(agreed.index, progress->fence() - 1));
+  progress->set_term_max(body.last.term);
   send(message.from, ReadIndex{.attempt = body.attempt, .index = progress->fence()});
 }
 

@@ -95,6 +95,13 @@ struct Fetch {
   Term term;  // durable here; a snapshot of a later term must not be installed
 };
 
+// `member` needs entries that the core has dropped. Find the last entry of the log whose index and term are both not
+// above those of `bound`, and read one message of the entries after it, up to the base. Answered by OldEntries.
+struct ReadOldLog {
+  NodeId member;
+  Position bound;
+};
+
 struct Output {
   std::vector<Message> send;   // may be lost, reordered, repeated
   std::optional<Write> write;  // in order; answered by Written{id}
@@ -103,10 +110,11 @@ struct Output {
   std::vector<Event> events;
   std::optional<Fetch> fetch;       // answered by SnapshotInstalled, or never
   bool membership_changed = false;  // Core::reachable() may have changed: update the transport
+  std::vector<ReadOldLog> old_reads = {};
 
   [[nodiscard]] bool is_empty() const {
     return send.empty() && !write && apply.empty() && answers.empty() && events.empty() && !fetch &&
-           !membership_changed;
+           !membership_changed && old_reads.empty();
   }
 };
 

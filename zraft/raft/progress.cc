@@ -79,6 +79,26 @@ bool Progress::on_rejected(Index rejected, Index agreed) {
   return true;
 }
 
+void Progress::on_sent_old(Position previous, Position last, std::size_t bytes) {
+  next_ = zraft::raft::next(previous.index);
+  on_sent(last.index, bytes);
+  old_previous_ = state_ == State::probe ? previous : last;
+}
+
+std::optional<Position> Progress::old_previous() const {
+  return old_previous_ && old_previous_->index == next_ - 1 ? old_previous_ : std::nullopt;
+}
+
+void Progress::probe_again() {
+  probe_is_out_ = false;
+  if (state_ == State::probe) return;
+  state_ = State::probe;
+  next_ = zraft::raft::next(match_);
+  term_max_ = {UINT64_MAX};
+  inflight_.clear();
+  inflight_bytes_ = 0;
+}
+
 void Progress::on_lost_entries(Index agreed) {
   state_ = State::probe;
   probe_is_out_ = false;

@@ -81,6 +81,21 @@ class Progress {
   // The logs can agree up to `agreed` at most. Returns false if the rejection is out of date (P32).
   bool on_rejected(Index rejected, Index agreed);
 
+  // --- while the member needs entries that are only on the disk (old_log.cc) ---
+
+  // The member has no later term before next(). It holds only until the logs have agreed.
+  void set_term_max(Term term) { term_max_ = term; }
+  // Where the logs can agree at most.
+  [[nodiscard]] Position bound() const { return {state_ == State::probe ? term_max_ : Term{UINT64_MAX}, next_ - 1}; }
+  [[nodiscard]] bool awaits_disk() const { return awaits_disk_; }
+  void set_awaits_disk(bool awaits) { awaits_disk_ = awaits; }
+  // Entries from the disk were sent, from `previous` to `last`. Requires: match() <= previous < next().
+  void on_sent_old(Position previous, Position last, std::size_t bytes);
+  // The entry before next(), if the disk has told it.
+  [[nodiscard]] std::optional<Position> old_previous() const;
+  // Forgets the messages in flight.
+  void probe_again();
+
  private:
   struct Inflight {
     Index last;
@@ -103,6 +118,9 @@ class Progress {
   bool is_full_ = false;
   Position snapshot_;
   bool catches_up_ = false;
+  bool awaits_disk_ = false;
+  Term term_max_{UINT64_MAX};
+  std::optional<Position> old_previous_;
   Queue<Inflight> inflight_;
   std::size_t inflight_bytes_ = 0;
 };

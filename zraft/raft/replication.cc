@@ -144,7 +144,7 @@ void Core::replicate(Leader& role) {
   for (Progress& progress : role.progresses) {
     if (progress.state() == Progress::State::snapshot) continue;
     if (progress.next() <= log_.base().last.index) {
-      offer_snapshot(progress);
+      catch_up(progress);
       continue;
     }
     if (progress.state() == Progress::State::probe) {
@@ -209,7 +209,7 @@ void Core::on(Leader& role, const Message& message, const Appended& body) {
   const bool rose = progress->on_appended(body.match);
   note_pace(role, *progress, body.applied);
   const Index match = progress->match();
-  if (progress->state() == Progress::State::snapshot && log_.base().last.index <= match) {
+  if (progress->state() == Progress::State::snapshot && (log_.base().last.index <= match || (rose && reads_old_log_))) {
     progress->end_snapshot();
     was_behind = true;
   }
@@ -230,7 +230,9 @@ void Core::on(Leader& role, const Message& message, const AppendRejected& body) 
   progress->on_answer(now_);
   // Thesis 3.5: both sides skip whole terms.
   const Position agreed = log_.last_with_term_at_most(body.hint.term, body.hint.index);
-  if (progress->on_rejected(body.rejected, agreed.index)) tell(Event::Kind::probes, message.from, agreed);
+  if (!progress->on_rejected(body.rejected, agreed.index)) return;
+  progress->set_term_max(body.hint.term);
+  tell(Event::Kind::probes, message.from, agreed);
 }
 
 void Core::on(Leader& role, const Message& message, const HeartbeatReply& body) {
@@ -247,7 +249,8 @@ void Core::on(Leader& role, const Message& message, const HeartbeatReply& body) 
   // P32: the member is alive, but has not acknowledged everything. If a message was lost, the member rejects this one,
   // and the leader sends the entries again. The message has no entries, so a member with a stalled disk never receives
   // more than its window (W-48).
-  if (progress->match() < log_.last().index && log_.base().last.index < progress->next()) {
+  if (progress->next() <= log_.base().last.index) return look_for_lost_message(*progress);
+  if (progress->match() < log_.last().index) {
     const Index previous = progress->next() - 1;
     send(message.from, Append{.previous = {*log_.term_at(previous), previous}, .commit = commit_, .entries = {}});
   }

@@ -9,6 +9,7 @@
 
 #include "zraft/base/checksum.h"
 #include "zraft/base/codec.h"
+#include "zraft/base/versions.h"
 #include "zraft/node/snapshots.h"
 #include "zraft/session/machine_files.h"
 
@@ -17,24 +18,43 @@ namespace {
 
 constexpr BytesView bookmark_magic = "zraftbmk";
 constexpr std::uint16_t bookmark_format = 1;
+constexpr std::uint16_t format_with_journal = 2;
+// The journal needs a sync, which costs about as much as storing `repeated_bytes_max`.
+constexpr std::size_t small_sessions_bytes = std::size_t{16} << 10;
+constexpr std::uint64_t repeated_bytes_max = std::uint64_t{256} << 10;
+// A journal begins anew when it is larger than this, and than so many tables.
+constexpr std::uint64_t small_journal_bytes = std::uint64_t{16} << 20;
+constexpr std::uint64_t tables_in_journal = 4;
 
 template <class T>
 std::unexpected<Error> failed_in(const char* function, const Result<T>& result) {
   return fail(result.error().code, std::string(function) + " of the state machine has failed: " + result.error().text);
 }
 
-}  // namespace
-
-Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table) {
+// `sessions`: the table, or its changes since the end of the journal.
+Bytes bookmark_of(std::uint64_t owner, raft::Index index, const std::optional<JournalEnd>& journal,
+                  BytesView sessions) {
   Bytes bytes;
   Encoder to(bytes);
   to.raw(bookmark_magic);
-  to.u16(bookmark_format);
+  to.u16(journal ? format_with_journal : bookmark_format);
   to.u64(owner);
   to.u64(index.value);
-  to.raw(table.encode());
+  if (journal) {
+    to.u8(journal->file);
+    to.u64(journal->size);
+    to.u32(journal->checksum);
+    to.u64(journal->index.value);
+  }
+  to.raw(sessions);
   to.u32(crc32c(bytes));
   return bytes;
+}
+
+}  // namespace
+
+Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table) {
+  return bookmark_of(owner, index, std::nullopt, table.encode());
 }
 
 Result<Bookmark> decode_bookmark(BytesView bytes) {
@@ -47,6 +67,11 @@ Result<Bookmark> decode_bookmark(BytesView bytes) {
   if (!has_magic || from.failed() || Decoder(bytes.substr(covered.size())).u32() != crc32c(covered)) {
     return fail(Code::corrupt, "the bookmark has a wrong checksum");
   }
+  if (format == format_with_journal) {
+    const JournalEnd end{.file = from.u8(), .size = from.u64(), .checksum = from.u32(), .index = {from.u64()}};
+    if (from.failed() || end.file > 1) return fail(Code::corrupt, "the bookmark is invalid");
+    return Bookmark{owner, index, SessionTable(false), end, Bytes(from.rest())};
+  }
   if (format != bookmark_format) {
     return fail(Code::unsupported, "the bookmark has version " + std::to_string(format) + ": run a newer build");
   }
@@ -57,6 +82,7 @@ Result<Bookmark> decode_bookmark(BytesView bytes) {
 
 Result<Stored> Bookmarks::load() {
   if (const Result<> opened = machine_.open(place_.place); !opened) return failed_in("open()", opened);
+  if (place_.measure) disk_bytes_ = place_.measure();
   if (place_.is_restoring) return Stored{.doubt = "the restore of its state machine was interrupted"};
   Result<Bytes> bytes = machine_.bookmark();
   if (!bytes) return failed_in("bookmark()", bytes);
@@ -78,20 +104,53 @@ Result<Stored> Bookmarks::load() {
                 "open() of the state machine has opened the state of another member or group: keep each state in "
                 "its own MachinePlace::directory. Nothing was changed");
   }
+  if (const Result<> loaded = load_journal(*bookmark); !loaded) {
+    return loaded.error().code == Code::corrupt ? Result<Stored>(Stored{.doubt = loaded.error().text}) : fail(loaded);
+  }
   bookmark_ = std::move(*bytes);
   return Stored{.index = bookmark->index, .table = std::move(bookmark->table)};
 }
 
-Result<> Bookmarks::end_batch(raft::Index index, const SessionTable& table) {
-  bookmark_ = encode_bookmark(place_.owner, index, table);
+Result<> Bookmarks::load_journal(Bookmark& bookmark) {
+  if (!bookmark.journal) return {};
+  Result<SessionTable> table = read_journal(place_.journal, *bookmark.journal);
+  if (!table) return fail(table);
+  table->begin_changes();
+  if (Result<> applied = table->apply_changes(bookmark.changes); !applied) return applied;
+  bookmark.table = std::move(*table);
+  journal_ = bookmark.journal;
+  return {};
+}
+
+// Follows a commit. If the journal cannot be written, the next bookmarks just stay large.
+Result<> Bookmarks::relieve(raft::Index index, SessionTable& table, BytesView sessions) {
+  const bool is_due = sessions.size() >= small_sessions_bytes && repeated_bytes_ >= repeated_bytes_max;
+  repeated_bytes_ = is_due ? 0 : repeated_bytes_ + sessions.size();
+  if (!is_due || table.version() < versions::v12 || place_.journal.write == nullptr) return {};
+  const bool goes_on = journal_ && journal_->size < std::max(small_journal_bytes, table.memory() * tables_in_journal);
+  // Afterwards, no crash can bring back a bookmark that names the other file.
+  if (Result<> synced = goes_on ? Result<>() : sync(); !synced) return synced;
+  const JournalEnd other{.file = static_cast<std::uint8_t>(journal_ ? 1 - journal_->file : 0), .index = {}};
+  const Result<JournalEnd> end = goes_on ? append_to_journal(place_.journal, *journal_, sessions, index)
+                                         : append_to_journal(place_.journal, other, table.encode(), index);
+  if (!end) return {};
+  journal_ = *end;
+  table.begin_changes();
+  return {};
+}
+
+Result<> Bookmarks::end_batch(raft::Index index, SessionTable& table) {
+  const Bytes sessions = journal_ ? table.encode_changes(journal_->index) : table.encode();
+  bookmark_ = bookmark_of(place_.owner, index, journal_, sessions);
   if (const Result<> committed = machine_.commit(bookmark_); !committed) return failed_in("commit()", committed);
-  if (!place_.is_restoring) return std::exchange(is_read_back_, true) ? Result<>() : read_back();
+  if (!place_.is_restoring) return std::exchange(is_read_back_, true) ? relieve(index, table, sessions) : read_back();
   if (Result<> synced = sync(); !synced) return synced;
   return set_restoring(false);
 }
 
 Result<> Bookmarks::sync() {
   if (const Result<> synced = machine_.sync(); !synced) return failed_in("sync()", synced);
+  if (place_.measure) disk_bytes_ = place_.measure();
   return read_back();
 }
 
@@ -113,6 +172,7 @@ Result<> Bookmarks::restore(node::SnapshotReader& reader) {
   const Result<Bytes> captured = read_file(reader, node::bookmark_file);
   if (!captured && captured.error().code != Code::not_found) return fail(captured);
   if (Result<> noted = set_restoring(true); !noted) return noted;
+  journal_.reset();
   if (Result<> restored = machine_.restore(reader); !restored) return restored;
   const Result<Bytes> stored = machine_.bookmark();
   if (!stored) return failed_in("bookmark()", stored);

@@ -4,16 +4,24 @@
 //
 //   8 bytes "zraftbmk", u16 format (1), u64 owner, u64 index, the session table, u32 checksum of all bytes before it
 //
+// From version 12 of the group on, sessions that would be stored again and again move to a journal (session_journal.h).
+// The format is then 2, and has this in place of the table:
+//
+//   the end of the journal: u8 file, u64 size, u32 checksum, u64 index; the changes of the table since then
+//
 // The bookmark is read back after the first commit and after each sync. A snapshot has the bookmark of its state in the
 // file `zraft.bookmark`, so a restore shows whether the snapshot was written from that state.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "zraft/node/disk_state_machine.h"
 #include "zraft/session/machine_storage.h"
+#include "zraft/session/session_journal.h"
 
 namespace zraft::session {
 
@@ -25,12 +33,16 @@ struct DiskPlace {
   bool is_restoring = false;  // a restore has begun, and has not ended
   // Stores `is_restoring` durably. Null: nothing is stored.
   std::function<Result<>(bool is_restoring)> set_restoring = nullptr;
+  JournalFiles journal = {};
+  std::function<std::uint64_t()> measure = nullptr;  // the size of the directory
 };
 
 struct Bookmark {
   std::uint64_t owner = 0;
   raft::Index index;
-  SessionTable table;
+  SessionTable table;  // empty if there is a journal
+  std::optional<JournalEnd> journal = {};
+  Bytes changes = {};  // since its end
 };
 [[nodiscard]] Bytes encode_bookmark(std::uint64_t owner, raft::Index index, const SessionTable& table);
 // Accepts any input. Errors: corrupt, unsupported.
@@ -44,13 +56,16 @@ class Bookmarks final : public MachineStorage {
   Result<Stored> load() override;
   [[nodiscard]] bool takes_records() const override { return false; }
   Result<> end_entry(raft::Index /*index*/, SessionTable& /*table*/) override { return {}; }
-  Result<> end_batch(raft::Index index, const SessionTable& table) override;
+  Result<> end_batch(raft::Index index, SessionTable& table) override;
   [[nodiscard]] bool can_sync() const override { return true; }
   Result<> sync() override;
+  [[nodiscard]] std::uint64_t disk_bytes() const override { return disk_bytes_; }
   Result<node::SnapshotTask> snapshot() override;
   Result<> restore(node::SnapshotReader& reader) override;
 
  private:
+  [[nodiscard]] Result<> load_journal(Bookmark& bookmark);
+  [[nodiscard]] Result<> relieve(raft::Index index, SessionTable& table, BytesView sessions);
   [[nodiscard]] Result<> read_back();
   [[nodiscard]] Result<> set_restoring(bool is_restoring);
 
@@ -58,6 +73,9 @@ class Bookmarks final : public MachineStorage {
   DiskPlace place_;
   Bytes bookmark_;  // of the last commit
   bool is_read_back_ = false;
+  std::optional<JournalEnd> journal_;
+  std::uint64_t repeated_bytes_ = 0;  // of the sessions in all bookmarks since the journal has grown
+  std::atomic<std::uint64_t> disk_bytes_ = 0;
 };
 
 }  // namespace zraft::session

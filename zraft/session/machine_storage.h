@@ -37,9 +37,10 @@ class MachineStorage {
   [[nodiscard]] virtual bool takes_records() const = 0;
   virtual Result<> end_entry(raft::Index index, SessionTable& table) = 0;
   // Also ends a restore.
-  virtual Result<> end_batch(raft::Index index, const SessionTable& table) = 0;
+  virtual Result<> end_batch(raft::Index index, SessionTable& table) = 0;
   [[nodiscard]] virtual bool can_sync() const = 0;
   virtual Result<> sync() = 0;
+  [[nodiscard]] virtual std::uint64_t disk_bytes() const { return 0; }  // see node::Machine
   virtual Result<node::SnapshotTask> snapshot() = 0;
   virtual Result<> restore(node::SnapshotReader& reader) = 0;
 };

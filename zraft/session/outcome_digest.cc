@@ -7,7 +7,7 @@
 
 namespace zraft::session {
 
-bool OutcomeDigest::add(raft::Index index, const node::Outcome& outcome) {
+Result<bool> OutcomeDigest::add(raft::Index index, const node::Outcome& outcome) {
   if (end_ < index) {
     const std::uint64_t before = (index.value - 1) / interval_ * interval_;
     end_ = {before + interval_};
@@ -20,9 +20,14 @@ bool OutcomeDigest::add(raft::Index index, const node::Outcome& outcome) {
   if (outcome.refusal.code != Code::ok) hash_ = mix(hash_, static_cast<std::uint64_t>(outcome.refusal.code));
   if (!outcome.result.empty()) hash_ = mix_some(hash_, outcome.result);
   for (const node::Change& change : outcome.changes) hash_ = mix_some(mix_some(hash_, change.key), change.event);
-  if (outcome.long_changes) {
-    outcome.long_changes([this](BytesView key, const auto& event) { hash_ = mix_some(mix_some(hash_, key), event()); });
-  }
+  if (!outcome.long_changes) return index == end_;
+  const Result<> shown = outcome.long_changes([this](BytesView key, const auto& event) -> Result<> {
+    const Result<Bytes> read = event();
+    if (!read) return fail(read);
+    hash_ = mix_some(mix_some(hash_, key), *read);
+    return {};
+  });
+  if (!shown) return fail(shown);
   return index == end_;
 }
 

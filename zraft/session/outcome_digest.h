@@ -21,7 +21,8 @@ class OutcomeDigest {
   explicit OutcomeDigest(std::uint64_t interval) : interval_(interval) {}
 
   // Adds the outcome of the next entry. Returns true if the entry completes an interval; then call end().
-  bool add(raft::Index index, const node::Outcome& outcome);
+  // Errors: those of Outcome::long_changes.
+  [[nodiscard]] Result<bool> add(raft::Index index, const node::Outcome& outcome);
   [[nodiscard]] std::uint64_t end(std::uint64_t state) const;
   // Call after the state was replaced. The next entry may have any index.
   void begin_anew() { end_ = {}; }

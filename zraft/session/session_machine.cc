@@ -158,7 +158,7 @@ Result<> SessionMachine::admit(raft::EntryType type, BytesView data, BytesView c
 }
 
 bool SessionMachine::is_vital(raft::EntryType type, BytesView data, BytesView command) const {
-  const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->renews_leases(any); };
+  const auto renews = [this](BytesView any) { return large_state_ != nullptr && large_state_->is_vital(any); };
   if (type != raft::EntryType::session) return type == raft::EntryType::command && renews(data);
   const BytesView bytes = split(data).entry;
   if (Write write; decode_write(bytes, write)) return renews(command.empty() ? write.command : command);
@@ -197,7 +197,7 @@ bool SessionMachine::adds_data(raft::EntryType type, BytesView data, BytesView c
   return decode_write(split(data).entry, write) && large_state_->adds_data(command.empty() ? write.command : command);
 }
 
-Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& outcome) {
+Result<> SessionMachine::apply_into(const raft::Record& record, void* context, node::Outcome& outcome) {
   if (record.type() == raft::EntryType::version) {
     if (Result<> supported = raise_versions(record.payload()); !supported) return supported;
   }
@@ -207,23 +207,27 @@ Result<> SessionMachine::apply_into(const raft::Record& record, node::Outcome& o
                          .begins_term = record.type() == raft::EntryType::noop,
                          .term = record.term()});
   if (large_state_ != nullptr) large_state_->begin_changes();
-  if (Result<> applied = apply_by_type(record, outcome); !applied) return applied;
+  if (Result<> applied = apply_by_type(record, context, outcome); !applied) return applied;
   table_memory_.store(table_.memory(), std::memory_order_relaxed);
   if (large_state_ != nullptr) outcome.long_changes = large_state_->end_changes();
   if (Result<> committed = storage_->end_entry(record.index(), table_); !committed) return committed;
-  if (digest_.add(record.index(), outcome)) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
-  const std::optional<Error> failure = outcome.long_changes ? large_state_->failure() : std::nullopt;
-  return failure ? std::unexpected(*failure) : Result<>();
+  const Result<bool> ends_interval = digest_.add(record.index(), outcome);
+  if (!ends_interval) return fail(ends_interval);
+  if (*ends_interval) outcome.digest = digest_.end(mix(machine_->state_digest(), table_.size()));
+  return {};
 }
 
-Result<> SessionMachine::apply_by_type(const raft::Record& record, node::Outcome& outcome) {
+Result<> SessionMachine::apply_by_type(const raft::Record& record, void* context, node::Outcome& outcome) {
   if (record.type() == raft::EntryType::session) return apply_session(record, outcome);
   if (record.type() == raft::EntryType::noop) table_.begin_term(record.time());
   if (record.type() != raft::EntryType::command) return {};
   return take(machine_->apply({.index = record.index(),
                                .time = record.time(),
                                .data = record.payload(),
-                               .buffer = buffer_of(record)}),
+                               .buffer = buffer_of(record),
+                               .term = record.term(),
+                               .program_version = table_.program_version(),
+                               .context = context}),
               outcome);
 }
 
@@ -304,6 +308,7 @@ Result<> SessionMachine::on(Write write, BytesView client, const raft::Record& r
     outcome.result = reply.result;
     outcome.refusal = reply.refusal;
     outcome.repeats = reply.index;
+    outcome.cause = decision.cause;
     return {};
   }
   node::Applied applied = machine_->apply({.index = record.index(),
@@ -311,7 +316,9 @@ Result<> SessionMachine::on(Write write, BytesView client, const raft::Record& r
                                            .data = write.command,
                                            .session = write.session,
                                            .is_ephemeral = write.is_ephemeral,
-                                           .buffer = buffer_of(record)});
+                                           .buffer = buffer_of(record),
+                                           .term = record.term(),
+                                           .program_version = table_.program_version()});
   const raft::Index index = write.is_ordered || table_.version() >= versions::v11 ? record.index() : raft::Index{};
   if (!applied.failure) table_.told(write.session, write.sequence, reply_to_keep(applied, index, table_));
   return take(std::move(applied), outcome);

@@ -46,7 +46,7 @@ class SessionMachine final : public node::Machine {
                                                       raft::Version newest = versions::newest,
                                                       MachineHome home = {});
 
-  Result<> apply_into(const raft::Record& record, node::Outcome& outcome) override;
+  Result<> apply_into(const raft::Record& record, void* context, node::Outcome& outcome) override;
   [[nodiscard]] Result<> admit(raft::EntryType type, BytesView data, BytesView command) const override;
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_->query(query); }
   // Encodes the table immediately: about 80 bytes per session, plus the unacknowledged replies.
@@ -55,6 +55,7 @@ class SessionMachine final : public node::Machine {
   Result<> commit(raft::Index applied) override { return storage_->end_batch(applied, table_); }
   [[nodiscard]] bool can_sync() const override { return storage_->can_sync(); }
   Result<> sync() override { return storage_->sync(); }
+  [[nodiscard]] std::uint64_t disk_bytes() const override { return storage_->disk_bytes(); }
   // An exception counts as true, because the calls are then made off the loop.
   [[nodiscard]] bool may_block() const override {
     return node::guarded([this]() -> Result<bool> { return machine_->may_block(); }).value_or(true);
@@ -85,7 +86,7 @@ class SessionMachine final : public node::Machine {
   [[nodiscard]] Result<> admit_command(BytesView command) const;
   [[nodiscard]] Result<> check_versions(raft::Version version, std::uint32_t program_version) const;
   [[nodiscard]] Result<> raise_versions(BytesView payload);
-  Result<> apply_by_type(const raft::Record& record, node::Outcome& outcome);
+  Result<> apply_by_type(const raft::Record& record, void* context, node::Outcome& outcome);
   Result<> apply_session(const raft::Record& record, node::Outcome& outcome);
   // `client`: see Sent.
   Result<> on(const Open& open, BytesView client, const raft::Record& record, node::Outcome& outcome);

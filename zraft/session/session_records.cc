@@ -41,7 +41,7 @@ Result<> SessionRecords::restore(node::SnapshotReader& reader) {
   return {};
 }
 
-Result<> SessionRecords::end_batch(raft::Index index, const SessionTable& /*table*/) {
+Result<> SessionRecords::end_batch(raft::Index index, SessionTable& /*table*/) {
   const raft::Index restored = std::exchange(restored_, {});
   if (restored <= index) return {};
   return fail(Code::unsupported, breach("the snapshot has the entries up to " + std::to_string(restored.value) +

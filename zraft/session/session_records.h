@@ -20,7 +20,7 @@ class SessionRecords final : public MachineStorage {
   Result<> end_entry(raft::Index index, SessionTable& table) override {
     return machine_.commit(index, table.take_session_records());
   }
-  Result<> end_batch(raft::Index index, const SessionTable& table) override;
+  Result<> end_batch(raft::Index index, SessionTable& table) override;
   [[nodiscard]] bool can_sync() const override { return false; }
   Result<> sync() override { return {}; }
   Result<node::SnapshotTask> snapshot() override { return machine_.snapshot(); }

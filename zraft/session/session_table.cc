@@ -99,6 +99,16 @@ void SessionTable::insert(SessionId session, SessionState state) {
   sessions_.emplace(session, std::move(state));
 }
 
+SessionState SessionTable::remove(std::map<SessionId, SessionState>::iterator session) {
+  SessionState state = std::move(session->second);
+  replies_ -= state.replies.size();
+  reply_bytes_ -= state.reply_bytes;
+  by_nonce_.erase(state.nonce);
+  by_deadline_.erase({state.deadline, session->first});
+  sessions_.erase(session);
+  return state;
+}
+
 void SessionTable::see(SessionId session, SessionState& state, ClusterTime now) {
   if (state.seen == now && !state.is_extended) return;  // by another entry of the same batch
   state.seen = now;
@@ -141,16 +151,11 @@ bool SessionTable::close(SessionId session) {
   const auto found = sessions_.find(session);
   if (found == sessions_.end()) return false;
   for (const auto& [sequence, reply] : found->second.replies) changed(session, sequence);
-  replies_ -= found->second.replies.size();
-  reply_bytes_ -= found->second.reply_bytes;
-  const Nonce& nonce = found->second.nonce;
+  const Nonce nonce = remove(found).nonce;
   if (id_offset_ != 0 && node::is_alias({nonce[0]}) && nonce == nonce_of({nonce[0]}) && last_ended_ < session) {
     last_ended_ = session;
     if (changes_ != nullptr) changes_->has_life = true;
   }
-  by_nonce_.erase(nonce);
-  by_deadline_.erase({found->second.deadline, session});
-  sessions_.erase(found);
   changed(session);
   return true;
 }
@@ -204,7 +209,8 @@ SessionTable::Decision SessionTable::begin_write(const Write& write, ClusterTime
   if (!is_oldest && (state.replies.size() >= count_max || state.reply_bytes >= reply_bytes_max)) {
     return {.apply = false,
             .reply = refuse(Code::busy, Bytes(node::session_is_full) + ": " + std::to_string(state.replies.size()) +
-                                            "; acknowledge them and retry the write")};
+                                            "; acknowledge them and retry the write"),
+            .cause = node::Cause::session_is_full};
   }
   return {.apply = true, .reply = std::nullopt};
 }

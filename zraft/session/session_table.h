@@ -111,6 +111,7 @@ class SessionTable {
   struct Decision {
     bool apply = false;
     std::optional<StoredReply> reply;
+    node::Cause cause = node::Cause::none;
   };
   [[nodiscard]] Decision begin_write(const Write& write, ClusterTime now);
   void told(SessionId session, std::uint64_t sequence, StoredReply&& reply);
@@ -121,6 +122,13 @@ class SessionTable {
   // Errors: corrupt, unsupported.
   [[nodiscard]] Bytes encode() const;
   [[nodiscard]] static Result<SessionTable> decode(BytesView bytes, bool keeps_session_records);
+
+  // Notes from now on which sessions change, and forgets those that have changed so far.
+  void begin_changes() { touched_.emplace(); }
+  // Encodes what has changed since begin_changes(), which followed the entry `since`. Requires: version 11 or later.
+  [[nodiscard]] Bytes encode_changes(raft::Index since) const;
+  // Accepts any input. Errors: corrupt.
+  [[nodiscard]] Result<> apply_changes(BytesView bytes);
 
   // Returns the changes since the last call, for a state machine that keeps its state on disk.
   [[nodiscard]] std::vector<node::SessionRecord> take_session_records();
@@ -141,6 +149,7 @@ class SessionTable {
   void set_deadline(SessionId session, SessionState& state, ClusterTime deadline);
   void acknowledge(SessionId session, SessionState& state, std::uint64_t acknowledged);
   void insert(SessionId session, SessionState state);
+  SessionState remove(std::map<SessionId, SessionState>::iterator session);
   [[nodiscard]] std::uint16_t format() const;
   void changed(SessionId session);
   void changed(SessionId session, std::uint64_t sequence);
@@ -156,6 +165,7 @@ class SessionTable {
   std::size_t replies_ = 0;
   std::size_t reply_bytes_ = 0;
   std::unique_ptr<Changes> changes_;  // null if they are not needed
+  std::optional<std::set<SessionId>> touched_;  // see begin_changes()
 };
 
 }  // namespace zraft::session

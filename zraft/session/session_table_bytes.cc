@@ -151,11 +151,61 @@ Result<SessionTable> SessionTable::decode(BytesView bytes, bool keeps_session_re
   return table;
 }
 
+// The replies that are not listed are those of before, unless they are acknowledged.
+Bytes SessionTable::encode_changes(raft::Index since) const {
+  Bytes bytes;
+  Encoder to(bytes);
+  FieldWriter<TableFields> fields(to);
+  fields(version_, program_version_, id_offset_, last_former_, last_ended_);
+  for (const SessionId session : *touched_) {
+    const SessionState* const state = find(session);
+    fields(session, state != nullptr);
+    if (state == nullptr) continue;
+    fields(*state, state->owner);
+    for (const auto& [sequence, reply] : state->replies) {
+      if (since < reply.index) fields(sequence, reply, reply.index);
+    }
+    to.u64(0);
+  }
+  return bytes;
+}
+
+Result<> SessionTable::apply_changes(BytesView bytes) {
+  Decoder from(bytes);
+  FieldReader<TableFields> fields(from);
+  fields(version_, program_version_, id_offset_, last_former_, last_ended_);
+  while (!from.failed() && from.left() > 0) {
+    SessionId session;
+    bool is_open = false;
+    fields(session, is_open);
+    changed(session);
+    const auto found = sessions_.find(session);
+    SessionState before = found == sessions_.end() ? SessionState() : remove(found);
+    if (!is_open) continue;
+    SessionState state;
+    fields(state, state.owner);
+    for (auto [sequence, reply] : before.replies) {
+      if (sequence > state.acknowledged) add_reply(state, sequence, std::move(reply));
+    }
+    for (std::uint64_t sequence = 0; (sequence = from.u64()) != 0;) {
+      StoredReply reply;
+      fields(reply, reply.index);
+      if (sequence <= state.acknowledged || state.replies.contains(sequence)) return damaged();
+      add_reply(state, sequence, std::move(reply));
+    }
+    if (by_nonce_.contains(state.nonce)) return damaged();
+    insert(session, std::move(state));
+  }
+  return from.ok() ? Result<>() : damaged();
+}
+
 void SessionTable::changed(SessionId session) {
+  if (touched_) touched_->insert(session);
   if (changes_ != nullptr) changes_->sessions.insert(session);
 }
 
 void SessionTable::changed(SessionId session, std::uint64_t sequence) {
+  if (touched_) touched_->insert(session);
   if (changes_ != nullptr) changes_->replies.emplace(session, sequence);
 }
 

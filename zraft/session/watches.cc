@@ -156,7 +156,8 @@ void Watches::on_applied(raft::Index index, std::vector<node::Change> changes) {
 }
 
 // The result begins with all changes, until they overflow the history. So the history never keeps an incomplete list.
-std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std::size_t bytes_max, std::size_t room) {
+Result<std::vector<node::Change>> Watches::choose(const node::LongChanges& changes, std::size_t bytes_max,
+                                                  std::size_t room) {
   constexpr std::size_t copies = 3;  // in the result, in the message of a watch, and in its frame
   struct Heard {
     std::size_t bytes = 0;
@@ -167,11 +168,13 @@ std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std:
   std::size_t counted = 0;
   std::size_t memory = 0;
   std::map<WatchId, Heard> heard;
-  changes([&](BytesView key, const auto& event) {
+  const Result<> shown = changes([&](BytesView key, const auto& event) -> Result<> {
     std::set<WatchId> hearing;
     if (set_ != nullptr) set_->listeners.collect(key, [&hearing](WatchId watch) { hearing.insert(watch); });
-    if (hearing.empty() && counted > history_.bytes_max()) return;
-    const node::Change& change = chosen.emplace_back(node::Change{Bytes(key), event()});
+    if (hearing.empty() && counted > history_.bytes_max()) return {};
+    Result<Bytes> read = event();
+    if (!read) return fail(read);
+    const node::Change& change = chosen.emplace_back(node::Change{Bytes(key), std::move(*read)});
     counted += counted_size(change);
     for (const WatchId watch : hearing) {
       Heard& own = heard[watch];
@@ -184,7 +187,9 @@ std::vector<node::Change> Watches::choose(const node::LongChanges& changes, std:
       sink_.on_ended(watch, {Code::too_large, "one write has changed more bytes that are watched than " + limit +
                                                   "; read them, and watch again"});
     }
+    return {};
   });
+  if (!shown) return fail(shown);
   return chosen;
 }
 

@@ -73,8 +73,8 @@ class Watches {
   void on_applied(raft::Index index, std::vector<node::Change> changes);
   // Returns those of the changes that on_applied() needs. Ends each watch whose keys and events exceed `bytes_max`.
   // Once all watches together need more memory than `room`, it also ends each that needs more than its part of that.
-  [[nodiscard]] std::vector<node::Change> choose(const node::LongChanges& changes, std::size_t bytes_max,
-                                                 std::size_t room = SIZE_MAX);
+  [[nodiscard]] Result<std::vector<node::Change>> choose(const node::LongChanges& changes, std::size_t bytes_max,
+                                                         std::size_t room = SIZE_MAX);
   void on_session_ended(SessionId session);
   // A snapshot has replaced entries, so their changes are not known. Ends the watches that would miss them.
   void on_installed(raft::Index index);

@@ -15,6 +15,8 @@
 #include <thread>
 #include <utility>
 
+#include "zraft/node/thread_name.h"
+
 namespace zraft::storage {
 
 Descriptor::~Descriptor() { ::close(fd_); }
@@ -94,6 +96,7 @@ class ThreadIo final : public AsyncIo {
   };
 
   void work() {
+    node::name_thread("files");
     std::unique_lock lock(mutex_);
     for (;;) {
       wake_.wait(lock, [this] { return is_ending_ || !queue_.empty(); });

@@ -65,6 +65,8 @@ class Files {
   virtual Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) = 0;
   virtual Result<std::vector<std::string>> list(const std::string& directory) = 0;  // names, sorted
   [[nodiscard]] virtual Result<bool> exists(const std::string& path) = 0;
+  // The size of a file. A file of a state machine must not be opened: closing it would end the locks of this process.
+  [[nodiscard]] virtual Result<std::uint64_t> size_of(const std::string& /*path*/) { return 0; }
   // Renames a file or directory. Atomically replaces a file `to`. A directory can only replace an empty directory.
   // Errors: io, if `to` is a directory that is not empty.
   virtual Result<> rename(const std::string& from, const std::string& to) = 0;

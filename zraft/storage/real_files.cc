@@ -442,6 +442,12 @@ Result<bool> RealFiles::exists(const std::string& path) {
   return failed(full(path) + ": stat");
 }
 
+Result<std::uint64_t> RealFiles::size_of(const std::string& path) {
+  struct stat about {};
+  if (::stat(full(path).c_str(), &about) != 0) return failed(full(path) + ": stat");
+  return static_cast<std::uint64_t>(about.st_size);
+}
+
 Result<> RealFiles::rename(const std::string& from, const std::string& to) {
   if (::rename(full(from).c_str(), full(to).c_str()) != 0) return failed(full(from) + ": rename to " + full(to));
   return {};

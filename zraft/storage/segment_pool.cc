@@ -13,6 +13,9 @@
 namespace zraft::storage {
 namespace {
 
+constexpr Duration surplus_look_interval = Duration::seconds(10);
+constexpr std::uint64_t old_part_of_disk = 4;  // the old log takes at most a quarter of the space that is left
+
 // Removes a segment from the log. A spare keeps its blocks, so the next segment needs no allocation. Blocks.
 Result<> retire(Files& files, const std::string& directory, std::uint64_t number, std::uint64_t usual_size,
                 bool& keep) {
@@ -50,13 +53,16 @@ SegmentPool::SegmentPool(node::Loop& loop, node::Worker& worker, Files& files, O
       tell_(std::move(tell)),
       retry_after_(options_.retry_min) {}
 
-SegmentPool::~SegmentPool() { loop_.cancel(retry_timer_); }
+SegmentPool::~SegmentPool() {
+  loop_.cancel(retry_timer_);
+  loop_.cancel(surplus_timer_);
+}
 
 void SegmentPool::start(std::uint64_t oldest, std::uint64_t current, std::optional<Segment> ready,
                         const std::vector<std::uint64_t>& spares) {
   numbers_ = {.oldest = oldest, .needed = oldest, .next = current + 1};
   ready_ = std::move(ready);
-  spares_ = spares;
+  spares_.assign(spares.begin(), spares.end());
   work();
 }
 
@@ -96,7 +102,7 @@ void SegmentPool::measure() {
         if (watch.is_over()) return;
         is_measuring_ = false;
         measured_ = loop_.now();
-        if (!is_short_) left_ = *left;
+        if (!is_short_) left_ = free_ = *left;
       });
 }
 
@@ -108,6 +114,8 @@ void SegmentPool::work() {
     make_next(wanted_ ? std::max(wanted_->size, options_.segment_size) : options_.segment_size);
   } else if (may_retire_ && numbers_.oldest < numbers_.needed) {
     retire_oldest();
+  } else if (spares_.size() > options_.spares_max) {
+    spares_.size() > old_spares_wanted() + 1 ? remove_oldest_spare() : look_at_surplus_later();
   }
 }
 
@@ -115,9 +123,9 @@ void SegmentPool::make_next(std::uint64_t size) {
   is_working_ = true;
   ready_.reset();  // too small, if there is one; the new file replaces it
   std::optional<std::string> spare;
-  if (!spares_.empty() && size == options_.segment_size) {
-    spare = spare_name(spares_.back());
-    spares_.pop_back();
+  if (spares_.size() > old_spares_wanted() && size == options_.segment_size) {
+    spare = spare_name(spares_.front());
+    spares_.pop_front();
   }
   auto made = std::make_shared<Made>();
   // The waiting write may be the mark of a snapshot, which frees segments. So it may use the space reserved for
@@ -143,6 +151,7 @@ void SegmentPool::make_next(std::uint64_t size) {
 
 void SegmentPool::on_made(Made made) {
   left_ = made.segment ? made.left : 0;
+  if (made.segment || made.segment.error().code != Code::busy) free_ = left_;
   if (!made.segment) return on_failed(made.segment.error());
   if (std::exchange(is_short_, false)) tell_("the log can grow again");
   ready_ = std::move(*made.segment);
@@ -180,11 +189,47 @@ void SegmentPool::retry_later() {
   retry_after_ = std::min(retry_after_ * 2, options_.retry_max);
 }
 
+bool SegmentPool::has_space() const { return free_ / options_.segment_size >= options_.spares_max * 4; }
+
+std::size_t SegmentPool::old_spares_wanted() const {
+  const std::uint64_t bytes = options_.old_bytes_wanted && has_space() ? options_.old_bytes_wanted() : 0;
+  if (bytes == 0) return 0;
+  const std::uint64_t in_log = numbers_.next - numbers_.needed;
+  const std::uint64_t allowed =
+      options_.segments_max == 0 ? unlimited : options_.segments_max - std::min(options_.segments_max, in_log);
+  const std::uint64_t of_disk = (free_ / options_.segment_size + spares_.size()) / old_part_of_disk;
+  return std::min({bytes / options_.segment_size + 1, allowed, of_disk});
+}
+
 // A snapshot frees several segments at once. The log fills as many until the next snapshot, and new ones cost a write
-// of zeros.
+// of zeros. The old log must have no gap, so it keeps each segment, and loses the oldest ones afterwards.
 std::size_t SegmentPool::spares_wanted() const {
-  const bool has_space = left_ / options_.segment_size >= options_.spares_max * 4;
-  return has_space ? options_.spares_max : std::min<std::size_t>(options_.spares_max, 2);
+  if (old_spares_wanted() > 0) return SIZE_MAX;
+  return has_space() ? options_.spares_max : std::min<std::size_t>(options_.spares_max, 2);
+}
+
+// After an error, the next start finds the file again.
+void SegmentPool::remove_oldest_spare() {
+  is_working_ = true;
+  const std::string path = join(options_.directory, spare_name(spares_.front()));
+  spares_.pop_front();
+  worker_.run([&files = files_, path] { static_cast<void>(files.remove(path)); },
+              [this, watch = lifetime_.watch()] {
+                if (watch.is_over()) return;
+                is_working_ = false;
+                measure();
+                work();
+              });
+}
+
+// The member may catch up, or others may fill the disk, while nothing is written here.
+void SegmentPool::look_at_surplus_later() {
+  if (surplus_timer_ != node::TimerId{}) return;
+  surplus_timer_ = loop_.wake_at(loop_.now() + surplus_look_interval, [this] {
+    surplus_timer_ = {};
+    measure();
+    work();
+  });
 }
 
 void SegmentPool::retire_oldest() {

@@ -5,11 +5,15 @@
 // run on the Worker, one at a time. Segments are removed from the log durably and oldest first, so a crash leaves no
 // gap in their numbers.
 //
+// A spare keeps its content until it is used again, the oldest first. While a member lags, the pool keeps more spares
+// for it (old_log.h), if the disk has plenty of room.
+//
 // If a segment cannot be created because of a lack of disk space or file descriptors, the pool retries until it
 // succeeds. It leaves space for a few segments free for snapshots, because snapshots make old segments unnecessary.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -32,6 +36,8 @@ class SegmentPool {
     std::size_t spares_max = 18;  // 2 if the disk is nearly full
     Duration retry_min = Duration::milliseconds(100);
     Duration retry_max = Duration::seconds(1);
+    std::uint64_t segments_max = 0;  // of the log, with the spares that are kept for their content; 0: no limit
+    std::function<std::uint64_t()> old_bytes_wanted = nullptr;  // see Wal::Options
   };
   static constexpr std::uint64_t unlimited = ~std::uint64_t{0};
 
@@ -93,7 +99,11 @@ class SegmentPool {
   void on_made(Made made);
   void on_failed(const Error& why);
   void retire_oldest();
+  [[nodiscard]] bool has_space() const;
+  [[nodiscard]] std::size_t old_spares_wanted() const;
   [[nodiscard]] std::size_t spares_wanted() const;
+  void remove_oldest_spare();
+  void look_at_surplus_later();
   void on_retired(Result<> retired, bool keeps);
   void retry_later();
 
@@ -106,15 +116,17 @@ class SegmentPool {
   Numbers numbers_;
   std::optional<Segment> ready_;
   std::optional<Wanted> wanted_;
-  std::vector<std::uint64_t> spares_;
+  std::deque<std::uint64_t> spares_;  // oldest first
   bool is_working_ = false;
   bool may_retire_ = true;
   bool is_short_ = false;           // the last attempt to create a segment failed
   std::uint64_t left_ = unlimited;  // disk space for segments at the last check
+  std::uint64_t free_ = unlimited;  // the same, but not 0 while only file descriptors are lacking
   bool is_measuring_ = false;
   bool lacks_descriptors_ = false;
   Instant measured_;
   node::TimerId retry_timer_;
+  node::TimerId surplus_timer_;
   Duration retry_after_;
   node::Lifetime lifetime_;
 };

@@ -19,7 +19,8 @@ constexpr std::size_t rewritten_max = std::size_t{256} << 20;  // limited, becau
 
 class LogOfGroup final : public node::GroupLog {
  public:
-  LogOfGroup(LogWriter& writer, raft::GroupId group) : writer_(writer), group_(group) {}
+  LogOfGroup(LogWriter& writer, Files& files, const OldLog::Source& source, raft::GroupId group)
+      : writer_(writer), files_(files), source_(source), group_(group) {}
 
   void write(raft::Write write, node::Durability durability, MoveOnlyFunction<void(Result<>)> done) override {
     writer_.submit({.kind = LogWriter::Unit::Kind::write,
@@ -30,9 +31,18 @@ class LogOfGroup final : public node::GroupLog {
   }
   [[nodiscard]] bool has_room(std::size_t bytes) const override { return writer_.has_room(bytes); }
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const override { return writer_.has_room_to_grow(bytes); }
+  // A reader passes whole segments.
+  [[nodiscard]] bool is_cheaper_than(std::uint64_t state_bytes) const override {
+    return source_.segment_size <= state_bytes;
+  }
+  [[nodiscard]] std::unique_ptr<node::OldLogReader> open_old_log() override {
+    return std::make_unique<OldLog>(files_, source_, group_);
+  }
 
  private:
   LogWriter& writer_;
+  Files& files_;
+  const OldLog::Source& source_;
   const raft::GroupId group_;
 };
 
@@ -99,8 +109,8 @@ Result<Identity> identify(Files& files, const Wal::Options& options) {
 
 }  // namespace
 
-Wal::Wal(std::unique_ptr<LogWriter> writer, std::unique_ptr<LogScrubber> scrubber)
-    : writer_(std::move(writer)), scrubber_(std::move(scrubber)) {}
+Wal::Wal(std::unique_ptr<LogWriter> writer, std::unique_ptr<LogScrubber> scrubber, Files& files, OldLog::Source source)
+    : writer_(std::move(writer)), scrubber_(std::move(scrubber)), files_(files), source_(std::move(source)) {}
 Wal::~Wal() = default;
 
 struct Wal::Contents::Impl {
@@ -143,14 +153,16 @@ Result<Wal::Contents> Wal::read(Files& files, Options options) {
 
 Wal::Opened Wal::begin(node::Loop& loop, node::Worker& worker, Files& files, Contents contents) {
   auto& [options, identity, log, mark] = *contents.impl;
-  auto pool = std::make_unique<SegmentPool>(
-      loop, worker, files,
-      SegmentPool::Options{
-          .directory = options.directory, .directory_id = identity.id, .segment_size = options.max_segment_size},
-      options.tell);
-  pool->start(log.first_segment, log.current.number, std::move(log.ready), log.spares);
   const std::uint64_t segments_max =
       options.bytes_wanted == 0 ? 0 : std::max<std::uint64_t>(options.bytes_wanted / options.max_segment_size, 2);
+  auto pool = std::make_unique<SegmentPool>(loop, worker, files,
+                                            SegmentPool::Options{.directory = options.directory,
+                                                                 .directory_id = identity.id,
+                                                                 .segment_size = options.max_segment_size,
+                                                                 .segments_max = segments_max,
+                                                                 .old_bytes_wanted = options.old_bytes_wanted},
+                                            options.tell);
+  pool->start(log.first_segment, log.current.number, std::move(log.ready), log.spares);
   auto writer = std::make_unique<LogWriter>(loop,
                                             LogWriter::Options{.directory_id = identity.id,
                                                                .directory = options.directory,
@@ -178,7 +190,8 @@ Wal::Opened Wal::begin(node::Loop& loop, node::Worker& worker, Files& files, Con
                     .write = {.id = {}, .hard_state = group.hard_state, .truncate_from = {}, .base = {}, .entries = {}},
                     .done = [](const Result<>&) {}});
   }
-  return {.wal = std::unique_ptr<Wal>(new Wal(std::move(writer), std::move(scrubber))),
+  OldLog::Source source{options.directory, identity.id, options.max_segment_size};
+  return {.wal = std::unique_ptr<Wal>(new Wal(std::move(writer), std::move(scrubber), files, std::move(source))),
           .groups = std::move(log.groups),
           .story = std::move(log.story),
           .has_damage = log.has_lost_batches || log.has_skipped_segments};
@@ -229,7 +242,7 @@ bool Wal::has(raft::GroupId group) const { return writer_->has(group); }
 
 std::unique_ptr<node::GroupLog> Wal::log_of(raft::GroupId group) {
   CHECK(has(group), "the group is not in the log");
-  return std::make_unique<LogOfGroup>(*writer_, group);
+  return std::make_unique<LogOfGroup>(*writer_, files_, source_, group);
 }
 
 }  // namespace zraft::storage

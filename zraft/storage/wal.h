@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The write-ahead log of one shard, shared by all its groups. It is read once at start, and then only written. Only
-// one durable write is in progress at a time. All requests that arrive meanwhile share the next one (group commit).
-// After a failed write or sync, nothing more is acknowledged.
+// The write-ahead log of one shard, shared by all its groups. It is read once at start, and later only for members
+// that lag. Only one durable write is in progress at a time. All requests that arrive meanwhile share the next one
+// (group commit). After a failed write or sync, nothing more is acknowledged.
 //
 // Here a *group* is the log of one peer, identified by a number that the caller chooses. So two peers of one group can
 // share a log.
@@ -27,6 +27,7 @@
 #include "zraft/node/worker.h"
 #include "zraft/raft/core.h"
 #include "zraft/storage/file.h"
+#include "zraft/storage/old_log.h"
 
 namespace zraft::storage {
 
@@ -58,6 +59,9 @@ class Wal {
     // segment with the groups that keep the oldest ones. 0, or null: no limit.
     std::uint64_t bytes_wanted = 0;
     std::function<void(const Pinned&)> on_pinned;
+    // How many bytes of segments to keep although no group needs them, for members that lag (old_log.h). They count for
+    // `bytes_wanted`. Called on the loop; may be null.
+    std::function<std::uint64_t()> old_bytes_wanted;
     // Maximum rate, in bytes per second, at which closed segments are checked in the background; 0: never. `on_pinned`
     // is called with the groups that need a damaged segment.
     std::uint64_t scrub_rate = 0;
@@ -130,10 +134,12 @@ class Wal {
   [[nodiscard]] std::unique_ptr<node::GroupLog> log_of(raft::GroupId group);
 
  private:
-  Wal(std::unique_ptr<LogWriter> writer, std::unique_ptr<LogScrubber> scrubber);
+  Wal(std::unique_ptr<LogWriter> writer, std::unique_ptr<LogScrubber> scrubber, Files& files, OldLog::Source source);
 
   std::unique_ptr<LogWriter> writer_;
   std::unique_ptr<LogScrubber> scrubber_;
+  Files& files_;
+  const OldLog::Source source_;
 };
 
 }  // namespace zraft::storage

@@ -3,6 +3,8 @@
 // See referee.h.
 #include "zraft/testing/referee.h"
 
+#include <algorithm>
+
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
 #include "zraft/node/guarded.h"
@@ -12,7 +14,10 @@ namespace zraft::testing {
 namespace {
 
 constexpr std::size_t sample_bytes = 300;
+constexpr std::size_t shown_before_difference = 40;
+constexpr std::size_t whole_bytes_max = std::size_t{128} << 20;
 constexpr std::uint64_t lost_commit_ppm = 5'000;
+constexpr std::uint64_t update_ppm = 300'000;
 
 std::uint64_t digest_of(const std::vector<node::Change>& changes) {
   std::uint64_t digest = 0;
@@ -41,10 +46,14 @@ class Referee::ReferenceWitness final : public Witness {
  public:
   explicit ReferenceWitness(Referee& referee) : referee_(referee) {}
 
+  std::shared_ptr<void> context_of(BytesView command) override {
+    return referee_.simulation_.context == nullptr ? nullptr : referee_.simulation_.context(command);
+  }
+
   void on_applied(const node::Command& command, const node::Applied& applied) override {
     const Sample data(command.data);
     const Sample result(applied.result);
-    referee_.entries_.back() = {.result = result, .changes = digest_of(applied.changes)};
+    referee_.entries_.back() = {.result = referee_.keep(applied.result), .changes = digest_of(applied.changes)};
     ++referee_.unclaimed_[{data, result}];
     referee_.world_.narrate({}, at(command.index) + " is " + data.text + ", with the result " + result.text);
   }
@@ -60,12 +69,12 @@ class Referee::MemberWitness final : public Witness {
   void on_applied(const node::Command& command, const node::Applied& applied) override {
     if (referee_.last() < command.index) return report("applies " + at(command.index) + ", which is not committed");
     const Entry& right = referee_.entries_[command.index.value];
-    const Sample result(applied.result);
-    if (right.result == result && right.changes == digest_of(applied.changes)) return;
+    const bool has_same_result = right.result && right.result->sample == Sample(applied.result);
+    if (has_same_result && right.changes == digest_of(applied.changes)) return;
     const std::string what = "applies the command " + Sample(command.data).text + " at " + at(command.index);
     if (!right.result) return report(what + ", which the reference skips as a repetition or for its ended session");
-    if (right.result == result) return report(what + " with other changes than the reference");
-    report(what + " with the result " + result.text + ", but the reference has " + right.result->text);
+    if (has_same_result) return report(what + " with other changes than the reference");
+    report(what + " with the result " + contrast(applied.result, *right.result));
   }
 
   bool crashes() override {
@@ -107,8 +116,9 @@ Result<> Referee::open_reference(const std::string& directory) {
   auto machine = make_watched(simulation_.factory, place, std::make_unique<ReferenceWitness>(*this));
   if (!machine) return fail(machine);
   if (*machine == nullptr) return fail(Code::bad_request, "the factory returned a null pointer");
-  auto opened = session::SessionMachine::open(std::move(*machine), session::entries_compared, versions::newest,
-                                              {.disk = {.place = place}});
+  auto opened =
+      session::SessionMachine::open(std::move(*machine), session::entries_compared, versions::newest,
+                                    {.program_version = simulation_.program_version, .disk = {.place = place}});
   if (!opened) return fail(opened);
   reference_ = std::move(*opened);
   ask_reference();
@@ -127,18 +137,60 @@ Result<> Referee::feed(const raft::Record& record) {
 void Referee::ask_reference() {
   for (const Bytes& query : simulation_.queries) {
     const auto answer = node::guarded([&] { return reference_->query(query); });
-    entries_.back().answers.emplace_back(answer ? answer->result : "");
+    entries_.back().answers.push_back(keep(answer ? BytesView(answer->result) : ""));
     if (answer) continue;
     report("the query " + Sample(query).text + " fails after " + at(last()) + ": " + answer.error().text +
            "; each of the queries needs an answer in every state");
   }
 }
 
+Referee::Right Referee::keep(BytesView bytes) {
+  if (bytes.size() <= sample_bytes) return {.sample = Sample(bytes), .whole = {}};
+  if (wholes_.empty() || *wholes_.back() != bytes) {
+    for (; whole_bytes_ > whole_bytes_max; wholes_.pop_front()) whole_bytes_ -= wholes_.front()->size();
+    wholes_.push_back(std::make_shared<const Bytes>(bytes));
+    whole_bytes_ += bytes.size();
+  }
+  return {.sample = Sample(bytes), .whole = wholes_.back()};
+}
+
+// Long texts are shown from shortly before their first difference.
+std::string Referee::contrast(BytesView wrong, const Right& right) {
+  const std::shared_ptr<const Bytes> whole = right.whole.lock();
+  if (whole == nullptr) return Sample(wrong).text + ", but the reference has " + right.sample.text;
+  const auto equal = static_cast<std::size_t>(std::ranges::mismatch(wrong, *whole).in1 - wrong.begin());
+  const std::size_t from = equal - std::min(equal, shown_before_difference);
+  const auto shown = [from](BytesView bytes) { return (from == 0 ? "" : "...") + Sample(bytes.substr(from)).text; };
+  return shown(wrong) + ", but the reference has " + shown(*whole) + "; they differ from byte " + std::to_string(equal);
+}
+
+// The first host begins with the earlier release, so the group cannot begin with the version of the present one.
+void Referee::choose_release(sim::SimHost& host) {
+  if (simulation_.earlier) {
+    const bool is_first = runs_earlier_.empty();
+    const auto [found, is_new] = runs_earlier_.try_emplace(host.id(), true);
+    if (found->second && !is_first && (is_earlier_over_ || random_.chance(update_ppm))) {
+      found->second = false;
+      counts_.updates += is_new ? 0U : 1U;
+    }
+    world_.narrate(host.id(), found->second ? "runs the earlier release" : "runs the present release");
+  }
+  host.set_program_version(runs_earlier_release(host) ? simulation_.earlier->program_version
+                                                      : simulation_.program_version);
+}
+
+bool Referee::runs_earlier_release(const sim::SimHost& host) const {
+  const auto found = runs_earlier_.find(host.id());
+  return found != runs_earlier_.end() && found->second;
+}
+
 host::Backends Referee::backends_of(sim::SimHost& host) {
+  choose_release(host);
   const auto make = [this, &host](const host::MachinePlace& place) -> host::Factory::Made {
     if (place.directory.empty()) return fail(Code::stopped, "the temporary directory cannot be used");
     stories_[host.id()] = host.process().run > 1 ? "was created after a restart of its process" : "";
-    return make_watched(simulation_.factory, place, std::make_unique<MemberWitness>(*this, host));
+    const host::Factory& factory = runs_earlier_release(host) ? simulation_.earlier->factory : simulation_.factory;
+    return make_watched(factory, place, std::make_unique<MemberWitness>(*this, host));
   };
   return {{simulated_name, make}};
 }
@@ -186,16 +238,16 @@ void Referee::compare(const sim::SimHost& host, std::size_t query, const node::R
   const std::string asked = "the query " + Sample(simulation_.queries[query]).text;
   if (reply.error.code != Code::ok) return report(host, "fails in " + asked + ": " + reply.error.text + story_of(host));
   if (last() < reply.index) return report(host, "claims to have applied " + at(reply.index) + ", which does not exist");
-  const Sample answer(reply.data);
-  const Sample& right = entries_[reply.index.value].answers[query];
-  if (answer == right) return;
-  report(host, "answers " + asked + " after " + at(reply.index) + " with " + answer.text + ", but the reference has " +
-                   right.text + story_of(host));
+  const Right& right = entries_[reply.index.value].answers[query];
+  if (Sample(reply.data) == right.sample) return;
+  report(host,
+         "answers " + asked + " after " + at(reply.index) + " with " + contrast(reply.data, right) + story_of(host));
 }
 
 std::string Referee::story_of(const sim::SimHost& host) const {
   const std::string& story = stories_.at(host.id());
-  return story.empty() ? "" : ". This instance " + story;
+  const std::string release = runs_earlier_release(host) ? ". It runs the earlier release" : "";
+  return (story.empty() ? "" : ". This instance " + story) + release;
 }
 
 void Referee::on_outcome(const Bytes& command, const client::Outcome& outcome) {

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -41,6 +42,9 @@ class Referee final : public sim::Machines {
   void check_end();
   // Instances crash between apply() and commit() while this is set.
   void set_crashing(bool is_crashing) { is_crashing_ = is_crashing; }
+  // Until this call, a host that starts may run Simulation::earlier, unless it has run the present release before.
+  void end_earlier_release() { is_earlier_over_ = true; }
+  [[nodiscard]] bool runs_earlier_release(const sim::SimHost& host) const;
 
   // Keeps the first failure. That of a host is ignored if its process has died, because all its calls fail then.
   void report(const std::string& failure);
@@ -60,10 +64,15 @@ class Referee final : public sim::Machines {
     std::uint64_t digest;
     std::string text;  // the beginning, in quotes
   };
+  // A result or an answer of the reference.
+  struct Right {
+    Sample sample;
+    std::weak_ptr<const Bytes> whole;  // only of long ones, as long as `wholes_` has room
+  };
   struct Entry {
-    std::optional<Sample> result = {};  // none: no command was applied
-    std::uint64_t changes = 0;          // their digest
-    std::vector<Sample> answers = {};   // to the queries
+    std::optional<Right> result = {};  // none: no command was applied
+    std::uint64_t changes = 0;         // their digest
+    std::vector<Right> answers = {};   // to the queries
   };
   struct Member {
     sim::Process process;
@@ -74,6 +83,9 @@ class Referee final : public sim::Machines {
   [[nodiscard]] Result<> open_reference(const std::string& directory);
   [[nodiscard]] Result<> feed(const raft::Record& record);
   void ask_reference();
+  [[nodiscard]] Right keep(BytesView bytes);
+  [[nodiscard]] static std::string contrast(BytesView wrong, const Right& right);
+  void choose_release(sim::SimHost& host);
   void ask(sim::SimHost& host, directories::PeerKey key);
   void compare(const sim::SimHost& host, std::size_t query, const node::Reply& reply);
   [[nodiscard]] std::string story_of(const sim::SimHost& host) const;
@@ -83,6 +95,10 @@ class Referee final : public sim::Machines {
   Counts& counts_;
   Random random_;
   bool is_crashing_ = false;
+  bool is_earlier_over_ = false;
+  std::map<sim::HostId, bool> runs_earlier_;
+  std::deque<std::shared_ptr<const Bytes>> wholes_;  // the newest is last
+  std::size_t whole_bytes_ = 0;
   std::optional<std::string> failure_;
   std::vector<Entry> entries_{1};                                // by index
   std::map<std::pair<Sample, Sample>, std::int64_t> unclaimed_;  // commands and results that no client has received

@@ -3,7 +3,8 @@
 // See simulation.h. One run:
 // 1. The group is created without faults.
 // 2. Clients send nine tenths of the commands, while a Nemesis injects faults and a Churn changes the members.
-// 3. The faults end. A new host joins, the clients send the rest, and all hosts lose power and start again.
+// 3. The faults end. Hosts that still run the earlier release are updated, and the group is upgraded.
+//    A new host joins, the clients send the rest, and all hosts lose power and start again.
 // 4. All members must reach the state of the reference.
 // Faults that cannot reach a state machine, such as forged frames, are left to zraft-sim.
 #include "zraft/testing/simulation.h"
@@ -158,7 +159,9 @@ class Run {
 
   // Returns what went wrong. What happens while the run is destroyed does not count.
   std::optional<std::string> run() {
-    if (create() && write_under_faults() && add_newcomer() && write_rest() && restart_all()) referee_.check_end();
+    if (create() && write_under_faults() && update_all() && add_newcomer() && write_rest() && restart_all()) {
+      referee_.check_end();
+    }
     const auto count = [this](std::string_view prefix) {
       std::uint64_t sum = 0;
       for (const auto& [what, often] : nemesis_->counts()) sum += what.starts_with(prefix) ? often : 0;
@@ -185,7 +188,8 @@ class Run {
   }
 
   Bytes draw_command() {
-    const auto drawn = node::guarded([this]() -> Result<Bytes> { return simulation_.command(commands_); });
+    const auto& command = simulation_.earlier && !is_updated_ ? simulation_.earlier->command : simulation_.command;
+    const auto drawn = node::guarded([&]() -> Result<Bytes> { return command(commands_); });
     if (!drawn) referee_.report("Simulation::command fails: " + drawn.error().text);
     return drawn.value_or("");
   }
@@ -242,7 +246,33 @@ class Run {
     while (peers.size() < simulation_.members) peers.push_back(sim::peer_at(addresses_[peers.size()]));
     operator_->create(
         simulated_name, peers, patience, [this](const Result<>& done) { answer_ = done; }, simulated_name);
-    return expect_done("the group is created");
+    return expect_done("the group is created") &&
+           upgrade_to(simulation_.earlier ? simulation_.earlier->program_version : simulation_.program_version);
+  }
+
+  // The leader refuses until it has heard the versions of all hosts.
+  bool upgrade_to(std::uint32_t version) {
+    return expect("the group is upgraded", [this, version, next = world_.now()]() mutable {
+      const host::Group* leader = checkers_.empty() ? nullptr : sim::leader_of(hosts_, checkers_.begin()->first);
+      if (version == 0 || (leader != nullptr && leader->shared_machine()->program_version() >= version)) return true;
+      if (world_.now() < next) return false;
+      next = world_.now() + Duration::milliseconds(500);
+      operator_->upgrade_after({}, simulated_name, addresses_);
+      return false;
+    });
+  }
+
+  bool update_all() {
+    if (!simulation_.earlier) return true;
+    referee_.end_earlier_release();
+    for (const auto& host : hosts_) {
+      if (!referee_.runs_earlier_release(*host)) continue;
+      host->end(sim::Ending::killed);
+      if (!start_all() || !have_members_caught_up()) return false;
+    }
+    is_updated_ = upgrade_to(simulation_.program_version);
+    operator_->drop_upgrades();
+    return is_updated_;
   }
 
   bool write_under_faults() {
@@ -317,6 +347,7 @@ class Run {
   Referee referee_;
   sim::SimHost::RaftCheckers checkers_;
   Supply supply_;
+  bool is_updated_ = false;
   std::optional<Result<>> answer_;  // to the last request of the operator
   std::vector<std::string> addresses_;
   std::vector<std::unique_ptr<sim::Mirror>> mirrors_;
@@ -335,6 +366,11 @@ Result<> check(const Simulation& simulation) {
   if (simulation.seeds == 0) return invalid("seeds is 0: nothing would be tested");
   if (simulation.commands == 0) return invalid("commands is 0: nothing would be tested");
   if (simulation.members < 1 || simulation.members > 7) return invalid("members must be 1 to 7");
+  if (!simulation.earlier) return {};
+  if (simulation.earlier->command == nullptr) return invalid("earlier has no command: give a function that draws one");
+  if (simulation.earlier->program_version > simulation.program_version) {
+    return invalid("earlier has a higher program_version than the present release");
+  }
   return {};
 }
 
@@ -359,7 +395,7 @@ std::string describe(const Counts& counts) {
          of(counts.lost_commits, "before a commit, ") + of(counts.power_failures, "power failures), ") +
          of(counts.partitions, "partitions, ") + of(counts.snapshots, "snapshots (") +
          of(counts.late_snapshots, "late), ") + of(counts.restores, "restores, ") +
-         of(counts.new_members, "new members");
+         of(counts.new_members, "new members") + (counts.updates == 0 ? "" : ", " + of(counts.updates, "updates"));
 }
 
 Result<Counts> simulate(const Simulation& simulation) {

@@ -14,6 +14,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +26,13 @@
 #include "zraft/host/options.h"
 
 namespace zraft::testing {
+
+// The release of your program that the members run before the present one.
+struct EarlierProgram {
+  host::Factory factory = {};                         // of its state machine
+  std::function<Bytes(Random& random)> command = {};  // draws a command that this release knows
+  std::uint32_t program_version = 0;                  // see Options::program_version
+};
 
 // What simulate() runs.
 struct Simulation {
@@ -41,6 +50,15 @@ struct Simulation {
   // Where the temporary directory for the files of the machines is created. Empty: $TMPDIR, or /tmp.
   std::string directory = {};
   std::function<void(std::string_view line)> trace = {};  // gets each fault, log line and command; may be null
+
+  std::uint32_t program_version = 0;  // see Options::program_version; the group is upgraded to it
+  // Tests a rolling update. While the faults last, the members change one by one from this release to the present one,
+  // which the reference runs all the time. Both must give the same results and answers, and read each other's
+  // snapshots. Then the group is upgraded, and gets commands from `command`.
+  std::optional<EarlierProgram> earlier = {};
+  // Returns the context with which your program would propose this command (Command::context), or null. Only the
+  // reference gets it, so a context that leads to another result than the command is found. May be null.
+  std::function<std::shared_ptr<void>(BytesView command)> context = {};
 };
 
 // What has happened in all runs together.
@@ -56,6 +74,7 @@ struct Counts {
   std::uint64_t late_snapshots = 0;  // those of them whose task ran after further commands
   std::uint64_t restores = 0;        // from a snapshot
   std::uint64_t new_members = 0;     // that have joined the group
+  std::uint64_t updates = 0;         // of a host from Simulation::earlier to the present release
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 

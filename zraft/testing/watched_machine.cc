@@ -20,13 +20,18 @@ class Watched : public Form {
       : machine_(machine), owner_(std::move(owner)), witness_(std::move(witness)) {}
 
   node::Applied apply(const node::Command& command) override {
-    node::Applied applied = machine_.apply(command);
+    const std::shared_ptr<void> context = witness_->context_of(command.data);
+    node::Command with_context = command;
+    with_context.context = context.get();
+    node::Applied applied = machine_.apply(with_context);
     ++commands_;
     if (!applied.failure) witness_->on_applied(command, applied);
     return applied;
   }
   node::Applied expire(raft::Index index, node::SessionId session) override { return machine_.expire(index, session); }
   [[nodiscard]] Result<node::Queried> query(BytesView query) const override { return machine_.query(query); }
+  [[nodiscard]] Result<> admit(BytesView command) const override { return machine_.admit(command); }
+  [[nodiscard]] std::uint64_t state_digest() const override { return machine_.state_digest(); }
 
   Result<node::SnapshotTask> snapshot() override {
     Result<node::SnapshotTask> task = node::guarded([this] { return machine_.snapshot(); });
@@ -68,11 +73,9 @@ class WatchedMachine final : public Watched<node::StateMachine> {
   using Watched::Watched;
 
   void begin_entry(const node::LogEntry& entry) override { machine_.begin_entry(entry); }
-  [[nodiscard]] Result<> admit(BytesView command) const override { return machine_.admit(command); }
   [[nodiscard]] std::uint16_t version_needed(BytesView command) const override {
     return machine_.version_needed(command);
   }
-  [[nodiscard]] std::uint64_t state_digest() const override { return machine_.state_digest(); }
   [[nodiscard]] bool is_on_disk() const override { return machine_.is_on_disk(); }
   [[nodiscard]] raft::Index durable() const override { return machine_.durable(); }
   Result<> commit(raft::Index index, const std::vector<node::SessionRecord>& aside) override {

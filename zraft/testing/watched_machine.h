@@ -14,6 +14,7 @@ namespace zraft::testing {
 class Witness {
  public:
   virtual ~Witness() = default;
+  [[nodiscard]] virtual std::shared_ptr<void> context_of(BytesView /*command*/) { return nullptr; }
   virtual void on_applied(const node::Command& command, const node::Applied& applied) = 0;
   // Called before a commit that has commands. Returns true if the process has crashed instead.
   [[nodiscard]] virtual bool crashes() { return false; }

@@ -136,7 +136,7 @@ TEST(EtcdDatabase, LeavesLargeValuesInItsFile) {
     const machines::LargeValue& large = *import.store().values().now().find(key)->large();
     EXPECT_TRUE(std::holds_alternative<machines::ValuePlace>(large.find())) << key;
     EXPECT_EQ(large.head(), checksum_of_some(key, value));
-    EXPECT_EQ(machines::ValueReader().read(restored.values().now().find(key)->view()).bytes, value);
+    EXPECT_EQ(machines::ValueReader().read(restored.values().now().find(key)->view()).value().bytes, value);
   }
 }
 

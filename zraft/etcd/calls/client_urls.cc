@@ -85,7 +85,7 @@ void ClientUrls::take(raft::NodeId id, const net::Reply& reply) {
   const auto* status = std::get_if<net::Status>(&reply.body);
   if (status == nullptr) return;
   const auto found = std::ranges::find(status->peers, id, &net::PeerStatus::self);
-  if (found == status->peers.end() || (found->role == "loading" && found->etcd_address.empty())) return;
+  if (found == status->peers.end() || (found->is(net::MemberRole::loading) && found->etcd_address.empty())) return;
   addresses_[id] = found->etcd_address;
 }
 

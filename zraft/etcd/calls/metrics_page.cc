@@ -49,7 +49,7 @@ void add_node_metrics(Metrics& metrics, const MetricValues& values) {
   add_gauge(metrics, "etcd_server_has_leader", "1 if the member on this node knows a leader.",
             values.member && !values.member->leader.empty() ? 1 : 0);
   add_gauge(metrics, "etcd_server_is_leader", "1 if it is the leader.",
-            values.member && values.member->role == "leader" ? 1 : 0);
+            values.member && values.member->is(net::MemberRole::leader) ? 1 : 0);
   add_gauge(metrics, "etcd_server_proposals_pending", "Writes through this port that have no outcome yet.",
             values.pending_writes);
   add_counter(metrics, "etcd_server_proposals_failed_total", "Writes through this port that the group did not confirm.",

@@ -81,7 +81,7 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
             "with etcdctl member add"};
   }
   const raft::Member* self = own_member(own, row.membership);
-  if (self == nullptr && own.has_data && row.role == "leader") return removal_of(own.places);
+  if (self == nullptr && own.has_data && row.is(net::MemberRole::leader)) return removal_of(own.places);
   if (self == nullptr) {
     return Wait{"the cluster of " + row.peer + " has no member for this node. Add it with: etcdctl member add " +
                 own.self.name + " --peer-urls=" + own.self.peer_urls.front() +
@@ -116,7 +116,7 @@ Step step_into(const Candidacy& own, const net::PeerStatus& row) {
 // log. Waits if even that member has an empty log, because it has only just joined.
 Step join(const Candidacy& own, const Rows& rows) {
   const net::PeerStatus& best = *std::ranges::max_element(rows, {}, [&own](const net::PeerStatus& row) {
-    return std::tuple(own_member(own, row.membership) != nullptr, row.role == "leader", !row.leader.empty(),
+    return std::tuple(own_member(own, row.membership) != nullptr, row.is(net::MemberRole::leader), !row.leader.empty(),
                       has_seen_election(row), row.last, ~row.group_id.value);
   });
   if (best.last == raft::Index{}) return Wait{best.peer + " has joined the cluster, but has not received its data yet"};
@@ -236,9 +236,9 @@ Step next_step(const Candidacy& own, const Rows& others) {
       members.push_back(row);
     } else if (is_candidate(row) && row.group_id.value == own.cluster_id) {
       candidates.push_back(row);
-    } else if (row.role == "loading" || row.role == "damaged") {
+    } else if (row.is(net::MemberRole::loading, net::MemberRole::damaged)) {
       return Wait{row.peer + " has a member that is " + row.role};
-    } else if (row.group_id.value != 0 && row.role != "removed" && !own.joins_only) {
+    } else if (row.group_id.value != 0 && !row.is(net::MemberRole::removed) && !own.joins_only) {
       strangers += ". " + row.peer + " has other data, or another initial cluster or token";
       is_expected = is_expected || (!own.has_data && own_member(own, row.membership) != nullptr);
     }

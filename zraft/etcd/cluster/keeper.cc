@@ -36,8 +36,8 @@ ClusterKeeper::ClusterKeeper(node::Loop& loop, node::Network& network, Options o
       client_(loop, network,
               {.hosts = {options_.own_address},
                .group = options_.group,
-               .name = net::etcd_front_end,
-               .attempt_timeout = client::patience_for(options_.election_timeout)},
+               .attempt_timeout = client::patience_for(options_.election_timeout),
+               .origin = net::Origin::node},
               random.fork()) {
   look_later({});
 }
@@ -61,7 +61,7 @@ void ClusterKeeper::look() {
     // The node still lists a removed member, possibly beside a newer member of the same group.
     const auto member = std::ranges::find_if(rows, [](const auto& row) { return !row.backend.empty(); });
     const auto running =
-        std::ranges::find_if(member, rows.end(), [](const auto& row) { return row.role != "removed"; });
+        std::ranges::find_if(member, rows.end(), [](const auto& row) { return !row.is(net::MemberRole::removed); });
     if (member == rows.end()) {
       net::PeerStatus forming = status_of(options_.own, options_.group, /*is_founding=*/false);
       forming.problem = "it waits to join its cluster" + (told_.empty() ? "" : ": " + told_);
@@ -186,7 +186,7 @@ void ClusterKeeper::start(net::StartPeer peer) {
 // --- with a member ---
 
 void ClusterKeeper::keep(const net::PeerStatus& member) {
-  if (member.role == "damaged" && loop_.now() - started_at_ > answer_time() * 3) {
+  if (member.is(net::MemberRole::damaged) && loop_.now() - started_at_ > answer_time() * 3) {
     return take(
         Wait{.why = "its member is damaged. If the others have a majority and it is not repaired soon, move away " +
                     options_.own.places + ", and start this node again. Without them, restore a snapshot",
@@ -195,7 +195,8 @@ void ClusterKeeper::keep(const net::PeerStatus& member) {
   if (member.membership.members.empty()) return look_later(forming_pause);  // the member is loading, or damaged
   if (options_.on_formed && has_seen_election(member)) std::exchange(options_.on_formed, nullptr)();
   if (member.leader.empty()) return look_for_rivals(member);
-  if (member.role == "leader" && configured_ != std::pair(member.term, member.version)) return configure_store(member);
+  if (member.is(net::MemberRole::leader) && configured_ != std::pair(member.term, member.version))
+    return configure_store(member);
   if (is_ready_) {
     const bool is_due = !compared_at_ || loop_.now() - *compared_at_ >= (has_rival_ ? answer_time() : reminder_pause);
     return is_due ? compare(member) : look_at_change(has_rival_ ? answer_time() : reminder_pause);
@@ -248,35 +249,35 @@ void ClusterKeeper::drop_forced_copies(const net::PeerStatus& member, Rows& rows
 // If another group of the same cluster has a leader, this member's group will never elect its first leader. After the
 // words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident gets others.
 void ClusterKeeper::look_for_rivals(const net::PeerStatus& member) {
-  ask_all(
-      addresses_of_others(member.membership, member.self), [this, member](const Rows& rows, const auto& /*silent*/) {
-        if (is_left_out(member, rows)) return take(removal_of(options_.own.places));
-        const net::PeerStatus* rival = rival_of(member, rows, /*is_any_id=*/true);
-        if (rival == nullptr && member.role == "incomplete" && loop_.now() - started_at_ > answer_time() * 3) {
-          return take(Wait{
-              .why = "it may have lost data, so it does not vote until the other members have elected a leader. If "
-                     "too few of them have their data, restart one that has it with --force-new-cluster",
-              .needs_operator = true});
-        }
-        if (rival == nullptr || raft::continues(rival->membership, member.group_id)) {
-          return look_later(is_ready_ ? keeping_pause : forming_pause);
-        }
-        const ClusterNote theirs = cluster_note_of(*rival);
-        const bool is_same_id = theirs.id == cluster_note_of(member).id;
-        if (!is_same_id || !gives_way(member, *rival, rows)) {
-          return take(Wait{
-              .why = (!is_same_id || theirs.is_imported ? "cluster ID mismatch: " : "") + rival->peer +
-                     " has begun the cluster again, without the data of this node. To go on with this data, stop the "
-                     "nodes of that cluster and move their data away; if then no majority is left, restart this node "
-                     "with --force-new-cluster. To give it up, move away " +
-                     options_.own.places + ", and start this node with --initial-cluster-state existing",
-              .needs_operator = true});
-        }
-        options_.own.joins_only = !options_.own.has_data;
-        learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};
-        client_.ask(options_.own_address, net::DestroyPeer{options_.group, member.group_id, member.self},
-                    loop_.now() + start_time, [this](const net::Reply& /*reply*/) { look_later({}); });
-      });
+  ask_all(addresses_of_others(member.membership, member.self), [this, member](const Rows& rows,
+                                                                              const auto& /*silent*/) {
+    if (is_left_out(member, rows)) return take(removal_of(options_.own.places));
+    const net::PeerStatus* rival = rival_of(member, rows, /*is_any_id=*/true);
+    if (rival == nullptr && member.is(net::MemberRole::incomplete) && loop_.now() - started_at_ > answer_time() * 3) {
+      return take(
+          Wait{.why = "it may have lost data, so it does not vote until the other members have elected a leader. If "
+                      "too few of them have their data, restart one that has it with --force-new-cluster",
+               .needs_operator = true});
+    }
+    if (rival == nullptr || raft::continues(rival->membership, member.group_id)) {
+      return look_later(is_ready_ ? keeping_pause : forming_pause);
+    }
+    const ClusterNote theirs = cluster_note_of(*rival);
+    const bool is_same_id = theirs.id == cluster_note_of(member).id;
+    if (!is_same_id || !gives_way(member, *rival, rows)) {
+      return take(
+          Wait{.why = (!is_same_id || theirs.is_imported ? "cluster ID mismatch: " : "") + rival->peer +
+                      " has begun the cluster again, without the data of this node. To go on with this data, stop the "
+                      "nodes of that cluster and move their data away; if then no majority is left, restart this node "
+                      "with --force-new-cluster. To give it up, move away " +
+                      options_.own.places + ", and start this node with --initial-cluster-state existing",
+               .needs_operator = true});
+    }
+    options_.own.joins_only = !options_.own.has_data;
+    learnt_ = {rival->peer.substr(rival->peer.find('@') + 1)};
+    client_.ask(options_.own_address, net::DestroyPeer{options_.group, member.group_id, member.self},
+                loop_.now() + start_time, [this](const net::Reply& /*reply*/) { look_later({}); });
+  });
 }
 
 void ClusterKeeper::introduce(const std::string& address, raft::NodeId id, std::function<void(const Changed&)> then) {
@@ -318,7 +319,7 @@ void ClusterKeeper::configure_store(const net::PeerStatus& member) {
 // A read confirmed by the leader proves that the member has applied all committed entries, including its introduction.
 void ClusterKeeper::await_ready(const net::PeerStatus& member) {
   const raft::Member* self = member.membership.find(member.self);
-  const bool has_place = self != nullptr && !member.membership.is_joint() && member.role != "incomplete" &&
+  const bool has_place = self != nullptr && !member.membership.is_joint() && !member.is(net::MemberRole::incomplete) &&
                          member_of(member.membership, *self).is_learner != member.membership.is_voter(member.self);
   net::Query read{.group = options_.group,
                   .consistency = net::Consistency::follower,

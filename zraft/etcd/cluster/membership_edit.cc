@@ -27,7 +27,8 @@ class Editing : public std::enable_shared_from_this<Editing> {
     const auto on_status = [self = shared_from_this(), address, is_first](const net::Reply& reply) {
       const auto* status = std::get_if<net::Status>(&reply.body);
       const bool has_member = status != nullptr && !status->peers.empty();
-      if (has_member && status->peers.back().role == "leader") return self->change(address, status->peers.back());
+      if (has_member && status->peers.back().is(net::MemberRole::leader))
+        return self->change(address, status->peers.back());
       // The reply itself names a node to ask if the leader has moved or this node's member was removed.
       const bool is_named = !reply.leader.empty() || !has_member;
       const auto next = net::parse_peer(is_named ? reply.leader : status->peers.back().leader);

@@ -52,7 +52,7 @@ void ask_for_status(node::Loop& loop, client::AsyncClient& client, const std::st
 }
 
 bool is_left_out(const net::PeerStatus& member, const std::vector<net::PeerStatus>& rows) {
-  const bool campaigns = member.membership.is_voter(member.self) && member.role != "incomplete";
+  const bool campaigns = member.membership.is_voter(member.self) && !member.is(net::MemberRole::incomplete);
   return std::ranges::any_of(rows, [&](const net::PeerStatus& row) {
     if (row.group_id != member.group_id) return !campaigns && raft::continues(row.membership, member.group_id);
     return row.membership_index <= row.commit && raft::was_removed(row.membership, member.self);

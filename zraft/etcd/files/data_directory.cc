@@ -256,8 +256,9 @@ Result<machines::StoreImport> read_store(const DataDirectory& directory, const M
   if (!files) return fail(files);
   Result<machines::StoreImport> store = files->database.load();
   if (!store) return store;
-  if (const Result<> seen = on_loaded(*files, store->store()); !seen) return fail(seen);
-  if (const Result<> read = store->check_reads(); !read) return fail(read);
+  if (const Result<> seen = on_loaded(*files, store->store()); !seen) {
+    return store->store().disk()->damage() ? store->why_unread() : fail(seen);
+  }
   const Result<Replayed> end =
       replay(files->wal, files->database, files->applied, std::move(files->members), directory.learners_max, &*store);
   if (!end) return fail(end);
@@ -340,7 +341,7 @@ Result<> hand_to_host(const backup::RestoreSource& source, host::EmbeddedHost& h
                                        .snapshot = backup::snapshot_for(peer, source),
                                        .progress = tell,
                                        .address = host.address(),
-                                       .name = net::etcd_front_end},
+                                       .origin = net::Origin::node},
                                       end);
   (*loop)->run();
   return result;

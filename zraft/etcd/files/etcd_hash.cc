@@ -16,16 +16,20 @@
 namespace zraft::etcd {
 namespace {
 
-Bytes record_in_database(const machines::CowMap::Item& item) {
+// Adds the key and the record that etcd's database has for the item.
+Result<std::uint32_t> hash_with(std::uint32_t hash, BytesView key, const machines::CowMap::Item& item) {
   mvccpb::KeyValue record;
   record.set_key(Bytes(item.key()));
-  if (item.is_deletion()) return record.SerializeAsString();
-  record.set_create_revision(kv::revision_of_number(item.create_revision()).value);
-  record.set_mod_revision(kv::revision_of_number(item.revision()).value);
-  record.set_version(static_cast<std::int64_t>(item.writes()));
-  record.set_value(Bytes(machines::ValueReader().read(item.view()).bytes));
-  record.set_lease(kv::id_of_owner(item.owner()));
-  return record.SerializeAsString();
+  if (!item.is_deletion()) {
+    const Result<Piece> value = machines::ValueReader().read(item.view());
+    if (!value) return fail(value);
+    record.set_create_revision(kv::revision_of_number(item.create_revision()).value);
+    record.set_mod_revision(kv::revision_of_number(item.revision()).value);
+    record.set_version(static_cast<std::int64_t>(item.writes()));
+    record.set_value(Bytes(value->bytes));
+    record.set_lease(kv::id_of_owner(item.owner()));
+  }
+  return crc32c(record.SerializeAsString(), crc32c(key, hash));
 }
 
 }  // namespace
@@ -33,16 +37,16 @@ Bytes record_in_database(const machines::CowMap::Item& item) {
 Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Database& database,
                                    kv::Revision compacted) {
   const machines::VersionedMap& values = store.values();
-  std::uint32_t hash = crc32c("key");
+  Result<std::uint32_t> hash = crc32c("key");
   mvccpb::KeyValue record;
   const Result<> read = database.visit_records(compacted, [&](BytesView key, BytesView value) {
-    if (!record.ParseFromString(Bytes(value))) return;
+    if (!hash || !record.ParseFromString(Bytes(value))) return;
     const machines::CowMap::Item* item = values.now().find(record.key());
     if (item != nullptr && item->revision() == bolt::number_at(key) && key.back() != 't') {
-      hash = crc32c(record_in_database(*item), crc32c(key, hash));
+      hash = hash_with(*hash, key, *item);
     } else if (value.empty() && key.back() != 't') {
       // Of `etcdutl snapshot restore --bump-revision`, and current for ever.
-      hash = crc32c(key, hash);
+      hash = crc32c(key, *hash);
     }
   });
   if (!read) return fail(read);
@@ -54,8 +58,8 @@ Result<std::uint32_t> etcd_hash_of(const machines::MemoryStore& store, const Dat
     bolt::append_number(key, version);
     bolt::append_number(key += '_', number);
     if (change.now->is_deletion()) key += 't';
-    hash = crc32c(record_in_database(*change.now), crc32c(key, hash));
-    return true;
+    if (hash) hash = hash_with(*hash, key, *change.now);
+    return hash.has_value();
   });
   return hash;
 }

@@ -73,7 +73,7 @@ bool MemberStatus::take(const net::Reply& reply) {
   if (status == nullptr || status->peers.empty()) return false;
   // Ignores a removed member, which knows no other members, and a stopped member, which knows no leader.
   const net::PeerStatus& there = status->peers.front();
-  if (there.membership.members.empty() || there.role == "stopped") return false;
+  if (there.membership.members.empty() || there.is(net::MemberRole::stopped)) return false;
   if (member_.group_id.value != 0 && member_.group_id != there.group_id) {
     ++generation_;
     committed_ = {};

@@ -42,7 +42,7 @@ class MemberStatus {
   [[nodiscard]] bool has_member() const { return !absence_; }  // this node runs a member
   // Why no member runs here, if that is known.
   [[nodiscard]] std::string absence() const { return absence_.value_or(""); }
-  [[nodiscard]] bool leads() const { return has_member() && member_.role == "leader"; }
+  [[nodiscard]] bool leads() const { return has_member() && member_.is(net::MemberRole::leader); }
   // The member answers in time, and has every revision that clients have seen.
   [[nodiscard]] bool is_current() const { return is_current_; }
   // The member also applies what is committed.

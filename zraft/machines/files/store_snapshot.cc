@@ -111,8 +111,6 @@ node::SnapshotTask snapshot_of_store(MemoryStore& store, std::size_t part_bytes)
           rules](node::SnapshotWriter& writer) mutable -> Result<> {
     // Frees the memory here, and not on the thread that destroys the task.
     VersionedMap here = std::move(values);
-    if (const auto failure = rules.disk == nullptr ? std::nullopt : rules.disk->failure())
-      return std::unexpected(*failure);
     Result<> ok = write_unless_empty(writer, accounts_file_name, accounts);
     if (ok && here.has_history()) {
       ok = write_history_file(here, leases, writer, has_parts ? HistoryKeys::in_parts : HistoryKeys::here);

@@ -33,20 +33,6 @@ bool is_true(const Value& left, Comparison::Is is, const Value& right) {
   return false;
 }
 
-bool holds_for(const Comparison& comparison, const KvItem& item, ValueReader& values) {
-  const auto with = [&](auto number) {
-    return is_true(static_cast<std::int64_t>(number), comparison.is, comparison.number);
-  };
-  switch (comparison.of) {
-    case Comparison::Of::writes: return with(item.writes);
-    case Comparison::Of::create_revision: return with(item.create_revision);
-    case Comparison::Of::mod_revision: return with(item.revision);
-    case Comparison::Of::lease: return with(kv::id_of_owner(item.owner));
-    case Comparison::Of::value: return is_true(values.read(item).bytes, comparison.is, BytesView(comparison.value));
-  }
-  return false;
-}
-
 Growth quota_bytes_of(const KvItem& item) { return growth_of(item.key.size(), item.value_size(), item.owner != 0); }
 
 // Lets `value` point to the same bytes in `rest`, which then begins after them. Tries only the first likely place, so
@@ -86,7 +72,13 @@ std::optional<KvItem> Evaluator::find(BytesView key) {
   return found;
 }
 
-std::expected<kv::TxnResult, Evaluator::Why> Evaluator::run(const kv::Txn& operations, Piece command) {
+Result<Evaluator::Ran> Evaluator::run(const kv::Txn& operations, Piece command) {
+  Result<Ran> ran(std::in_place, check_and_run(operations, std::move(command)));
+  if (!state_) ran = fail(state_);
+  return ran;
+}
+
+Evaluator::Ran Evaluator::check_and_run(const kv::Txn& operations, Piece command) {
   const std::optional<std::size_t> room = store_.result_room();
   plan_.bytes_max = std::min(room.value_or(SIZE_MAX), result_bytes_max);
   choose(operations);
@@ -127,9 +119,24 @@ Result<node::Applied> Evaluator::finish(Bytes&& result) {
 
 // --- 1. the comparisons choose the branches ---
 
+bool Evaluator::holds_for(const Comparison& comparison, const KvItem& item) {
+  const auto with = [&](auto number) {
+    return is_true(static_cast<std::int64_t>(number), comparison.is, comparison.number);
+  };
+  switch (comparison.of) {
+    case Comparison::Of::writes: return with(item.writes);
+    case Comparison::Of::create_revision: return with(item.create_revision);
+    case Comparison::Of::mod_revision: return with(item.revision);
+    case Comparison::Of::lease: return with(kv::id_of_owner(item.owner));
+    case Comparison::Of::value:
+      return is_true(take(values_.read(item)).bytes, comparison.is, BytesView(comparison.value));
+  }
+  return false;
+}
+
 bool Evaluator::holds(const Comparison& comparison) {
-  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {}, values_);  // if there are no keys
-  visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item, values_); });
+  bool has_held = comparison.of != Comparison::Of::value && holds_for(comparison, {});  // if there are no keys
+  visit(comparison.keys, [&](const KvItem& item) { return has_held = holds_for(comparison, item); });
   return has_held;
 }
 
@@ -242,7 +249,7 @@ kv::RangeResult Evaluator::carry_out(const kv::RangeOperation& range) {
 kv::PutResult Evaluator::carry_out(const kv::PutOperation& put) {
   kv::PutResult result;
   const std::optional<KvItem> before = needs_item_before(put) ? find(put.key) : std::nullopt;
-  if (put.wants_previous && before) result.previous = stored_of(*before, values_);
+  if (put.wants_previous && before) result.previous = take(stored_of(*before, values_));
   KvItem item = item_of(put, before);
   const bool is_shared = item.value.size() > small_value_bytes && take_equal(command_.bytes, item.value);
   write(item, is_shared ? command_.owner : nullptr);
@@ -260,7 +267,7 @@ kv::DeleteResult Evaluator::carry_out(const kv::DeleteOperation& erase) {
       has_more = bytes >= erased_bytes_at_once;
       if (has_more) return false;
       bytes += sizeof(Bytes) + keys.emplace_back(item.key).size();
-      if (erase.wants_previous) result.previous.push_back(stored_of(item, values_));
+      if (erase.wants_previous) result.previous.push_back(take(stored_of(item, values_)));
       return true;
     });
     for (Bytes& key : keys) erase_key(std::move(key));
@@ -285,7 +292,7 @@ KvItem Evaluator::item_of(const kv::PutOperation& put, const std::optional<KvIte
 void Evaluator::write(KvItem item, std::shared_ptr<const void> buffer) {
   item.revision = revision_;
   if (count_change(item.key.size() + item.value_size())) {
-    const Piece value = values_.read(item);
+    const Piece value = take(values_.read(item));
     changes_.push_back({.key = Bytes(item.key), .event = kv::encode_put_event(revision_, item.owner, value.bytes)});
   }
   has_replaced_ |= take(writable_->put(item, std::move(buffer)));

@@ -31,6 +31,7 @@ constexpr std::size_t copied_changes_bytes_max = std::size_t{4} << 20;
 class Evaluator {
  public:
   using Why = kv::Refusal::Why;
+  using Ran = std::expected<kv::TxnResult, Why>;
 
   // Makes an evaluator for a query. Requires: no operation writes.
   Evaluator(const KvStore& store, ValueReader& values) : store_(store), values_(values) {}
@@ -39,8 +40,8 @@ class Evaluator {
       : store_(store), values_(values), writable_(&store), entry_(entry), owner_(owner) {}
 
   // run(), put() and erase_keys_of() each make at most one revision. `command`: the bytes from which the operations
-  // were decoded, if the store may keep them instead of copies of the values.
-  [[nodiscard]] std::expected<kv::TxnResult, Why> run(const kv::Txn& operations, Piece command = {});
+  // were decoded, if the store may keep them instead of copies of the values. Errors: like finish().
+  [[nodiscard]] Result<Ran> run(const kv::Txn& operations, Piece command = {});
   // Fast path for a single put, which avoids copying the value. `buffer`: see node::Command.
   [[nodiscard]] std::expected<void, Why> put(kv::PutView put, const std::shared_ptr<const void>& buffer);
   // Fast path for a single range at the present revision, which needs no checks. `overhead`: see read() in ranges.h.
@@ -54,7 +55,7 @@ class Evaluator {
   [[nodiscard]] std::size_t failed_comparison() const { return failed_comparison_; }
   // Whether a key that was put or deleted existed before.
   [[nodiscard]] bool has_replaced() const { return has_replaced_; }
-  // Returns the result with a kv::Event for each change. Errors: the first error that the store reported.
+  // Returns the result with a kv::Event for each change. Errors: the first one of the store or of a value.
   [[nodiscard]] Result<node::Applied> finish(Bytes&& result);
 
  private:
@@ -73,6 +74,8 @@ class Evaluator {
     std::size_t next_read = 0;
   };
 
+  [[nodiscard]] bool holds_for(const kv::Comparison& comparison, const KvItem& item);
+  [[nodiscard]] Ran check_and_run(const kv::Txn& operations, Piece command);
   void choose(const kv::Txn& operations);
   std::optional<Why> check(const kv::Txn& operations);
   std::optional<Why> check(const kv::RangeOperation& range);
@@ -94,7 +97,7 @@ class Evaluator {
   template <class Visit>
   void visit(Keys keys, Visit visit);
   std::optional<KvItem> find(BytesView key);
-  // Returns the value, or an empty one after an error of the store.
+  // Returns the value, or an empty one after an error, which then replaces the result of run() and finish().
   template <class Value>
   Value take(Result<Value> result);
 

@@ -21,15 +21,16 @@ kv::Overview overview_of_held(const MemoryStore& state) {
 
 }  // namespace
 
-kv::RevisionAnswer read_held(const MemoryStore* state, const kv::Txn& operations, ValueReader& values) {
+Result<kv::RevisionAnswer> read_held(const MemoryStore* state, const kv::Txn& operations, ValueReader& values) {
   if (state == nullptr) return kv::Refusal{.why = kv::Refusal::Why::compacted};
   if (!kv::is_read_only(operations)) return kv::Refusal{.why = kv::Refusal::Why::no_revisions};
   auto result = Evaluator(*state, values).run(operations);
-  if (!result) return kv::Refusal{.why = result.error()};
-  return std::move(*result);
+  if (!result) return fail(result);
+  if (!*result) return kv::Refusal{.why = result->error()};
+  return std::move(**result);
 }
 
-kv::RevisionAnswer HeldStates::answer(const kv::Hold& query, ValueReader& values) {
+Result<kv::RevisionAnswer> HeldStates::answer(const kv::Hold& query, ValueReader& values) {
   using Step = kv::Hold::Step;
   if (query.step == Step::read) return read_held(use(query.id).get(), query.operations, values);
   release(query.id);

@@ -33,7 +33,7 @@ class HeldStates {
   // Requires: the store outlives this object.
   explicit HeldStates(MemoryStore& store, const node::Allowance& memory = {}) : store_(store), memory_(memory) {}
 
-  [[nodiscard]] kv::RevisionAnswer answer(const kv::Hold& query, ValueReader& values);
+  [[nodiscard]] Result<kv::RevisionAnswer> answer(const kv::Hold& query, ValueReader& values);
   // Ends the holds that are over a limit. Call on_command() before the store frees anything for a command.
   void on_command(ClusterTime time);
   // Call when the store has got the contents of a snapshot.
@@ -77,6 +77,7 @@ class HeldStates {
 };
 
 // Runs the ranges of a step `read`. `state`: see HeldStates::use().
-[[nodiscard]] kv::RevisionAnswer read_held(const MemoryStore* state, const kv::Txn& operations, ValueReader& values);
+[[nodiscard]] Result<kv::RevisionAnswer> read_held(const MemoryStore* state, const kv::Txn& operations,
+                                                   ValueReader& values);
 
 }  // namespace zraft::machines

@@ -61,8 +61,9 @@ Result<Outcome> outcome_of(Evaluator& evaluator, const KvStore& store, const nod
   const Result<Txn> operations = operations_of(command.data);
   if (!operations) return Refused{operations.error()};
   const auto result = evaluator.run(*operations);
-  if (!result) return refused();
-  if (result->has_held) return done();
+  if (!result) return fail(result);
+  if (!*result) return refused();
+  if ((*result)->has_held) return done();
   Conflict conflict{.actual = std::nullopt, .condition = static_cast<std::uint32_t>(evaluator.failed_comparison())};
   auto actual = evaluator.read_now({.keys = operations->comparisons[conflict.condition].keys, .without_count = true},
                                    item_overhead);
@@ -138,11 +139,14 @@ node::Queried answer_of(Count&& count, RangeResult&& range) {
 
 Result<node::Queried> answer_to(const KvStore& store, ValueReader& values, Get&& get, const KvLimits&) {
   Answer answer = Absent{};
+  Result<Piece> value;
   const auto take = [&](const KvItem& item) {
-    answer = Found{item.revision, Bytes(values.read(item, /*is_sought=*/true).bytes), item.owner};
+    value = values.read(item, /*is_sought=*/true);
+    if (value) answer = Found{item.revision, Bytes(value->bytes), item.owner};
     return false;
   };
   if (auto ok = store.visit(Keys(get.key), store.revision(), std::ref(take)); !ok) return fail(ok);
+  if (!value) return fail(value);
   node::Queried queried{.result = encode(answer)};
   queried.watchable.push_back({.key = std::move(get.key), .is_prefix = false});
   return queried;
@@ -238,12 +242,15 @@ Result<std::uint64_t> digest_of(const KvStore& store) {
   std::uint64_t hash = 0;
   std::uint64_t items = 0;
   ValueReader values;
+  Result<Piece> value;
   const auto visit = [&](const KvItem& item) {
-    hash = mix(mix(mix(mix(hash, item.key), values.read(item).bytes), item.revision), item.owner);
+    value = values.read(item);
+    if (value) hash = mix(mix(mix(mix(hash, item.key), value->bytes), item.revision), item.owner);
     ++items;
-    return true;
+    return value.has_value();
   };
   if (auto ok = store.visit({{}, no_end}, store.revision(), visit); !ok) return fail(ok);
+  if (!value) return fail(value);
   return mix(hash, items);
 }
 

@@ -122,8 +122,7 @@ void LongWork::touch_values(const kv::Txn& operations) const {  // NOLINT(misc-n
 void LongWork::touch_values(Keys keys, kv::Revision revision) const {
   if (values_.has_missed() || (revision > 0 && revision < store_.compacted())) return;
   store_.values().visit(keys, revision > 0 ? revision : store_.revision(), [this](const CowMap::Item& item) {
-    static_cast<void>(values_.read(item.view()));
-    return !values_.has_missed();
+    return values_.read(item.view()) && !values_.has_missed();
   });
 }
 
@@ -137,7 +136,7 @@ bool LongWork::adds_data(BytesView command) const {
   return operations != nullptr ? has_put(*operations) : decoded && std::holds_alternative<kv::GrantLease>(*decoded);
 }
 
-bool LongWork::renews_leases(BytesView command) const {
+bool LongWork::is_vital(BytesView command) const {
   command = kv::split_signed(command).message;
   if (kv::view_put(command) || !kv::is_revision_command(command)) return false;
   const auto decoded = kv::decode_revision_command_without_values(command);
@@ -205,9 +204,8 @@ node::FrozenQuery LongWork::freeze_hold(const kv::Hold& hold) {
   if (hold.step != kv::Hold::Step::read) return nullptr;
   return [state = holds_.use(hold.id), operations = hold.operations]() mutable -> Result<node::Queried> {
     const std::shared_ptr<const MemoryStore> here = std::move(state);
-    return with_announced_values([&](ValueReader& values) -> Result<node::Queried> {
-      return node::Queried{encode(read_held(here.get(), operations, values))};
-    });
+    return with_announced_values(
+        [&](ValueReader& values) { return queried_of(read_held(here.get(), operations, values)); });
   };
 }
 

@@ -13,13 +13,14 @@
 #include <vector>
 
 #include "zraft/base/move_only_function.h"
+#include "zraft/kv/store.h"
 #include "zraft/machines/rules/held_states.h"
 #include "zraft/machines/store/memory_store.h"
 #include "zraft/node/large_state.h"
 
 namespace zraft::machines {
 
-class LongWork final : public node::LargeState {
+class LongWork final : public node::LargeState, public kv::Store {
  public:
   // Requires: the store, its holds and its reader outlive this object, and the store keeps its disk.
   LongWork(MemoryStore& store, HeldStates& holds, ValueReader& values, std::size_t steps_max)
@@ -31,9 +32,12 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] node::FrozenQuery freeze(BytesView query) override;
   void begin_changes() override { store_.begin_changes(); }
   [[nodiscard]] node::LongChanges end_changes() override { return store_.end_changes(); }
-  [[nodiscard]] node::StateUsage usage() const override { return store_.usage(); }
-  void on_answered(raft::Index first, ClusterTime now) override {
-    store_.leases().count_from(static_cast<kv::Renewal>(first.value), now);
+  [[nodiscard]] node::SnapshotNeeds needs() const override { return store_.snapshot_needs(); }
+
+  [[nodiscard]] kv::Store* store() override { return this; }
+  [[nodiscard]] kv::StoreUsage usage() const override { return store_.usage(); }
+  void on_answered(std::uint64_t first, ClusterTime now) override {
+    store_.leases().count_from(static_cast<kv::Renewal>(first), now);
   }
   [[nodiscard]] std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) override;
 
@@ -41,11 +45,11 @@ class LongWork final : public node::LargeState {
   [[nodiscard]] std::shared_ptr<node::Fetch> end_trial() override { return values_.end_trial(); }
   void tidy() override { store_.tidy(); }
   void discard() override { store_ = MemoryStore(false, disk_); }
-  [[nodiscard]] std::optional<Error> failure() const override { return disk_->failure(); }
+  [[nodiscard]] std::optional<Error> damage() const override { return disk_->damage(); }
   [[nodiscard]] std::vector<std::string> take_corrected_parts() override { return disk_->take_corrected(); }
   [[nodiscard]] MoveOnlyFunction<void()> take_chore() override;
   [[nodiscard]] bool adds_data(BytesView command) const override;
-  [[nodiscard]] bool renews_leases(BytesView command) const override;
+  [[nodiscard]] bool is_vital(BytesView command) const override;  // a renewal of leases
 
  private:
   [[nodiscard]] bool has_many_steps(BytesView command) const;

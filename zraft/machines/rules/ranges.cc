@@ -40,15 +40,27 @@ bool is_wanted(const kv::RangeOperation& range, const KvItem& item) {
 }
 
 // Values are read for each comparison, because all of them together may not fit into the memory.
-std::strong_ordering compare(const KvItem& a, const KvItem& b, SortedBy by, ValueReader& values) {
+Result<std::strong_ordering> compare(const KvItem& a, const KvItem& b, SortedBy by, ValueReader& values) {
   switch (by) {
     case SortedBy::key: return a.key <=> b.key;
     case SortedBy::writes: return a.writes <=> b.writes;
     case SortedBy::create_revision: return a.create_revision <=> b.create_revision;
     case SortedBy::mod_revision: return a.revision <=> b.revision;
-    case SortedBy::value: return values.read(a).bytes <=> values.read(b).bytes;
+    case SortedBy::value: break;
   }
-  return std::strong_ordering::equal;
+  const Result<Piece> left = values.read(a);
+  const Result<Piece> right = left ? values.read(b) : fail(left);
+  if (!right) return fail(right);
+  return left->bytes <=> right->bytes;
+}
+
+kv::MvccKeyValue without_value(const KvItem& item) {
+  return {.key = Bytes(item.key),
+          .value = {},
+          .create_revision = kv::revision_of_number(item.create_revision),
+          .mod_revision = kv::revision_of_number(item.revision),
+          .writes = static_cast<std::int64_t>(item.writes),
+          .owner = item.owner};
 }
 
 // Calls `take` for the first `limit` wanted items in the order of their keys, as far as the page reaches.
@@ -105,11 +117,13 @@ template <class Take>
 Result<Rest> take_chosen(const KvStore& store, ValueReader& values, const kv::RangeOperation& range,
                          std::size_t overhead, Take take) {
   if (is_in_key_order(range)) return take_in_key_order(store, range, limit_of(range), overhead, take);
+  Result<std::strong_ordering> order = std::strong_ordering::equal;  // keeps the first error
   const auto is_before = [&](const KvItem& a, const KvItem& b) {
-    const std::strong_ordering order = compare(a, b, range.sorted_by, values);
-    return std::is_eq(order) ? a.key < b.key : std::is_lt(order) != range.is_descending;
+    if (order) order = compare(a, b, range.sorted_by, values);
+    return !order || std::is_eq(*order) ? a.key < b.key : std::is_lt(*order) != range.is_descending;
   };
-  return take_sorted(store, range, range.has_limit_first, is_before, take);
+  Result<Rest> rest = take_sorted(store, range, range.has_limit_first, is_before, take);
+  return order ? std::move(rest) : fail(order);
 }
 
 std::size_t size_in(const kv::RangeOperation& range, const KvItem& item) {
@@ -122,12 +136,14 @@ Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, co
                                    std::size_t overhead, Fits fits) {
   kv::RangeResult result{.revision = store.revision()};
   if (!range.only_count) {
+    Result<Piece> value;  // keeps the first error
     const Result<Rest> rest = take_chosen(store, values, range, overhead, [&](const KvItem& item) {
-      if (!fits(item)) return false;
-      Bytes& value = result.items.emplace_back(stored_of(item, values, true)).value;
-      if (!range.without_values) value = values.read(item, range.keys.end.empty()).bytes;
-      return true;
+      if (!value || !fits(item)) return false;
+      if (!range.without_values) value = values.read(item, range.keys.end.empty());
+      if (value) result.items.emplace_back(without_value(item)).value = value->bytes;
+      return value.has_value();
     });
+    if (!value) return fail(value);
     if (!rest) return fail(rest);
     result.has_more = rest->has_more;
     result.is_cut = rest->is_cut;
@@ -142,13 +158,12 @@ Result<kv::RangeResult> read_while(const KvStore& store, ValueReader& values, co
 
 }  // namespace
 
-kv::MvccKeyValue stored_of(const KvItem& item, ValueReader& values, bool without_value) {
-  return {.key = Bytes(item.key),
-          .value = without_value ? Bytes() : Bytes(values.read(item).bytes),
-          .create_revision = kv::revision_of_number(item.create_revision),
-          .mod_revision = kv::revision_of_number(item.revision),
-          .writes = static_cast<std::int64_t>(item.writes),
-          .owner = item.owner};
+Result<kv::MvccKeyValue> stored_of(const KvItem& item, ValueReader& values) {
+  const Result<Piece> value = values.read(item);
+  if (!value) return fail(value);
+  kv::MvccKeyValue stored = without_value(item);
+  stored.value = value->bytes;
+  return stored;
 }
 
 std::size_t size_of(const KvItem& item) { return item_overhead + item.key.size() + item.value_size(); }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reads a range of keys, with filters, sorting and a limit, or computes the size of the result without building it.
-// Only stores with revisions support orders other than key order. Errors: those of the store.
+// Only stores with revisions support orders other than key order. Errors: those of the store and its values.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ namespace zraft::machines {
 
 constexpr std::size_t item_overhead = 64;  // bytes that a result item counts besides its key and value
 
-[[nodiscard]] kv::MvccKeyValue stored_of(const KvItem& item, ValueReader& values, bool without_value = false);
+[[nodiscard]] Result<kv::MvccKeyValue> stored_of(const KvItem& item, ValueReader& values);
 [[nodiscard]] std::size_t size_of(const KvItem& item);
 
 // The next three functions require that the store has the range's revision. `overhead`: extra bytes per item in a page.

@@ -52,8 +52,9 @@ RevisionOutcome carry_out(Entry& entry, const Txn& operations) {
   // The log holds the command until the next snapshot anyway, which then takes its values.
   const bool may_share = entry.command.buffer != nullptr && entry.store.quota().has_values_on_disk();
   auto result = entry.evaluator.run(operations, may_share ? Piece{entry.command.buffer, entry.command.data} : Piece());
-  if (!result) return refusal_of(result.error(), entry.store.values());
-  return std::move(*result);
+  if (!result) return {};  // Evaluator::finish() returns the error instead
+  if (!*result) return refusal_of(result->error(), entry.store.values());
+  return std::move(**result);
 }
 
 RevisionOutcome carry_out(Entry& entry, const GrantLease& grant) {
@@ -167,10 +168,11 @@ Bytes carry_out(Entry& entry) {
 
 // --- queries ---
 
-RevisionAnswer answer(const MemoryStore& store, const Txn& operations, ValueReader& reader) {
+Result<RevisionAnswer> answer(const MemoryStore& store, const Txn& operations, ValueReader& reader) {
   auto result = Evaluator(store, reader).run(operations);
-  if (!result) return refusal_of(result.error(), store.values());
-  return std::move(*result);
+  if (!result) return fail(result);
+  if (!*result) return refusal_of(result->error(), store.values());
+  return std::move(**result);
 }
 
 bool is_asked_for(const ReadChanges& query, BytesView key) {
@@ -181,7 +183,7 @@ bool is_asked_for(const ReadChanges& query, BytesView key) {
   return after != query.among.begin() && std::prev(after)->contains(key);
 }
 
-RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query, ValueReader& reader) {
+Result<RevisionAnswer> answer(const MemoryStore& store, const ReadChanges& query, ValueReader& reader) {
   const VersionedMap& values = store.values();
   const Revision oldest = query.wants_compacted ? values.first_unfreed() : values.compacted();
   if (query.from < oldest) return refusal_of(Refusal::Why::compacted, values);
@@ -192,6 +194,13 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query, ValueR
   std::size_t read = 0;
   Revision last = query.from;
   std::uint64_t passed = query.passed.value_or(0);  // changes of the revision `last` read so far
+  Result<MvccKeyValue> stored;
+  const auto store_in = [&](auto& to, const CowMap::Item& item) {
+    stored = stored_of(item.view(), reader);
+    if (stored) to = std::move(*stored);
+    bytes += size_of(item.view());
+    return stored.has_value();
+  };
   const auto take = [&](const ChangeLog::Change& change) {
     const auto revision = kv::revision_of_number(change.revision);
     if (std::exchange(last, revision) != revision) passed = 0;
@@ -205,16 +214,12 @@ RevisionAnswer answer(const MemoryStore& store, const ReadChanges& query, ValueR
     if (!is_asked_for(query, change.now->key())) return true;
     ChangeOfKey& one = result.changes.emplace_back();
     one.is_deletion = change.now->is_deletion();
-    one.now = stored_of(change.now->view(), reader);
-    bytes += size_of(change.now->view());
+    if (!store_in(one.now, *change.now)) return false;
     const CowMap::Item* before = query.wants_previous ? values.previous_of(change) : nullptr;
-    if (before != nullptr && before->owner() != owner_of_stand_in) {
-      one.previous = stored_of(before->view(), reader);
-      bytes += size_of(before->view());
-    }
-    return true;
+    return before == nullptr || before->owner() == owner_of_stand_in || store_in(one.previous, *before);
   };
   values.visit_changes(query.from, take, passed);
+  if (!stored) return fail(stored);
   return result;
 }
 
@@ -302,10 +307,15 @@ bool has_put(const Txn& operations) {  // NOLINT(misc-no-recursion): the decoder
   return false;
 }
 
-node::Applied apply_revision_command(MemoryStore& store, ValueReader& reader, const node::Command& command) {
+Result<node::Applied> apply_revision_command(MemoryStore& store, ValueReader& reader, const node::Command& command) {
   if (!is_configure(command.data)) store.begin_history(command.index);
   Entry entry{.store = store, .command = command, .evaluator = Evaluator(store, reader, command.index)};
-  return entry.evaluator.finish(carry_out(entry)).value();
+  return entry.evaluator.finish(carry_out(entry));
+}
+
+Result<node::Queried> queried_of(const Result<RevisionAnswer>& answer) {
+  if (!answer) return fail(answer);
+  return node::Queried{encode(*answer)};
 }
 
 Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReader& reader, BytesView query,
@@ -316,7 +326,7 @@ Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReade
   if (operations != nullptr && !is_read_only(*operations)) {
     return fail(Code::bad_request, "a query must not write: send the operations as a command");
   }
-  const auto answer_any = [&, user]<class Query>(const Query& any) -> RevisionAnswer {
+  const auto answer_any = [&, user]<class Query>(const Query& any) -> Result<RevisionAnswer> {
     if constexpr (std::is_same_v<Query, Needs>) {
       return admitted_as(store, user);
     } else if constexpr (Is<Query, Txn, ReadChanges>) {
@@ -325,7 +335,7 @@ Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReade
       return answer(store, any);
     }
   };
-  return node::Queried{encode(std::visit(answer_any, *decoded))};
+  return queried_of(std::visit(answer_any, *decoded));
 }
 
 }  // namespace zraft::machines

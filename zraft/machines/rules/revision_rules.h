@@ -16,12 +16,14 @@ namespace zraft::machines {
 
 constexpr std::int64_t lease_seconds_min = 2;
 
-[[nodiscard]] node::Applied apply_revision_command(MemoryStore& store, ValueReader& reader,
-                                                   const node::Command& command);
+// Errors: a value cannot be read; the command may be half done then.
+[[nodiscard]] Result<node::Applied> apply_revision_command(MemoryStore& store, ValueReader& reader,
+                                                           const node::Command& command);
 // True if the operations have a put, in any branch.
 [[nodiscard]] bool has_put(const kv::Txn& operations);
 
-// `user`: the name of the caller (account_rules.h). Errors: bad_request.
+[[nodiscard]] Result<node::Queried> queried_of(const Result<kv::RevisionAnswer>& answer);
+// `user`: the name of the caller (account_rules.h). Errors: bad_request; a value cannot be read.
 [[nodiscard]] Result<node::Queried> answer_revision_query(const MemoryStore& store, ValueReader& reader,
                                                           BytesView query, BytesView user = {});
 

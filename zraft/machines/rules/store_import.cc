@@ -64,9 +64,8 @@ class StoreImport::SourceFile final : public node::OpenPart {
     return bytes;
   }
 
-  // Replaces the failure of the disk, whose text is about the snapshot of a member.
-  [[nodiscard]] Result<> check(const ValueDisk& disk) const {
-    if (!disk.failure()) return {};
+  // The error of a value that cannot be read speaks of the snapshot of a member.
+  [[nodiscard]] std::unexpected<Error> why_unread() const {
     if (error_) return std::unexpected(*error_);
     return fail(Code::corrupt, "a value in " + source_.name + " has changed between two reads");
   }
@@ -174,7 +173,8 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
   if (auto* operations = std::get_if<kv::Txn>(&command)) {
     drop_results(*operations);
     const auto result = Evaluator(*store_, values, index_).run(*operations);
-    if (result || result.error() != kv::Refusal::Why::result_too_large) return check_reads();
+    if (!result) return source_->why_unread();
+    if (*result || result->error() != kv::Refusal::Why::result_too_large) return {};
     return cannot_take("a large transaction at the end of the WAL", "stop it with SIGTERM");
   }
   if (auto* grant = std::get_if<kv::GrantLease>(&command)) {
@@ -185,15 +185,16 @@ Result<> StoreImport::apply(kv::RevisionCommand command, const kv::Caller& calle
     grant->seconds = std::min(grant->seconds, lease_seconds_max);
   }
   const Bytes data = encode(command);
-  const node::Applied applied = apply_revision_command(*store_, values, {.index = index_, .time = {}, .data = data});
-  if (kv::decode_revision_outcome(applied.result) ==
+  const auto applied = apply_revision_command(*store_, values, {.index = index_, .time = {}, .data = data});
+  if (!applied) return source_->why_unread();
+  if (kv::decode_revision_outcome(applied->result) ==
       kv::RevisionOutcome(kv::Denied{store_->revision(), kv::Denial::too_large})) {
     return cannot_take("names of more than 1,000 bytes, or more than 16 MiB of users and roles", "delete some");
   }
-  return check_reads();
+  return {};
 }
 
-Result<> StoreImport::check_reads() const { return source_->check(*store_->disk()); }
+std::unexpected<Error> StoreImport::why_unread() const { return source_->why_unread(); }
 
 StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
   const std::unique_ptr<MemoryStore> store = std::move(store_);
@@ -221,8 +222,7 @@ StoreImport::Finished StoreImport::finish(std::uint64_t quota) && {
     return [task = snapshot_of_store(*store), source = source_,
             disk = store->disk()](node::SnapshotWriter& writer) mutable {
       const Result<> written = task(writer);
-      const Result<> read = source->check(*disk);
-      return read ? written : read;
+      return written || !disk->damage() ? written : source->why_unread();
     };
   };
   return {.index = index_, .write = write(), .write_again = write(), .summary = std::move(summary)};

@@ -42,16 +42,16 @@ class StoreImport {
   [[nodiscard]] bool end_history();
   void set_accounts(kv::AccountTable accounts) { store_->accounts() = std::move(accounts); }
   // Runs the command without a quota. A refusal that etcd would also give is not an error. Errors: unsupported,
-  // and those of check_reads().
+  // and why_unread().
   [[nodiscard]] Result<> apply(kv::RevisionCommand command, const kv::Caller& caller = {kv::Caller::Kind::node});
 
   [[nodiscard]] const MemoryStore& store() const { return *store_; }
-  // Fails if a read of a value has failed, so that a result may be wrong. Errors: corrupt, and those of the source.
-  [[nodiscard]] Result<> check_reads() const;
+  // Why a value of the store could not be read: corrupt, or an error of the source.
+  [[nodiscard]] std::unexpected<Error> why_unread() const;
 
   struct Finished {
     raft::Index index;  // index of the snapshot, whose cluster time is 0
-    // Both tasks write the same files. The store's memory is freed when both have run. Errors: as check_reads().
+    // Both tasks write the same files. The store's memory is freed when both have run. Errors: why_unread().
     node::SnapshotTask write;
     node::SnapshotTask write_again;
     std::string summary;  // describes the import for users

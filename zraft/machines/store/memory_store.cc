@@ -163,12 +163,31 @@ std::optional<std::uint64_t> MemoryStore::snapshot_after(std::uint64_t memory) c
   return is_worth_it ? std::optional(bytes) : std::nullopt;
 }
 
-node::StateUsage MemoryStore::usage() const {
+node::SnapshotNeeds MemoryStore::snapshot_needs() const {
+  node::SnapshotNeeds needs{.is_slow_to_copy = std::max(leases().size(), tokens_.size()) > leases_copied_quickly ||
+                                               accounts_.bytes() > account_bytes_copied_quickly};
+  if (!quota_.has_values_on_disk()) {
+    if (version() < versions::v10) return needs;
+    needs.snapshot_work = contents_.data_bytes() + quota_.history_bytes(values()) / history_work_divisor;
+    return needs;
+  }
+  needs.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
+  needs.snapshot_after = snapshot_after(contents_.data_memory() + values().history_memory());
+  if (needs.snapshot_after) {
+    needs.unsaved_percent = unsaved_bytes_ * 100 / std::max(2 * *needs.snapshot_after, much_unsaved_bytes_min);
+  }
+  needs.unlogged_bytes = unlogged_bytes_;
+  needs.copied_bytes = copied_bytes_;
+  needs.stored_bytes = contents_.database_bytes();
+  needs.has_waste = disk_->has_waste();
+  return needs;
+}
+
+kv::StoreUsage MemoryStore::usage() const {
   const Quota::Level level = quota_.level(contents_);
-  node::StateUsage usage{.data_bytes = contents_.data_bytes(),
-                         .history_bytes = quota_.history_bytes(values()),
-                         .quota_bytes = level.limit,
-                         .is_slow_to_copy = leases().size() > leases_copied_quickly};
+  kv::StoreUsage usage{.data_bytes = contents_.data_bytes(),
+                       .history_bytes = quota_.history_bytes(values()),
+                       .quota_bytes = level.limit};
   usage.keys = values().now().size();
   usage.puts = puts_;
   usage.deletions = deletions_;
@@ -177,20 +196,10 @@ node::StateUsage MemoryStore::usage() const {
   usage.memory_bytes = usage.data_bytes + usage.history_bytes;
   usage.held_bytes = usage.data_bytes + std::max(usage.history_bytes, values().held_memory());
   usage.deletion_bytes = values().deletion_memory();
-  if (version() >= versions::v10) usage.snapshot_work = usage.data_bytes + usage.history_bytes / history_work_divisor;
   if (quota_.has_values_on_disk()) {
     usage.memory_bytes = contents_.data_memory() + values().history_memory();
-    usage.snapshot_work = contents_.data_memory() + values().history_memory() / history_work_divisor;
-    usage.snapshot_after = snapshot_after(usage.memory_bytes);
-    if (usage.snapshot_after) {
-      usage.unsaved_percent = unsaved_bytes_ * 100 / std::max(2 * *usage.snapshot_after, much_unsaved_bytes_min);
-    }
-    usage.unlogged_bytes = unlogged_bytes_;
-    usage.copied_bytes = copied_bytes_;
     usage.held_bytes = contents_.data_memory() + values().held_memory();
     usage.has_chosen_quota = quota_.settings().chosen_quota != 0 && !quota_.etcd_rules().quota;
-    usage.stored_bytes = contents_.database_bytes();
-    usage.has_waste = disk_->has_waste();
   }
   usage.held_bytes += accounts_.bytes() + tokens_.memory();
   if (is_counted_) usage.revision = kv::number_of(revision());
@@ -200,7 +209,6 @@ node::StateUsage MemoryStore::usage() const {
     const ClusterTime due = std::max(*end, ClusterTime{last_command_.ns + free_interval.ns});
     usage.upkeep_at = std::min(usage.upkeep_at.value_or(due), due);
   }
-  usage.is_slow_to_copy |= tokens_.size() > leases_copied_quickly || accounts_.bytes() > account_bytes_copied_quickly;
   usage.lease_due = leases().first_due();
   usage.has_revisions = true;
   usage.has_history = values().has_history();
@@ -264,17 +272,20 @@ void MemoryStore::list_changes(std::uint64_t first, bool have_expired) {
   long_changes_ = [then = std::make_shared<const VersionedMap>(values().copy()), first,
                    have_expired](const node::ShowChange& show) {
     const CowMap::Item* item = nullptr;
-    const std::function<Bytes()> event = [&] {
+    const std::function<Result<Bytes>()> event = [&]() -> Result<Bytes> {
       if (item->is_deletion()) {
         return encode(kv::Event(kv::DeletedEvent{.version = item->revision(), .expired = have_expired}));
       }
-      return kv::encode_put_event(item->revision(), item->owner(), ValueReader().read(item->view()).bytes);
+      const Result<Piece> value = ValueReader().read(item->view());
+      if (!value) return fail(value);
+      return kv::encode_put_event(item->revision(), item->owner(), value->bytes);
     };
+    Result<> shown;
     then->visit_changes(kv::revision_of_number(first), [&](const ChangeLog::Change& change) {
       item = change.now;
-      show(item->key(), event);
-      return true;
+      return (shown = show(item->key(), event)).has_value();
     });
+    return shown;
   };
 }
 

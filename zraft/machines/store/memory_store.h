@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "zraft/kv/account_table.h"
+#include "zraft/kv/store.h"
 #include "zraft/machines/store/contents.h"
 #include "zraft/machines/store/kv_store.h"
 #include "zraft/machines/store/last_decoded.h"
@@ -77,7 +78,8 @@ class MemoryStore final : public KvStore {
   [[nodiscard]] std::optional<BytesView> first_owned(std::uint64_t owner, BytesView from) const;
   // The numbers under which a lease owns keys, in a group of this version.
   [[nodiscard]] std::vector<std::uint64_t> owners_of(std::int64_t lease, std::uint16_t version) const;
-  [[nodiscard]] node::StateUsage usage() const;
+  [[nodiscard]] kv::StoreUsage usage() const;
+  [[nodiscard]] node::SnapshotNeeds snapshot_needs() const;
 
   [[nodiscard]] VersionedMap& values() { return contents_.values; }
   [[nodiscard]] const VersionedMap& values() const { return contents_.values; }

@@ -39,7 +39,7 @@ std::unexpected<Error> lost_value(const ValuePlace& place, const std::string& wh
   const Error error{Code::io, "cannot read a value at byte " + std::to_string(place.offset) + " of the file " +
                                   place.file->name() + " of the snapshot: " + why +
                                   ". The member checks its snapshot, and fetches another one if it is damaged"};
-  place.file->disk().fail(error);
+  place.file->disk().note_damage(error);
   return std::unexpected(error);
 }
 
@@ -54,16 +54,16 @@ Result<Piece> read_alone(const ValuePlace& place) {
 
 }  // namespace
 
-void ValueDisk::fail(const Error& why) {
+void ValueDisk::note_damage(const Error& why) {
   const std::scoped_lock lock(mutex_);
-  if (!failure_) failure_ = why;
-  has_failed_ = true;
+  if (!damage_) damage_ = why;
+  has_damage_ = true;
 }
 
-std::optional<Error> ValueDisk::failure() const {
-  if (!has_failed_) return std::nullopt;
+std::optional<Error> ValueDisk::damage() const {
+  if (!has_damage_) return std::nullopt;
   const std::scoped_lock lock(mutex_);
-  return failure_;
+  return damage_;
 }
 
 void ValueDisk::note_corrected(std::string name) {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The files that hold the large values of one store (large_value.h), and the only code that reads them. Each value is
-// verified, and if necessary corrected (parity.h). The first read that still fails is remembered, and the member then
-// stops: its answers and writes may lack that value, so check failure() before any of them leaves the store.
-// Thread-safe.
+// verified, and if necessary corrected (parity.h). The first read that still fails is remembered, so that the member
+// stops and repairs its snapshot. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -30,8 +29,8 @@ class ValueDisk {
   [[nodiscard]] ValueCache& cache() const { return *cache_; }
   [[nodiscard]] std::uint64_t slot_of(BytesView key) const { return mix(mix(0, number_), key); }
 
-  void fail(const Error& why);
-  [[nodiscard]] std::optional<Error> failure() const;
+  void note_damage(const Error& why);
+  [[nodiscard]] std::optional<Error> damage() const;
   // The names of the files in which a value needed a correction. Each is reported once.
   void note_corrected(std::string name);
   [[nodiscard]] std::vector<std::string> take_corrected();
@@ -49,10 +48,10 @@ class ValueDisk {
   const std::shared_ptr<ValueCache> cache_;
   const std::uint64_t number_;
   mutable std::mutex mutex_;
-  std::optional<Error> failure_;
+  std::optional<Error> damage_;
   std::vector<std::shared_ptr<const node::OpenPart>> retired_;
   std::vector<std::string> corrected_;
-  std::atomic<bool> has_failed_ = false;  // this and the next two save the lock
+  std::atomic<bool> has_damage_ = false;  // this and the next two save the lock
   std::atomic<bool> has_corrected_ = false;
   std::atomic<bool> has_retired_ = false;
   std::atomic<bool> has_waste_ = false;
@@ -94,7 +93,7 @@ class ValueFile {
 // Both functions block, and join neighbours into one read. Requires: the places are sorted by key_of().
 // Lets the disk begin with all reads at once.
 void announce_values(std::span<const ValuePlace> places);
-// Returns the values in the same order. Errors: io, which is the failure() of their disk from then on.
+// Returns the values in the same order. Errors: io, which is the damage() of their disk from then on.
 [[nodiscard]] Result<Pieces> read_values(std::span<const ValuePlace> places);
 
 }  // namespace zraft::machines

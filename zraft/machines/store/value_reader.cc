@@ -37,12 +37,15 @@ class ValueReader::Fetch final : public node::Fetch {
     announce_values(places_);
   }
 
-  void run() override {
-    values_ = read_values(places_).value_or(Pieces());
+  Result<> run() override {
+    Result<Pieces> read = read_values(places_);
+    if (!read) return fail(read);
+    values_ = std::move(*read);
     for (const auto& [slot, place] : sought_) {
       if (const Piece* value = find(this, key_of(place)))
         place.file->disk().cache().add(slot, key_of(place), value->bytes);
     }
+    return {};
   }
 
   [[nodiscard]] static const Piece* find(const node::Fetch* any, ValueCache::Key key) {
@@ -81,15 +84,15 @@ std::shared_ptr<node::Fetch> ValueReader::end_trial() {
   return std::make_shared<Fetch>(std::exchange(missed_, {}), std::move(earlier));
 }
 
-Piece ValueReader::read_large(const KvItem& item, bool is_sought) {
+Result<Piece> ValueReader::read_large(const KvItem& item, bool is_sought) {
   std::variant<Piece, ValuePlace> found = item.large->find();
   const auto* place = std::get_if<ValuePlace>(&found);
-  Piece piece = place == nullptr ? std::get<Piece>(std::move(found)) : read_at(*place, item, is_sought);
-  if (mode_ == Mode::pinning) pinned_.emplace_back(item.large, piece);
+  Result<Piece> piece = place == nullptr ? std::get<Piece>(std::move(found)) : read_at(*place, item, is_sought);
+  if (piece && mode_ == Mode::pinning) pinned_.emplace_back(item.large, *piece);
   return piece;
 }
 
-Piece ValueReader::read_at(const ValuePlace& place, const KvItem& item, bool is_sought) {
+Result<Piece> ValueReader::read_at(const ValuePlace& place, const KvItem& item, bool is_sought) {
   if (const Piece* fetched = Fetch::find(fetched_.get(), key_of(place))) return *fetched;
   const ValueDisk& disk = place.file->disk();
   const std::uint64_t slot = disk.slot_of(item.key);
@@ -104,7 +107,8 @@ Piece ValueReader::read_at(const ValuePlace& place, const KvItem& item, bool is_
     if (pinned == item.large && piece.bytes.size() == place.size && crc32c(piece.bytes) == place.checksum) return piece;
   }
   Result<Pieces> values = read_values({&place, 1});
-  return values ? std::move(values->front()) : Piece();
+  if (!values) return fail(values);
+  return std::move(values->front());
 }
 
 }  // namespace zraft::machines

@@ -7,7 +7,7 @@
 //         ^                                            '-- a worker runs the fetch --.
 //         '--------------------------------------------------------------------------'
 //
-// A value that is missing or cannot be read appears empty: see ValueDisk::failure(). Each thread needs its own reader.
+// In a trial, a value that is missing appears empty, and the answer is void. Each thread needs its own reader.
 #pragma once
 
 #include <memory>
@@ -23,8 +23,8 @@ namespace zraft::machines {
 class ValueReader {
  public:
   // The result of a small value is valid as long as the item's views. `is_sought`: a client has named the key, so a
-  // fetch adds the value to the cache.
-  [[nodiscard]] Piece read(const KvItem& item, bool is_sought = false) {
+  // fetch adds the value to the cache. Errors: those of read_values().
+  [[nodiscard]] Result<Piece> read(const KvItem& item, bool is_sought = false) {
     return item.large == nullptr ? Piece{nullptr, item.value} : read_large(item, is_sought);
   }
 
@@ -48,8 +48,8 @@ class ValueReader {
     std::vector<std::pair<std::uint64_t, ValuePlace>> sought;  // with their slots in the cache
   };
 
-  [[nodiscard]] Piece read_large(const KvItem& item, bool is_sought);
-  [[nodiscard]] Piece read_at(const ValuePlace& place, const KvItem& item, bool is_sought);
+  [[nodiscard]] Result<Piece> read_large(const KvItem& item, bool is_sought);
+  [[nodiscard]] Result<Piece> read_at(const ValuePlace& place, const KvItem& item, bool is_sought);
 
   Mode mode_ = Mode::blocking;
   std::shared_ptr<node::Fetch> fetched_;

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the job queue in the simulator.
+//
+//   jobs_test [FIRST_SEED [SEEDS]]
+#include <zraft/testing/simulation.h>
+
+#include <iostream>
+
+#include "queue.h"
+
+zraft::Bytes draw_command(zraft::Random& random) {
+  const std::string job = "job " + std::to_string(random.below(60));
+  switch (random.below(7)) {
+    case 0: return "nonsense";
+    case 1:
+    case 2: return Order{"add", job, ""}.text();
+    case 3:
+    case 4: return Order{"give", job, "worker " + std::to_string(random.below(3))}.text();
+    default: return Order{"finish", job, ""}.text();
+  }
+}
+
+int main(int argc, char** argv) {
+  zraft::testing::Simulation simulation{
+      .factory = [] { return std::make_unique<JobQueue>(std::make_shared<Database>()); },
+      .command = draw_command,
+      .queries = {"waiting", "taken", "done"},
+      .context = [](zraft::BytesView command) { return std::make_shared<Order>(Order::parse(command)); },
+  };
+  if (argc > 1) simulation.first_seed = std::strtoull(argv[1], nullptr, 10);
+  if (argc > 2) simulation.seeds = std::strtoull(argv[2], nullptr, 10);
+  const zraft::Result<zraft::testing::Counts> counts = zraft::testing::simulate(simulation);
+  std::cout << (counts ? describe(*counts) : counts.error().text) << "\n";
+  return counts ? 0 : 1;
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Internal: the functions of a Node (embed.h) that only zraftd needs. The types that they name are not installed.
+#pragma once
+
+#include <memory>
+
+#include "zraft/base/move_only_function.h"
+#include "zraft/base/result.h"
+#include "zraft/base/time.h"
+
+namespace zraft::net {
+class TlsContext;
+struct PlainPage;
+struct Reply;
+struct RequestBody;
+}  // namespace zraft::net
+
+namespace zraft::host {
+
+class Host;
+
+class HostInside {
+ public:
+  HostInside(const HostInside&) = delete;
+  HostInside& operator=(const HostInside&) = delete;
+  HostInside(HostInside&&) = delete;
+  HostInside& operator=(HostInside&&) = delete;
+
+  // The certificates of this host, for other servers and clients in the process. Null: no TLS.
+  [[nodiscard]] const std::shared_ptr<net::TlsContext>& tls() const;
+  [[nodiscard]] bool uses_unix_sockets() const;
+  // Runs `task` on the loop of the first shard. Discards it if the host stops first.
+  void post(MoveOnlyFunction<void(Host&)> task);
+  void set_page(net::PlainPage page);  // on the port of this host; see net/tcp_network.h
+  // Serves a request as if it came from a client. `done` runs on the loop of any shard, or is discarded if the host
+  // stops first. Requests may overtake each other. Requires: this is not a child of fork().
+  void submit(net::RequestBody body, Duration timeout, MoveOnlyFunction<void(net::Reply)> done);
+  // The same, but blocks until it is answered. Error: stopped.
+  [[nodiscard]] net::Reply call(net::RequestBody body, Duration timeout);
+  // Lets any thread report the outcome of a request that Host::authorise has allowed. Null stays null.
+  [[nodiscard]] MoveOnlyFunction<void(const Error&)> from_any_thread(MoveOnlyFunction<void(const Error&)> audited);
+
+ protected:
+  // --- internal: the state of the derived class ---
+  struct World;
+  explicit HostInside(std::unique_ptr<World> world);
+  ~HostInside();
+
+  std::unique_ptr<World> world_;
+};
+
+}  // namespace zraft::host

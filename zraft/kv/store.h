@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What a host asks the built-in store beside commands and queries: its size, its leases, its alarms and its users.
+// Each function takes microseconds, and is called while no function of the state machine runs.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "zraft/base/bytes.h"
+#include "zraft/base/time.h"
+
+namespace zraft::kv {
+
+// All zeros for other state machines.
+struct StoreUsage {
+  std::uint64_t data_bytes = 0;
+  std::uint64_t history_bytes = 0;
+  std::uint64_t memory_bytes = 0;              // the part of both that is always in memory
+  std::uint64_t held_bytes = 0;                // what that takes at this member, with what it has not freed yet
+  std::uint64_t deletion_bytes = 0;            // what a deletion of all keys would add to that
+  bool has_chosen_quota = false;               // its data may take twice the memory of the default quota
+  std::uint64_t counted_bytes = 0;             // the bytes that the quota limits
+  std::uint64_t quota_bytes = 0;               // 0: none
+  std::optional<std::uint64_t> default_quota;  // empty: the group has no settings yet
+  std::optional<std::uint64_t> revision;       // set if the store counts revisions instead of using log indexes
+  std::optional<ClusterTime> upkeep_at;        // from this time on, applying a command would free memory
+  std::optional<ClusterTime> lease_due;        // before this time, no lease is overdue
+  std::uint64_t keys = 0;
+  std::uint64_t puts = 0;  // keys put since this process started or restored the state
+  std::uint64_t deletions = 0;
+  bool has_revisions = false;  // the state understands revisions.h, and signed messages (accounts.h)
+  bool has_history = false;
+  bool has_alarm = false;
+  std::uint64_t account_changes = 0;  // 0: authentication is off
+};
+
+class Store {
+ public:
+  virtual ~Store() = default;
+
+  [[nodiscard]] virtual StoreUsage usage() const = 0;
+  // The leader answers the entries from the index `first` on, or the next queries, at `now`. Clients count a time to
+  // live from its answer.
+  virtual void on_answered(std::uint64_t first, ClusterTime now) = 0;
+  // Returns commands for some of the leases that are overdue at `now`, if no time to live began before `since`. Each
+  // ends its lease, unless that is renewed first. May postpone StoreUsage::lease_due. Requires: `since` never falls.
+  [[nodiscard]] virtual std::vector<Bytes> ends_of_leases(ClusterTime now, ClusterTime since) = 0;
+};
+
+}  // namespace zraft::kv

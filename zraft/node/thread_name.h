@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Names the calling thread for top, debuggers and profilers.
+#pragma once
+
+#include <pthread.h>
+
+#include <string>
+
+namespace zraft::node {
+
+// The name is "zraft-" and `job`, which may have 9 characters.
+inline void name_thread(const std::string& job) { ::pthread_setname_np(::pthread_self(), ("zraft-" + job).c_str()); }
+
+}  // namespace zraft::node

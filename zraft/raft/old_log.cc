@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A member that needs entries from before the base gets them from the leader's disk, as long as the caller finds that
+// cheaper than a snapshot (thesis 5.1 leaves this choice to the leader). They travel in ordinary appends, within the
+// usual window, so the member knows no difference.
+//
+// These entries are committed, so an answer of the disk is true whenever it comes, also in a later term. The core does
+// not know their terms. So the disk finds where two logs may agree, and Progress remembers the last position.
+#include <utility>
+
+#include "zraft/raft/core.h"
+
+namespace zraft::raft {
+
+void Core::catch_up(Progress& progress) {
+  if (!reads_old_log_) return offer_snapshot(progress);
+  if (progress.awaits_disk() || !progress.can_send(config_.replication)) return;
+  progress.set_awaits_disk(true);
+  out_.old_reads.push_back({.member = progress.id(), .bound = progress.bound()});
+}
+
+// If the answer is of no use any more, the next output asks again.
+void Core::on(const OldEntries& input) {
+  auto* const role = std::get_if<Leader>(&role_);
+  Progress* const progress = role == nullptr ? nullptr : role->progresses.find(input.member);
+  if (progress == nullptr || !progress->awaits_disk()) return;
+  progress->set_awaits_disk(false);
+  if (input.asked != progress->next() - 1 || !progress->can_send(config_.replication)) return;
+  if (!input.previous || input.entries.empty()) return offer_snapshot(*progress);
+  const Index previous = input.previous->index;
+  const bool may_go_back = progress->state() == Progress::State::probe && progress->match() <= previous;
+  if (previous != input.asked && !(previous < input.asked && may_go_back)) {
+    return progress->set_term_max({UINT64_MAX});
+  }
+  std::size_t bytes = 0;
+  for (const Record& record : input.entries) bytes += record.size();
+  progress->on_sent_old(*input.previous, input.entries.back().position(), bytes);
+  send(input.member, Append{.previous = *input.previous, .commit = commit_, .entries = input.entries});
+}
+
+// P32: the member rejects an empty append if it lacks the entries before. If those in flight came from the memory, and
+// were dropped since, their term is unknown, so the leader begins anew.
+void Core::look_for_lost_message(Progress& progress) {
+  if (!reads_old_log_ || progress.state() == Progress::State::snapshot || progress.can_send(config_.replication))
+    return;
+  const std::optional<Position> previous = progress.old_previous();
+  if (!previous) return progress.probe_again();
+  send(progress.id(), Append{.previous = *previous, .commit = commit_, .entries = {}});
+}
+
+}  // namespace zraft::raft

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What zraft does with the data directory for a member with a DiskStateMachine: it measures the files of the machine,
+// and keeps the journal of its sessions (session/session_journal.h) in a directory beside them. All functions block.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "zraft/raft/numbers.h"
+#include "zraft/storage/file.h"
+
+namespace zraft::snapshots {
+
+// Each member has one directory in it, named after its log, once it needs one.
+constexpr const char* journals_directory = "sessions";
+[[nodiscard]] std::string journal_directory_of(raft::GroupId log);
+
+// See session::JournalFiles.
+[[nodiscard]] Result<Bytes> read_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
+                                              std::uint64_t size);
+[[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
+                                          std::uint64_t offset, BytesView bytes);
+
+// The size of the files of the machine, as far as they can be seen.
+[[nodiscard]] std::uint64_t machine_bytes(storage::Files& files, raft::GroupId log);
+
+}  // namespace zraft::snapshots

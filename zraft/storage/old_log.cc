@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See old_log.h.
+#include "zraft/storage/old_log.h"
+
+#include <algorithm>
+#include <iterator>
+#include <variant>
+
+#include "zraft/base/checksum.h"
+#include "zraft/storage/directory.h"
+#include "zraft/storage/segment.h"
+
+namespace zraft::storage {
+namespace {
+
+constexpr std::uint64_t passed_at_once = std::uint64_t{32} << 20;
+constexpr std::uint64_t stretch_bytes = std::uint64_t{256} << 10;  // in the file
+// The segments have the entries of other groups too. Passing them costs less than sending and restoring as much.
+constexpr std::uint64_t passed_for_state_byte = 4;
+
+std::unexpected<Error> entries_are_gone() { return fail(Code::not_found, "the log on the disk does not reach back"); }
+std::unexpected<Error> state_is_smaller() { return fail(Code::too_large, "the state is smaller than what it lacks"); }
+
+}  // namespace
+
+Result<std::optional<OldLog::Found>> OldLog::read(const Wanted& wanted) {
+  Result<std::optional<Found>> found = read_some(wanted);
+  file_.reset();  // or a removed file would keep its space
+  return found;
+}
+
+Result<std::optional<OldLog::Found>> OldLog::read_some(const Wanted& wanted) {
+  const raft::Index bound = wanted.bound.index;
+  if (!begun_for_ || bound < std::min(*begun_for_, first_known())) {
+    if (Result<> begun = begin(wanted); !begun) return fail(begun);
+  }
+  if (verified_ <= bound) {
+    const Result<bool> is_there = pass_on_to(wanted);
+    if (!is_there) return fail(is_there);
+    if (!*is_there) return std::nullopt;
+  }
+  if (bound < first_known()) return entries_are_gone();
+  const raft::Index previous = last_within(wanted.bound);
+  Found found{.previous = {.term = term_at(previous).value_or(raft::Term{}), .index = previous}, .entries = {}};
+  std::size_t bytes = 0;
+  for (raft::Index index = next(previous); index <= verified_; index = next(index)) {
+    if (Result<> taken = take_more(index); !taken) return fail(taken);
+    bytes += ready_.front().size();
+    if (!found.entries.empty() && bytes > wanted.message_bytes) break;
+    found.entries.push_back(std::move(ready_.front()));
+    ready_.pop_front();
+  }
+  return found;
+}
+
+// --- files ---
+
+// A segment may become a spare at any time, but not the other way round.
+Result<> OldLog::open(std::uint64_t segment) {
+  if (file_ != nullptr && file_number_ == segment) return {};
+  const std::string spare = join(source_.directory, spare_name(segment));
+  auto opened = files_.open(join(source_.directory, segment_name(segment)), OpenMode::read);
+  if (!opened) opened = files_.open(spare, OpenMode::read);
+  if (!opened) return files_.exists(spare).value_or(true) ? fail(opened) : entries_are_gone();
+  file_ = std::move(*opened);
+  file_number_ = segment;
+  return {};
+}
+
+Result<std::optional<OldLog::Batch>> OldLog::batch_at(Cursor& cursor) {
+  const Place place = cursor.place;
+  if (Result<> opened = open(place.segment); !opened) return fail(opened);
+  Result<Bytes> bytes = file_->read(place.offset, block_size);
+  if (!bytes) return fail(bytes);
+  const Result<BatchHeader> header = decode_batch_header(*bytes);
+  if (!header || !header->stands_at(source_.directory_id, place.segment, place.offset)) return std::nullopt;
+  if (header->extent() > block_size && header->extent() <= segment_size_max) {
+    bytes = file_->read(place.offset, header->extent());
+    if (!bytes) return fail(bytes);
+  }
+  const auto owner = std::make_shared<const Bytes>(std::move(*bytes));
+  const BytesView body = BytesView(*owner).substr(std::min(batch_header_size, owner->size()), header->body_length);
+  if (cursor.chain.value_or(header->chain) != header->chain || crc32c(body) != header->body_checksum) {
+    return std::nullopt;
+  }
+  auto items = decode_items(owner, body, header->item_count);
+  if (!items) return fail(items);
+  std::erase_if(*items, [this](const Item& item) { return item.group != group_; });
+  cursor = {.place = {.segment = place.segment, .offset = place.offset + header->extent()}, .chain = header->checksum};
+  return Batch{.place = place, .size = header->extent(), .items = std::move(*items)};
+}
+
+// The chain tells the end of a segment from a damaged batch.
+Result<OldLog::Batch> OldLog::next_batch(Cursor& cursor) {
+  const std::uint64_t segment = cursor.place.segment;
+  auto batch = batch_at(cursor);
+  if (batch && !*batch && cursor.chain) {
+    cursor.place = {.segment = segment + 1};
+    batch = batch_at(cursor);
+  }
+  if (!batch) return fail(batch);
+  if (std::optional<Batch>& found = *batch) return std::move(*found);
+  return fail(Code::corrupt, "the old segment " + segment_name(segment) + " is damaged, or was used again");
+}
+
+// --- the first pass ---
+
+// An entry that the log lacks at the start of a segment is written there or later.
+Result<> OldLog::begin(const Wanted& wanted) {
+  const auto names = files_.list(source_.directory);
+  if (!names) return fail(names);
+  std::uint64_t segment = 0;
+  for (const std::string& name : *names) segment = std::max(segment, parse_segment_name(name).value_or(0));
+  std::uint64_t to_pass = 0;
+  raft::Index last;
+  for (bool is_used = false; segment > 0; --segment) {
+    Cursor cursor{.place = {.segment = segment}, .chain = std::nullopt};
+    const auto batch = batch_at(cursor);
+    if (!batch) return fail(batch);
+    const std::optional<Batch>& first = *batch;
+    if (!first && is_used) return entries_are_gone();
+    if (!first) continue;  // it was made in advance
+    is_used = true;
+    const auto* carry = first->items.empty() ? nullptr : std::get_if<CarryItem>(&first->items.front().body);
+    last = carry == nullptr ? raft::Index{} : carry->last;
+    if (carry == nullptr || last < wanted.bound.index) break;
+    if (last < wanted.base.index) to_pass += source_.segment_size;
+    if (to_pass / passed_for_state_byte > wanted.state_bytes) return state_is_smaller();
+  }
+  begun_for_ = wanted.bound.index;
+  passed_ = {.place = {.segment = segment}, .chain = std::nullopt};
+  begin_after({.term = {}, .index = last});
+  before_.reset();
+  return {};
+}
+
+void OldLog::begin_after(raft::Position base) {
+  before_ = base;
+  first_ = next(base.index);
+  last_ = base.index;
+  verified_ = {};
+  stretches_.clear();
+  next_ = {};
+  ready_.clear();
+}
+
+// Returns true when it has reached the base.
+Result<bool> OldLog::pass_on_to(const Wanted& wanted) {
+  for (std::uint64_t bytes = 0; term_at(wanted.base.index) != wanted.base.term;) {
+    if (bytes >= passed_at_once) return false;
+    const Result<Batch> batch = next_batch(passed_);
+    if (!batch) return fail(batch);
+    bytes += batch->size;
+    for (const Item& item : batch->items) {
+      if (Result<> noted = note(item, batch->place); !noted) return fail(noted);
+    }
+    if (wanted.bound.index < first_known() && before_) return entries_are_gone();
+    const Stretch* const from = stretch_of(next(wanted.bound.index));
+    if (from != nullptr && bytes_ - from->bytes_before > wanted.state_bytes) return state_is_smaller();
+  }
+  verified_ = wanted.base.index;
+  return true;
+}
+
+Result<> OldLog::note(const Item& item, Place place) {
+  if (const auto* entries = std::get_if<EntriesItem>(&item.body)) {
+    for (const raft::Record& record : entries->records) {
+      if (Result<> noted = note(record, place); !noted) return noted;
+    }
+  } else if (const auto* cut = std::get_if<TruncateItem>(&item.body); cut != nullptr && cut->from <= last_) {
+    while (!stretches_.empty() && cut->from <= stretches_.back().first.index) stretches_.pop_back();
+    if (cut->from < first_) before_.reset();
+    first_ = std::min(first_, cut->from);
+    last_ = cut->from - 1;
+  } else if (const auto* start = std::get_if<GroupStartItem>(&item.body)) {
+    begin_after(start->base.last);
+  } else if (const auto* mark = std::get_if<MarkItem>(&item.body)) {
+    // The snapshot of another member may replace entries that were never committed.
+    const raft::Position base = mark->base.last;
+    if (last_ < base.index || term_at(base.index).value_or(base.term) != base.term) begin_after(base);
+  }
+  return {};
+}
+
+Result<> OldLog::note(const raft::Record& record, Place place) {
+  if (record.index() != next(last_)) return fail(Code::corrupt, "the old entries have a gap");
+  const auto is_continued = [&](const Stretch& last) {
+    return last.first.term == record.term() && last.place.segment == place.segment &&
+           place.offset < last.place.offset + stretch_bytes;
+  };
+  if (stretches_.empty() || !is_continued(stretches_.back())) {
+    stretches_.push_back({.first = record.position(), .place = place, .bytes_before = bytes_});
+  }
+  last_ = record.index();
+  bytes_ += record.size();
+  return {};
+}
+
+// --- what it has noted ---
+
+const OldLog::Stretch* OldLog::stretch_of(raft::Index index) const {
+  const auto after =
+      std::ranges::upper_bound(stretches_, index, {}, [](const Stretch& one) { return one.first.index; });
+  return after == stretches_.begin() || last_ < index ? nullptr : &*std::prev(after);
+}
+
+std::optional<raft::Term> OldLog::term_at(raft::Index index) const {
+  if (before_ && before_->index == index) return before_->term;
+  const Stretch* const stretch = stretch_of(index);
+  return stretch == nullptr ? std::nullopt : std::optional(stretch->first.term);
+}
+
+// If all noted terms are later, the member rejects the first entry, and the next bound is before it.
+raft::Index OldLog::last_within(raft::Position bound) const {
+  raft::Index index = bound.index;
+  for (const Stretch* at = stretch_of(index); at != nullptr && bound.term < at->first.term; at = stretch_of(index)) {
+    index = at->first.index - 1;
+  }
+  return std::max(index, first_known());
+}
+
+// --- the second pass ---
+
+// Ensures: the entry is the first of `ready_`. Requires: it is noted and verified.
+Result<> OldLog::take_more(raft::Index wanted) {
+  if (!ready_.empty() && ready_.front().index() == wanted) return {};
+  // After the last verified entry, the cursor may have passed later ones.
+  if (!ready_.empty() || next_ != wanted) taken_ = {.place = stretch_of(wanted)->place, .chain = std::nullopt};
+  ready_.clear();
+  next_ = wanted;
+  while (ready_.empty()) {
+    const Result<Batch> batch = next_batch(taken_);
+    if (!batch) return fail(batch);
+    for (const Item& item : batch->items) {
+      const auto* entries = std::get_if<EntriesItem>(&item.body);
+      if (entries == nullptr) continue;
+      for (const raft::Record& record : entries->records) {
+        if (record.index() != next_ || term_at(next_) != record.term()) continue;
+        // In a buffer of its own, a small entry does not keep a large batch in memory.
+        ready_.push_back(record.alone());
+        next_ = next_ == verified_ ? raft::Index{} : next(next_);
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace zraft::storage
