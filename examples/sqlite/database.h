@@ -20,13 +20,16 @@ class Database final : public zraft::DiskStateMachine {
       const auto refuse = [](sqlite3_context* call, int, sqlite3_value**) {
         sqlite3_result_error(call, "the result of a function would differ between members: pass a value instead", -1);
       };
-      sqlite3_create_function(db_.get(), name, -1, SQLITE_UTF8, nullptr, refuse, nullptr, nullptr);
+      for (const int arguments : {-1, 0, 1, 2}) {
+        sqlite3_create_function(db_.get(), name, arguments, SQLITE_UTF8, nullptr, refuse, nullptr, nullptr);
+      }
     }
     sqlite3_limit(db_.get(), SQLITE_LIMIT_COLUMN, 200);  // with the limit of a value, it bounds the memory of a row
     sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_DQS_DDL, 0, nullptr);  // "b" must not be a text now and a column later
     sqlite3_drop_modules(db_.get(), nullptr);  // some virtual tables show the file or the connection
     sqlite3_set_authorizer(db_.get(), authorize, this);
-    sqlite3_progress_handler(db_.get(), 100'000'000, [](void*) { return 1; }, nullptr);  // ends an endless statement
+    const auto on_steps = [](void* self) { return ++static_cast<Database*>(self)->steps_ > 10'000 ? 1 : 0; };
+    sqlite3_progress_handler(db_.get(), 10'000, on_steps, this);  // ends an endless command
     const auto on_row = [](void* self, int, const char*, const char*, sqlite3_int64 rowid) {
       if (rowid == INT64_MAX) static_cast<Database*>(self)->has_last_rowid_ = true;  // the next one would be random
     };
@@ -142,6 +145,10 @@ class Database final : public zraft::DiskStateMachine {
   // Runs the SQL of a client. A mistake in it is an answer, the same at all members. A problem of this member is not.
   zraft::Result<zraft::Bytes> execute(zraft::BytesView sql, Caller caller) const {
     if (count_words(sql, "select") > nesting_max) return "error: it has over 250 times the word SELECT";
+    for (const char* table :
+         {"zraft_bookmark", "sqlite_master", "sqlite_schema"}) {  // their rows differ between members
+      if (caller == Caller::command && count_words(sql, table) > 0) return "error: it names " + std::string(table);
+    }
     zraft::Bytes rows = "ok";
     const auto add_row = [](void* to, int count, char** values, char** names) {
       if (count == 8 && names[1] == std::string_view("opcode")) return 1;  // EXPLAIN shows pages of this member
@@ -152,16 +159,18 @@ class Database final : public zraft::DiskStateMachine {
     const auto used = used_pages();
     if (!used) return zraft::fail(used);
     if (auto limited = set_limits(*used + pages_max, 2'000'000); !limited) return zraft::fail(limited);
-    caller_ = caller, sql_ = sql, has_last_rowid_ = false, calls_ = 0;
+    caller_ = caller, sql_ = sql, has_last_rowid_ = false, calls_ = steps_ = 0;
     SpaceLimits::is_disk_full = false, SpaceLimits::temporary_bytes = 0;
     const int status = sqlite3_exec(db_.get(), std::string(sql).c_str(), add_row, &rows, nullptr);
-    caller_ = Caller::self;
+    caller_ = Caller::self, steps_ = 0;
+    // Some expressions give an index other keys than its table expects. That is the same at all members.
+    const bool is_of_index = sqlite3_extended_errcode(db_.get()) == SQLITE_CORRUPT_INDEX;
     const std::unexpected<zraft::Error> problem = failure(db_);
     const std::string mistake = std::string("error: ") + sqlite3_errmsg(db_.get());
     if (auto lifted = set_limits(INT32_MAX, INT32_MAX); !lifted) return zraft::fail(lifted);
     for (const int own : {SQLITE_IOERR, SQLITE_NOMEM, SQLITE_CANTOPEN, SQLITE_CORRUPT, SQLITE_NOTADB, SQLITE_BUSY,
                           SQLITE_READONLY, SQLITE_PERM, SQLITE_PROTOCOL}) {
-      if (status == own) return problem;
+      if (status == own && !is_of_index) return problem;
     }
     if (SpaceLimits::is_disk_full) return problem;
     const auto used_now = used_pages();
@@ -207,7 +216,6 @@ class Database final : public zraft::DiskStateMachine {
     const auto is = [](const char* name, const char* other) { return sqlite3_stricmp(name, other) == 0; };
     const auto is_any = [action](auto... actions) { return ((action == actions) || ...); };
     const bool reads = is_any(SQLITE_SELECT, SQLITE_READ, SQLITE_FUNCTION, SQLITE_RECURSIVE);
-    if (action == SQLITE_READ && is(second, "rootpage")) return SQLITE_IGNORE;  // it differs between members
     // Each call may keep a large value in memory, and each trigger or view takes a part of the stack.
     const bool is_call = action == SQLITE_FUNCTION || (trigger != nullptr && action != SQLITE_READ);
     // A new column with such a name would change the meaning of an index, which SQLite then takes for damaged.
@@ -227,6 +235,6 @@ class Database final : public zraft::DiskStateMachine {
   std::vector<zraft::Bytes> batch_;  // the commands that have succeeded since the last commit
   mutable Caller caller_ = Caller::self;
   mutable zraft::BytesView sql_;
-  mutable int calls_ = 0;
+  mutable int calls_ = 0, steps_ = 0;
   mutable bool has_last_rowid_ = false;
 };

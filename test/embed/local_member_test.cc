@@ -323,6 +323,7 @@ TEST_F(Handles, ShowLeaderMembersAndNotesUntilTheRemovalAndTheEnd) {
   start(3);
   const auto member = handle(2);
   EXPECT_EQ(member->view().state, State::absent);
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::destroy_member, timeout)), "not_found");
   const client::NewGroup group{.peers = peers_, .backend = "journal"};
   ASSERT_EQ(outcome_of(member->wait_for(&LocalMember::ensure_group, group, timeout)), "ok");
   EXPECT_EQ(member->wait_for(&LocalMember::transfer_leadership, peers_[0], timeout), peers_[0]);
@@ -335,7 +336,7 @@ TEST_F(Handles, ShowLeaderMembersAndNotesUntilTheRemovalAndTheEnd) {
   const client::MemberChange without{.gone = {peers_[2]}};
   ASSERT_EQ(outcome_of(handle(0)->wait_for(&LocalMember::change_members, without, timeout)), "ok");
   EXPECT_TRUE(sees(*nodes_[2], [](const GroupView& view) { return view.state >= State::removed; }));
-  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::destroy_group, peers_[2], timeout)), "ok");
+  EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::destroy_member, timeout)), "ok");
   const client::MemberChange again{.voters = {peers_[2]}, .present = {peers_[0]}};
   EXPECT_EQ(outcome_of(member->wait_for(&LocalMember::change_members, again, timeout)), "ok");
   const auto staying = handle(1, {.on_change = [this](const GroupView& view) {

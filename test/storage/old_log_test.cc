@@ -15,6 +15,7 @@ class OldSegments : public testing::Test {
  protected:
   OldSegments() {
     options_.old_bytes_wanted = [this] { return wanted_bytes_; };
+    options_.state_bytes = [this] { return state_bytes_; };
     restart();
     life_->start(group_a);
     life_->start(group_b);
@@ -62,6 +63,7 @@ class OldSegments : public testing::Test {
   }
 
   std::uint64_t wanted_bytes_ = std::uint64_t{1} << 30;
+  std::uint64_t state_bytes_ = 0;
   storage::Wal::Options options_ = small_log();
   MemoryDisk disk_;
   std::unique_ptr<LogLife> life_;
@@ -103,6 +105,13 @@ TEST_F(OldSegments, AreNotReadIfTheStateIsSmaller) {
   release();
   EXPECT_EQ(read_after(1, 100'000).error().code, Code::too_large);
   EXPECT_EQ(read_after(90, 100'000), 10U);
+}
+
+TEST_F(OldSegments, LeaveRoomForTheNextSnapshot) {
+  disk_.bytes_max = options_.max_segment_size * 400;
+  state_bytes_ = options_.max_segment_size * 330;
+  for (int round = 0; round < 12; ++round) append(options_.max_segment_size * 10 / 4'096), release();
+  EXPECT_GE(life_->files.space().value().free, state_bytes_);
 }
 
 TEST_F(OldSegments, StayWithinTheWantedSizeAndGoWhenNobodyLags) {

@@ -104,6 +104,8 @@ TEST_F(SqliteExample, AFailingCommandHasNoEffectAndKeepsItsBatch) {
            "CREATE INDEX i ON t(\"b\")",
            "CREATE INDEX i ON t(true); ALTER TABLE t ADD COLUMN true",
            "EXPLAIN SELECT * FROM t",
+           "VALUES (hex(fts3_tokenizer('simple')))",
+           "CREATE TABLE m(id INTEGER PRIMARY KEY, bookmark BLOB); INSERT INTO m SELECT * FROM zraft_bookmark",
            "CREATE VIEW u AS SELECT 1",
            "WITH a0 AS (SELECT 1)" + repeated(", a# AS (SELECT * FROM a0)", 300) + " SELECT 1",
            "SELECT CASE" + repeated(" WHEN length(hex(zeroblob(990000 - #))) = 1 THEN 1", 1'000) + " END",
@@ -126,7 +128,20 @@ TEST_F(SqliteExample, TheResultsDoNotDependOnTheBatchesOrThePages) {
   const std::string before = apply("SELECT v FROM t");
   EXPECT_TRUE(apply("INSERT OR ROLLBACK INTO t VALUES (1, 'x')").starts_with("error: "));
   EXPECT_EQ(apply("SELECT v FROM t"), before);
-  EXPECT_EQ(apply("SELECT rootpage FROM sqlite_master WHERE name = 't'"), "ok\nNULL");
+  EXPECT_TRUE(apply("SELECT rootpage FROM sqlite_master").starts_with("error: "));
+  EXPECT_EQ(apply("CREATE TABLE u(rootpage); INSERT INTO u VALUES (1); SELECT * FROM u"), "ok\n1");
+}
+
+// Some versions of SQLite take these indexes for damaged.
+TEST_F(SqliteExample, AnIndexThatDisagreesWithItsTableIsNoFailure) {
+  for (const char* sql : {"CREATE TABLE u(a); CREATE INDEX i ON u(json_array(a)); INSERT INTO u VALUES (json('{}'))",
+                          "DELETE FROM u WHERE rowid = 1", "DROP TABLE u; CREATE TABLE u(a); INSERT INTO u VALUES (1)",
+                          "ALTER TABLE u ADD COLUMN b REAL DEFAULT 9007199254740993; CREATE INDEX i ON u(b)",
+                          "UPDATE u SET a = 2", "DELETE FROM u WHERE a = 2"}) {
+    EXPECT_FALSE(apply(sql).starts_with("failure")) << sql;
+  }
+  EXPECT_TRUE(database_->commit("second"));
+  EXPECT_EQ(query("SELECT * FROM t"), "ok\n1|a");
 }
 
 // SQLite calls this a full disk.

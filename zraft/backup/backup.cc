@@ -65,6 +65,8 @@ Result<> check_names(const std::vector<std::string>& names, const std::string& f
   return {};
 }
 
+constexpr std::uint64_t last_index_max = 4'000'000'000'000'000;  // the ids of sessions need indexes below 2^52
+
 class TemporaryDirectory {
  public:
   TemporaryDirectory() = default;
@@ -185,7 +187,7 @@ Result<Restoration> restore_backup(const RestoreOptions& options) {
 Result<> import_group(const ImportOptions& options, node::SnapshotTask write) {
   const client::NewGroup& group = options.group;
   if (Result<> valid = check_names(group.peers, "name@host:port", net::parse_peer); !valid) return valid;
-  if (options.last_index >= std::uint64_t{1} << 48) return fail(Code::bad_request, "last_index must be below 2^48");
+  if (options.last_index >= last_index_max) return fail(Code::bad_request, "last_index must be below 4 * 10^15");
   if (write == nullptr) return fail(Code::bad_request, "the task of the import is empty");
   auto tls = net::TlsContext::load(options.tls);
   if (!tls) return fail(tls);

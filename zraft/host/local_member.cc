@@ -512,8 +512,8 @@ void LocalMember::transfer_leadership(std::string peer, Duration timeout, Done<s
                  std::move(peer), state_->deadline_of(timeout));
 }
 
-void LocalMember::destroy_group(std::string at, Duration timeout, Done<void> done) {
-  state_->accept("the callback of destroy_group()", 0, std::move(done), &MemberRequests::destroy_group, std::move(at),
+void LocalMember::destroy_member(Duration timeout, Done<void> done) {
+  state_->accept("the callback of destroy_member()", 0, std::move(done), &MemberRequests::destroy_member, view().self,
                  state_->deadline_of(timeout));
 }
 

@@ -103,13 +103,14 @@ class LocalMember {
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
 
-  // See Client (client/client.h) for these four. The name of the group may be left out. A node without a member finds
+  // See Client (client/client.h) for these three. The name of the group may be left out. A node without a member finds
   // the group through MemberChange::present, so it can add itself.
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
   void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // and their notes
   void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);  // gives the new leader
-  // A removed member must be destroyed before its node can join again: `at` is then GroupView::self.
-  void destroy_group(std::string at, Duration timeout, Done<void> done);
+  // Stops the member in this process and deletes its data. A node whose member was removed needs that before it can
+  // join again. Errors: not_found (it has none).
+  void destroy_member(Duration timeout, Done<void> done);
   // Lets this member write a snapshot, and ends when that is durable. Errors: those of the state machine and the disk.
   void take_snapshot(Duration timeout, Done<void> done);
 

@@ -185,8 +185,10 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
   client::transfer_leadership(loop_, *client_, client_->group(), std::move(peer), deadline, tracked(std::move(done)));
 }
 
-void MemberRequests::destroy_group(std::string at, Instant deadline, Done<void> done) {
-  client::destroy_group(loop_, *client_, client_->group(), std::move(at), deadline, tracked(std::move(done)));
+// Without a peer, the client would destroy all members.
+void MemberRequests::destroy_member(std::string self, Instant deadline, Done<void> done) {
+  if (self.empty()) return done(fail(Code::not_found, "this node has no member of the group " + client_->group()));
+  client::destroy_group(loop_, *client_, client_->group(), std::move(self), deadline, tracked(std::move(done)));
 }
 
 void MemberRequests::take_snapshot(Instant deadline, Done<void> done) {

@@ -98,6 +98,11 @@ storage::Wal::Options Shard::log_options() {
   options.logs_on_disk = around_.shards;
   options.on_pinned = [this](const storage::Pinned& pinned) { on_pinned(pinned); };
   options.old_bytes_wanted = [this] { return old_log_wanted(); };
+  options.state_bytes = [this] {
+    std::uint64_t bytes = 0;
+    for (const auto& [key, peer] : by_key_) bytes += peer->node().state_bytes();
+    return bytes;
+  };
   options.scrub_rate = options_.scrub_rate / around_.shards;
   options.on_failed = [this](const Error& why) { on_failed(why); };
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);

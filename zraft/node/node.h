@@ -119,7 +119,7 @@ class Node final : private MachineRunner::Owner {
   void receive(raft::Message message);
   // The process of a member was lost, or has returned (see Transport::heard).
   void wake();
-  // This member is about to stop. Its leader then takes it for full, and hands over to it only if there is no other.
+  // This member is about to stop. No leader hands over to it then; it may still win an election.
   void announce_end();
 
   // Replicates and applies `data`. ok: it was applied, and Reply::data is the result of the state machine. not_leader,
@@ -174,6 +174,7 @@ class Node final : private MachineRunner::Owner {
   void shorten_log() { runner_.saver().shorten_log(); }
   // How many bytes of the old log the disk should keep now, because another member may need them.
   [[nodiscard]] std::uint64_t old_log_wanted() const;
+  [[nodiscard]] std::uint64_t state_bytes() const;  // about the size of a snapshot
 
   // At the leader: passes the sessions that seem to have expired, and the cluster time, to `then`. It is not called if
   // this member does not lead, or stops.
@@ -252,7 +253,6 @@ class Node final : private MachineRunner::Owner {
   [[nodiscard]] Instant next_batch_due() const;
   void start(raft::Write write);
   void fetch(const raft::Fetch& wanted);
-  [[nodiscard]] std::uint64_t state_bytes() const;
   void weigh_old_log();
   void read_old_log(const raft::ReadOldLog& wanted);
   void on_applied(const raft::Record& record, Outcome& outcome) override;

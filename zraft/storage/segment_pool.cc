@@ -197,7 +197,10 @@ std::size_t SegmentPool::old_spares_wanted() const {
   const std::uint64_t in_log = numbers_.next - numbers_.needed;
   const std::uint64_t allowed =
       options_.segments_max == 0 ? unlimited : options_.segments_max - std::min(options_.segments_max, in_log);
-  const std::uint64_t of_disk = (free_ / options_.segment_size + spares_.size()) / old_part_of_disk;
+  // Without room for a snapshot the log could not be cut, and would fill the disk.
+  const std::uint64_t for_snapshots = options_.state_bytes ? options_.state_bytes() / options_.segment_size + 1 : 0;
+  const std::uint64_t unused = free_ / options_.segment_size + spares_.size();
+  const std::uint64_t of_disk = (unused - std::min(unused, for_snapshots)) / old_part_of_disk;
   return std::min({bytes / options_.segment_size + 1, allowed, of_disk});
 }
 

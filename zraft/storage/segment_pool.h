@@ -38,6 +38,7 @@ class SegmentPool {
     Duration retry_max = Duration::seconds(1);
     std::uint64_t segments_max = 0;  // of the log, with the spares that are kept for their content; 0: no limit
     std::function<std::uint64_t()> old_bytes_wanted = nullptr;  // see Wal::Options
+    std::function<std::uint64_t()> state_bytes = nullptr;       // the same
   };
   static constexpr std::uint64_t unlimited = ~std::uint64_t{0};
 

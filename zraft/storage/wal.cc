@@ -160,7 +160,8 @@ Wal::Opened Wal::begin(node::Loop& loop, node::Worker& worker, Files& files, Con
                                                                  .directory_id = identity.id,
                                                                  .segment_size = options.max_segment_size,
                                                                  .segments_max = segments_max,
-                                                                 .old_bytes_wanted = options.old_bytes_wanted},
+                                                                 .old_bytes_wanted = options.old_bytes_wanted,
+                                                                 .state_bytes = options.state_bytes},
                                             options.tell);
   pool->start(log.first_segment, log.current.number, std::move(log.ready), log.spares);
   auto writer = std::make_unique<LogWriter>(loop,

@@ -62,6 +62,8 @@ class Wal {
     // How many bytes of segments to keep although no group needs them, for members that lag (old_log.h). They count for
     // `bytes_wanted`. Called on the loop; may be null.
     std::function<std::uint64_t()> old_bytes_wanted;
+    // The size of the states of all groups. Those segments leave as much free, for the next snapshots. May be null.
+    std::function<std::uint64_t()> state_bytes;
     // Maximum rate, in bytes per second, at which closed segments are checked in the background; 0: never. `on_pinned`
     // is called with the groups that need a damaged segment.
     std::uint64_t scrub_rate = 0;
