@@ -78,8 +78,8 @@ def loopback_bytes() -> int:
 
 def measure(cluster: Store | Sqlite, state: int, missed: int) -> tuple[int, int, int, float]:
     def is_level() -> bool:
-        status = [cluster.binaries / "zraft", "--hosts", cluster.hosts(), "--group", cluster.group, "--output", "json"]
-        shown = subprocess.run([*status, "status"], capture_output=True, check=False).stdout
+        words = ["--hosts", cluster.hosts(), "--group", cluster.group, "--output", "json", "status"]
+        shown = subprocess.run([cluster.binaries / "zraft", *words], capture_output=True, check=False).stdout
         rows: list[Any] = json.loads(shown)["members"] if shown else []
         return len(rows) == cluster.size and len({row.get("applied") for row in rows}) == 1
 
