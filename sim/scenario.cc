@@ -419,12 +419,12 @@ void draw_deaths(Dice dice, Scenario& s) {
   s.faults.deaths_at = dice.ms(0, s.safety_phase.to_milliseconds() / 2);
 }
 
-// The round trip takes up to half an election timeout, on links of 1 to 100 Mbit/s.
 // The states are small, so a snapshot would always be cheaper than the log on the disk.
 void draw_old_log(Dice dice, Scenario& s) {
   if (dice.even()) s.host.snapshot_overhead = std::uint64_t{s.host.host.max_segment_size} << dice.up_to(8);
 }
 
+// The round trip takes up to half an election timeout, on links of 1 to 100 Mbit/s.
 void draw_distance(Dice dice, Scenario& s) {
   if (!dice.one_in(6)) return;
   s.network.distance = s.host.host.election_timeout / dice.between(4, 20);

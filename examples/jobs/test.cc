@@ -9,16 +9,15 @@
 
 #include "queue.h"
 
+std::string draw_job(zraft::Random& random) { return "job " + std::to_string(random.below(60)); }
+
 zraft::Bytes draw_command(zraft::Random& random) {
-  const std::string job = "job " + std::to_string(random.below(60));
-  switch (random.below(7)) {
-    case 0: return "nonsense";
-    case 1:
-    case 2: return Order{"add", job, ""}.text();
-    case 3:
-    case 4: return Order{"give", job, "worker " + std::to_string(random.below(3))}.text();
-    default: return Order{"finish", job, ""}.text();
-  }
+  if (random.below(7) == 0) return "nonsense";
+  return Order{random.below(2) == 0 ? "add" : "finish", draw_job(random), ""}.text();
+}
+
+zraft::Bytes draw_leader_command(zraft::Random& random) {
+  return Order{"give", draw_job(random), "worker " + std::to_string(random.below(3))}.text();
 }
 
 int main(int argc, char** argv) {
@@ -27,6 +26,7 @@ int main(int argc, char** argv) {
       .command = draw_command,
       .queries = {"waiting", "taken", "done"},
       .context = [](zraft::BytesView command) { return std::make_shared<Order>(Order::parse(command)); },
+      .leader_command = draw_leader_command,
   };
   if (argc > 1) simulation.first_seed = std::strtoull(argv[1], nullptr, 10);
   if (argc > 2) simulation.seeds = std::strtoull(argv[2], nullptr, 10);

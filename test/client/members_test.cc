@@ -242,6 +242,15 @@ TEST_F(MembersTest, OnlyMembersHaveAPriority) {
   expect_refused(Code::bad_request, "v@e:1 is not a member");
 }
 
+TEST_F(MembersTest, TheNotesOfAClusterOfEtcdAreNotReplaced) {
+  membership_.notes[{}] = "about the cluster";
+  change({.notes = {{"x@a:1", "mine"}}});
+  ASSERT_EQ(results_.size(), 1U);
+  ASSERT_FALSE(results_[0]);
+  EXPECT_EQ(results_[0].error().code, Code::bad_request);
+  EXPECT_TRUE(changes_.empty());
+}
+
 TEST_F(MembersTest, APeerThatMustBePresentIsNotAdded) {
   MemberChange wanted = to({"w@d:1"}, {}, {});
   wanted.present = {"w@d:1"};

@@ -401,5 +401,13 @@ TEST_F(NodeEnd, W10_ItsEndLeavesNothingBehind) {
   EXPECT_TRUE(journal.empty());
 }
 
+TEST_F(NodeWrite, AMemberThatEndsSoonDoesNotTakeOver) {
+  make();
+  bring(3, 3, raft::Heartbeat{});
+  node->announce_end();
+  bring(3, 3, raft::TimeoutNow{});
+  EXPECT_EQ(node->core().leader(), raft::NodeId{3});
+}
+
 }  // namespace
 }  // namespace zraft::node::test

@@ -319,6 +319,16 @@ TEST(Simulation, FindsAContextThatLeadsToAnotherResult) {
   expect_fails(simulation, "but the reference has");
 }
 
+TEST(Simulation, LetsLeadersProposeForTheirTerm) {
+  Simulation simulation = simulation_of<InMemory>(5);
+  simulation.leader_command = simulation.command;
+  simulation.context = [](BytesView command) { return std::make_shared<std::string>(command); };
+  const Result<Counts> counts = simulate(simulation);
+  ASSERT_TRUE(counts) << counts.error().text;
+  EXPECT_GT(counts->in_term, 0U);
+  EXPECT_GT(counts->after_term, 0U);
+}
+
 TEST(Simulation, ShowsWhereTwoLongAnswersDiffer) {
   struct Wrong : Forgetful {
     [[nodiscard]] Result<Queried> query(BytesView /*query*/) const override {

@@ -259,6 +259,9 @@ class Changing final : public Looking {
     for (const std::string& peer : change_.present) {
       if (member_at(now, peer) == nullptr) return fail(Code::bad_request, peer + " is not a member of " + group_);
     }
+    if (!change_.notes.empty() && now.notes.contains({})) {
+      return fail(Code::bad_request, "the notes of " + group_ + " describe its members for etcd; use `etcdctl member`");
+    }
     for (const auto& [peer, note] : change_.notes) {
       if (member_at(now, peer) != nullptr || is_to_stay(peer)) continue;
       return fail(Code::bad_request, peer + " is not a member of " + group_);

@@ -62,6 +62,8 @@ Node::~Node() { seams_.loop.cancel(timer_); }
 
 void Node::receive(raft::Message message) {
   if (stopped_) return;
+  // The leader may not have heard yet that this member ends. It chooses another one when it has.
+  if (ends_soon_ && std::holds_alternative<raft::TimeoutNow>(message.body)) return;
   // Heartbeats may stop only if the process of the other side is monitored from then on.
   const auto only_if_watched = [&](bool& stops) { stops = stops && seams_.transport.heard(message.from).has_value(); };
   if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) only_if_watched(heartbeat->may_quiesce);

@@ -127,6 +127,11 @@ Result<> Referee::open_reference(const std::string& directory) {
 
 Result<> Referee::feed(const raft::Record& record) {
   entries_.emplace_back();
+  if (record.type() == raft::EntryType::command) {  // those of clients are in sessions
+    ++counts_.in_term;
+    const Sample data(record.payload());
+    if (!bound_.contains({record.term(), data})) report("the command " + data.text + " is committed in another term");
+  }
   if (const auto applied = reference_->apply(record); !applied) return fail(applied);
   if (Result<> committed = reference_->commit(record.index()); !committed) return committed;
   ask_reference();
@@ -264,6 +269,17 @@ void Referee::on_outcome(const Bytes& command, const client::Outcome& outcome) {
   if (--unclaimed_[{data, result}] >= 0) return;
   report("a client got the result " + result.text + " for the command " + data.text + " at " +
          at(raft::Index{outcome.index}) + ", but the reference has not applied it with this result");
+}
+
+void Referee::on_proposed_in(raft::Term term, const Bytes& command) {
+  bound_.emplace(term, Sample(command));
+  ++unknown_[Sample(command)];
+}
+
+void Referee::on_outcome_in_term(const Bytes& command, const client::Outcome& outcome) {
+  --unknown_[Sample(command)];
+  if (outcome.error.code == Code::not_leader) ++counts_.after_term;
+  on_outcome(command, outcome);
 }
 
 void Referee::check_end() {

@@ -6,6 +6,7 @@
 // - After its start and after each batch or restore, it answers the queries like the reference at that index.
 // - Each acknowledged command is one that the reference has applied, with that result. It applies no other command,
 //   except for those whose outcome is unknown.
+// - A command for one term is committed in no other.
 // - No member fails, no snapshot or restore fails, and no host logs a breach of the machine's contract.
 #pragma once
 
@@ -14,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,7 +40,10 @@ class Referee final : public sim::Machines {
   void look(sim::SimHost& host, sim::SimHost::RaftCheckers& checkers);
   // A client has received the outcome of its command.
   void on_outcome(const Bytes& command, const client::Outcome& outcome);
-  // Requires: all commands have an outcome.
+  // A member proposes a command for one term. Its process may end before the outcome.
+  void on_proposed_in(raft::Term term, const Bytes& command);
+  void on_outcome_in_term(const Bytes& command, const client::Outcome& outcome);
+  // Requires: all commands of clients have an outcome.
   void check_end();
   // Instances crash between apply() and commit() while this is set.
   void set_crashing(bool is_crashing) { is_crashing_ = is_crashing; }
@@ -103,6 +108,7 @@ class Referee final : public sim::Machines {
   std::vector<Entry> entries_{1};                                // by index
   std::map<std::pair<Sample, Sample>, std::int64_t> unclaimed_;  // commands and results that no client has received
   std::map<Sample, std::int64_t> unknown_;                       // commands without a known outcome
+  std::set<std::pair<raft::Term, Sample>> bound_;                // commands for one term
   Error last_refusal_;
   bool has_acknowledged_ = false;
   std::map<raft::NodeId, Member> members_;

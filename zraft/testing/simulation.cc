@@ -153,7 +153,7 @@ class Run {
     const sim::ChurnPlan plan{
         .change_every = Duration::milliseconds(700), .wipe_every = Duration::seconds(3), .members_max = hosts_.size()};
     churn_ = std::make_unique<sim::Churn>(world_, *operator_, *nemesis_, hosts_, plan);
-    supply_.draw = [this] { return draw_command(); };
+    supply_.draw = [this] { return draw_with(awaits_update() ? simulation_.earlier->command : simulation_.command); };
     world_.set_onlooker([this](sim::HostId host) { on_event(host); });
   }
 
@@ -187,11 +187,45 @@ class Run {
     addresses_.push_back(hosts_.back()->address());
   }
 
-  Bytes draw_command() {
-    const auto& command = simulation_.earlier && !is_updated_ ? simulation_.earlier->command : simulation_.command;
+  [[nodiscard]] bool awaits_update() const { return simulation_.earlier && !is_updated_; }
+
+  Bytes draw_with(const std::function<Bytes(Random&)>& command) {
     const auto drawn = node::guarded([&]() -> Result<Bytes> { return command(commands_); });
     if (!drawn) referee_.report("Simulation::command fails: " + drawn.error().text);
     return drawn.value_or("");
+  }
+
+  // Each member that takes itself for the leader decides on a command, and is slow to propose it.
+  void let_leaders_decide() {
+    if (simulation_.leader_command == nullptr || supply_.left == 0 || awaits_update() || !random_.chance(100'000))
+      return;
+    for (const auto& host : hosts_) {
+      if (!host->is_loaded() || host->has_died()) continue;
+      for (const auto& [key, group] : host->host()->shards().front()->peers()) {
+        if (const host::GroupView view = group->view(); view.leads) {
+          world_.after(sim::draw_exponential(random_, Duration::milliseconds(50)), host->process(),
+                       sim::EventKind::task, 0, [this, &at = *host, view] { propose_in_term(at, view); });
+        }
+      }
+    }
+  }
+
+  void propose_in_term(sim::SimHost& host, const host::GroupView& seen) {
+    if (supply_.left == 0) return;
+    const Bytes command = draw_with(simulation_.leader_command);
+    const auto answer = [this, command](const net::Reply& reply) {
+      client::Outcome outcome{.error = reply.error, .data = {}};
+      if (const auto* data = std::get_if<net::Data>(&reply.body)) {
+        outcome.data = data->data;
+        outcome.index = data->index.value;
+      }
+      referee_.on_outcome_in_term(command, outcome);
+    };
+    referee_.on_proposed_in(seen.term, command);
+    host.host()->shard(0).propose_in_term(
+        simulated_name, command,
+        {seen.term, simulation_.context == nullptr ? nullptr : simulation_.context(command), seen.group_id}, patience,
+        answer);
   }
 
   void on_event(sim::HostId id) {
@@ -210,6 +244,7 @@ class Run {
     const Instant end = world_.now() + limit;
     while (!referee_.failure() && world_.now() < end && !is_over()) {
       const Instant next = world_.now() + Duration::milliseconds(5);
+      let_leaders_decide();
       while (!referee_.failure() && world_.run_one(next)) {
       }
       for (const std::string& refusal : nemesis_->take_refusals()) referee_.report(refusal);
@@ -395,7 +430,8 @@ std::string describe(const Counts& counts) {
          of(counts.lost_commits, "before a commit, ") + of(counts.power_failures, "power failures), ") +
          of(counts.partitions, "partitions, ") + of(counts.snapshots, "snapshots (") +
          of(counts.late_snapshots, "late), ") + of(counts.restores, "restores, ") +
-         of(counts.new_members, "new members") + (counts.updates == 0 ? "" : ", " + of(counts.updates, "updates"));
+         of(counts.new_members, "new members") + (counts.updates == 0 ? "" : ", " + of(counts.updates, "updates")) +
+         (counts.in_term == 0 ? "" : ", " + of(counts.in_term, "in their term, ") + of(counts.after_term, "after it"));
 }
 
 Result<Counts> simulate(const Simulation& simulation) {

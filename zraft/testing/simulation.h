@@ -56,9 +56,12 @@ struct Simulation {
   // which the reference runs all the time. Both must give the same results and answers, and read each other's
   // snapshots. Then the group is upgraded, and gets commands from `command`.
   std::optional<EarlierProgram> earlier = {};
-  // Returns the context with which your program would propose this command (Command::context), or null. Only the
+  // Returns the context with which your program would propose this command (Command::context), or null. The
   // reference gets it, so a context that leads to another result than the command is found. May be null.
   std::function<std::shared_ptr<void>(BytesView command)> context = {};
+  // Draws a command that only a leader proposes, as with LocalMember::propose_in_term(). The member acts on a view that
+  // may be outdated by then, and gets the `context` too. These commands add to `commands`. May be null.
+  std::function<Bytes(Random& random)> leader_command = {};
 };
 
 // What has happened in all runs together.
@@ -75,6 +78,8 @@ struct Counts {
   std::uint64_t restores = 0;        // from a snapshot
   std::uint64_t new_members = 0;     // that have joined the group
   std::uint64_t updates = 0;         // of a host from Simulation::earlier to the present release
+  std::uint64_t in_term = 0;         // commands of Simulation::leader_command that were applied
+  std::uint64_t after_term = 0;      // those that were refused, because their leadership had ended
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 

@@ -22,7 +22,7 @@ class Watched : public Form {
   node::Applied apply(const node::Command& command) override {
     const std::shared_ptr<void> context = witness_->context_of(command.data);
     node::Command with_context = command;
-    with_context.context = context.get();
+    if (context != nullptr) with_context.context = context.get();
     node::Applied applied = machine_.apply(with_context);
     ++commands_;
     if (!applied.failure) witness_->on_applied(command, applied);
