@@ -45,6 +45,7 @@ struct DiskSettings {
   // Name changes are lost only from the newest backwards, as on a journaling file system.
   bool is_journaled = true;
   bool checks_value_reads = false;  // I67: only workers read the values of a store from the disk
+  std::uint64_t told_bytes = std::uint64_t{1} << 40;  // the size and the free space that it reports, unless it is full
 };
 
 struct DiskCounts {

@@ -278,7 +278,7 @@ Result<std::string> SimFiles::system_path(const std::string& path) {
 }
 
 Result<storage::Space> SimFiles::space() {
-  constexpr std::uint64_t total = std::uint64_t{1} << 40;
+  const std::uint64_t total = disk_.settings().told_bytes;
   return storage::Space{.total = total, .free = disk_.is_full() ? 0 : total};
 }
 

@@ -50,7 +50,7 @@ try_example counter 60
 "$place/counter/try.sh" "$place/build/counter/counter"
 try_example lock 40
 try_example election 45
-try_example sqlite 410
+try_example sqlite 420
 "$place/build/sqlite/sqlite_test" 1 1
 
 unwanted='rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd'

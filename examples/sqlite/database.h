@@ -163,15 +163,10 @@ class Database final : public zraft::DiskStateMachine {
     SpaceLimits::is_disk_full = false, SpaceLimits::temporary_bytes = 0;
     const int status = sqlite3_exec(db_.get(), std::string(sql).c_str(), add_row, &rows, nullptr);
     caller_ = Caller::self, steps_ = 0;
-    // Some expressions give an index other keys than its table expects. That is the same at all members.
-    const bool is_of_index = sqlite3_extended_errcode(db_.get()) == SQLITE_CORRUPT_INDEX;
     const std::unexpected<zraft::Error> problem = failure(db_);
     const std::string mistake = std::string("error: ") + sqlite3_errmsg(db_.get());
     if (auto lifted = set_limits(INT32_MAX, INT32_MAX); !lifted) return zraft::fail(lifted);
-    for (const int own : {SQLITE_IOERR, SQLITE_NOMEM, SQLITE_CANTOPEN, SQLITE_CORRUPT, SQLITE_NOTADB, SQLITE_BUSY,
-                          SQLITE_READONLY, SQLITE_PERM, SQLITE_PROTOCOL}) {
-      if (status == own && !is_of_index) return problem;
-    }
+    if (is_own_problem(status) && !(status == SQLITE_CORRUPT && has_sound_pages())) return problem;
     if (SpaceLimits::is_disk_full) return problem;
     const auto used_now = used_pages();
     if (!used_now) return zraft::fail(used_now);
@@ -180,6 +175,22 @@ class Database final : public zraft::DiskStateMachine {
     if (has_last_rowid_) return "error: the largest rowid is reserved";
     if (status == SQLITE_ABORT) return "error: the answer is of EXPLAIN, or larger than 1 MB: add a LIMIT";
     return status == SQLITE_OK ? rows : mistake;
+  }
+
+  static bool is_own_problem(int status) {
+    const auto is_any = [status](auto... codes) { return ((status == codes) || ...); };
+    return is_any(SQLITE_IOERR, SQLITE_NOMEM, SQLITE_CANTOPEN, SQLITE_CORRUPT, SQLITE_NOTADB, SQLITE_BUSY,
+                  SQLITE_READONLY, SQLITE_PERM, SQLITE_PROTOCOL);
+  }
+
+  // Some expressions give an index other keys than its table expects, at all members alike, and SQLite calls that
+  // corrupt too. It then allows no further write in this transaction.
+  bool has_sound_pages() const {
+    if (is_in_transaction() && !run(db_, "ROLLBACK")) return false;
+    const Statement check = prepare("PRAGMA quick_check(1)");
+    const int status = sqlite3_step(check.get());
+    if (status != SQLITE_ROW) return check != nullptr && !is_own_problem(status);
+    return *sqlite3_column_text(check.get(), 0) != '*';  // the report on damaged pages begins like this
   }
 
   static int count_words(zraft::BytesView sql, std::string_view word) {

@@ -382,6 +382,24 @@ TEST_F(Handles, ACommandForATermIsAppliedInThatTermOrNever) {
   EXPECT_EQ(applied_[2].all().size(), 2U);
 }
 
+TEST_F(Handles, DestroyOnlyTheMemberOfTheirOwnNode) {
+  start(1);
+  create();
+  const std::string address = nodes_[0]->address();
+  nodes_.clear();
+  std::filesystem::rename(place_ / "n0", place_ / "old");
+  start(2, [&](EmbedOptions& options) {
+    const bool is_old = options.host.name == "n1";
+    options.host.name = "n0";
+    (is_old ? options.data_dir : options.host.listen) = is_old ? (place_ / "old").string() : address;
+  });
+  peers_.pop_back();
+  create();
+  EXPECT_EQ(outcome_of(handle(1)->wait_for(&LocalMember::destroy_member, timeout)), "ok");
+  EXPECT_EQ(handle(1)->view().state, GroupView::State::absent);
+  EXPECT_EQ(outcome_of(*handle(0), "still there"), "ok");
+}
+
 TEST_F(Handles, ADrainLetsProposalsEndAndHandsOver) {
   start(3);
   create();

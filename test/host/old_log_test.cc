@@ -11,10 +11,10 @@ namespace {
 // The state has 4 MB, and a segment of the log 64 KiB.
 class CatchingUp : public testing::Test {
  protected:
-  void begin() {
+  void begin(std::size_t commands = 200) {
     world_.start();
     world_.create({1, 2, 3});
-    world_.write(200, 20'000);
+    world_.write(commands, 20'000);
     ASSERT_TRUE(world_.agree({1, 2, 3}));
     late_ = (world_.leader() % 3) + 1;
     world_.host(late_).end();
@@ -48,6 +48,16 @@ TEST_F(CatchingUp, NeedsNoSnapshotASecondTime) {
   ASSERT_TRUE(world_.agree({1, 2, 3}));
   world_.host(late_).end();
   world_.run(Duration::seconds(2));
+  world_.write(60, 20'000);
+  EXPECT_EQ(come_back(), 0U);
+}
+
+TEST_F(CatchingUp, NeedsNoRoomForSnapshotsOnADiskThatHasOnlyTheLog) {
+  world_.each([](HostWorld& host) {
+    host.log_disk.set_settings({.told_bytes = 12'000'000});
+    host.mounted.log = &host.log_disk;
+  });
+  begin(600);
   world_.write(60, 20'000);
   EXPECT_EQ(come_back(), 0U);
 }

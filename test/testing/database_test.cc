@@ -9,6 +9,7 @@
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 
 namespace {
 
@@ -134,14 +135,29 @@ TEST_F(SqliteExample, TheResultsDoNotDependOnTheBatchesOrThePages) {
 
 // Some versions of SQLite take these indexes for damaged.
 TEST_F(SqliteExample, AnIndexThatDisagreesWithItsTableIsNoFailure) {
-  for (const char* sql : {"CREATE TABLE u(a); CREATE INDEX i ON u(json_array(a)); INSERT INTO u VALUES (json('{}'))",
-                          "DELETE FROM u WHERE rowid = 1", "DROP TABLE u; CREATE TABLE u(a); INSERT INTO u VALUES (1)",
-                          "ALTER TABLE u ADD COLUMN b REAL DEFAULT 9007199254740993; CREATE INDEX i ON u(b)",
-                          "UPDATE u SET a = 2", "DELETE FROM u WHERE a = 2"}) {
+  for (const char* sql :
+       {"CREATE TABLE u(a); CREATE INDEX i ON u(json_array(a)); INSERT INTO u VALUES (json('{}'))",
+        "DELETE FROM u WHERE rowid = 1", "DROP TABLE u; CREATE TABLE u(a); INSERT INTO u VALUES (1)",
+        "ALTER TABLE u ADD COLUMN b REAL DEFAULT 9007199254740993; CREATE INDEX i ON u(b)", "UPDATE u SET a = 2",
+        "DELETE FROM u WHERE a = 2", "CREATE TABLE w(a, b); CREATE INDEX j ON w(a) WHERE json_array(a) = '[{}]'",
+        "INSERT INTO w VALUES (json('{}'), 1), (2, 2); DELETE FROM w WHERE rowid = 1",
+        "SELECT b FROM w INDEXED BY j WHERE json_array(a) = '[{}]'"}) {
     EXPECT_FALSE(apply(sql).starts_with("failure")) << sql;
   }
   EXPECT_TRUE(database_->commit("second"));
   EXPECT_EQ(query("SELECT * FROM t"), "ok\n1|a");
+  EXPECT_EQ(query("SELECT * FROM w"), "ok\n2|2");
+}
+
+TEST_F(SqliteExample, ADamagedIndexIsAFailure) {
+  ASSERT_EQ(apply("CREATE INDEX i ON t(v); INSERT INTO t VALUES (2, 'b')"), "ok");
+  ASSERT_TRUE(database_->commit("second"));
+  const int page = std::stoi(query("SELECT rootpage FROM sqlite_master WHERE name = 'i'").substr(3));
+  database_.reset();
+  constexpr int count_of_cells = 4;
+  std::fstream(directory_ + "/state.db").seekp((page - 1) * 4096 + count_of_cells).put(1);
+  reopen();
+  EXPECT_TRUE(apply("DELETE FROM t WHERE id = 2").starts_with("failure: "));
 }
 
 // SQLite calls this a full disk.

@@ -513,7 +513,7 @@ void LocalMember::transfer_leadership(std::string peer, Duration timeout, Done<s
 }
 
 void LocalMember::destroy_member(Duration timeout, Done<void> done) {
-  state_->accept("the callback of destroy_member()", 0, std::move(done), &MemberRequests::destroy_member, view().self,
+  state_->accept("the callback of destroy_member()", 0, std::move(done), &MemberRequests::destroy_member,
                  state_->deadline_of(timeout));
 }
 

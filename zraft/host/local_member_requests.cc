@@ -185,10 +185,13 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
   client::transfer_leadership(loop_, *client_, client_->group(), std::move(peer), deadline, tracked(std::move(done)));
 }
 
-// Without a peer, the client would destroy all members.
-void MemberRequests::destroy_member(std::string self, Instant deadline, Done<void> done) {
-  if (self.empty()) return done(fail(Code::not_found, "this node has no member of the group " + client_->group()));
-  client::destroy_group(loop_, *client_, client_->group(), std::move(self), deadline, tracked(std::move(done)));
+// Only this node is asked: a later member elsewhere may have the same name and address.
+void MemberRequests::destroy_member(Instant deadline, Done<void> done) {
+  status([this, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
+    if (!member) return done(fail(member));
+    client_->ask(client_->home(), net::DestroyPeer{client_->group(), member->group_id, member->self}, deadline,
+                 [done = tracked(std::move(done))](net::Reply reply) mutable { done(without_body(std::move(reply))); });
+  });
 }
 
 void MemberRequests::take_snapshot(Instant deadline, Done<void> done) {

@@ -22,6 +22,16 @@ constexpr Duration closing_pause = Duration::milliseconds(100);
 
 Duration promise_of(const Options& options) { return options.lease_reads ? options.election_timeout : Duration{}; }
 
+// The volumes of one pool are different file systems, but report about the same free space.
+bool may_share_space(storage::Files& one, storage::Files& other) {
+  if (&one == &other) return true;
+  const Result<storage::Space> first = one.space();
+  const Result<storage::Space> second = other.space();
+  if (!first || !second) return true;
+  const auto [less, more] = std::minmax(first->free, second->free);
+  return more - less <= more / 4;
+}
+
 }  // namespace
 
 Shard::Shard(Seams seams, Surroundings around, Random random, Told failed, TurnAway turn_away, TellWatch tell_watch)
@@ -98,11 +108,13 @@ storage::Wal::Options Shard::log_options() {
   options.logs_on_disk = around_.shards;
   options.on_pinned = [this](const storage::Pinned& pinned) { on_pinned(pinned); };
   options.old_bytes_wanted = [this] { return old_log_wanted(); };
-  options.state_bytes = [this] {
-    std::uint64_t bytes = 0;
-    for (const auto& [key, peer] : by_key_) bytes += peer->node().state_bytes();
-    return bytes;
-  };
+  if (may_share_space(seams_.log_files, seams_.snapshot_files)) {
+    options.state_bytes = [this] {
+      std::uint64_t bytes = 0;
+      for (const auto& [key, peer] : by_key_) bytes += peer->node().state_bytes();
+      return bytes;
+    };
+  }
   options.scrub_rate = options_.scrub_rate / around_.shards;
   options.on_failed = [this](const Error& why) { on_failed(why); };
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);
