@@ -192,7 +192,15 @@ class Snapshots(SnapshotTest):
     def check_all(self):
         self.check_writes()
         self.assertEqual(int(self.zraft("count", "key").stdout), KEYS)
-        self.expect_the_same_data(self.nodes)
+        # A member that catches up may skip a snapshot and then has other parts, so the keys are compared.
+        wait.until("all have applied the same", self.all_applied_the_same)
+        digests = set()
+        for node in self.nodes:
+            read = self.zraft("scan", "", "--stale", hosts=[node.address])
+            self.assertEqual(read.returncode, 0, read.stderr)
+            self.assertGreater(len(read.stdout), KEYS * VALUE_BYTES)
+            digests.add(hashlib.sha256(read.stdout.encode()).digest())
+        self.assertEqual(len(digests), 1)
 
     def restart_all(self):
         """The members restore from snapshots, because the beginning of the log was removed."""
