@@ -25,7 +25,7 @@ zraft_use_tcmalloc(embedded)  # like zraftd
 add_executable(counter_load drivers/counter_load.cc)
 target_link_libraries(counter_load PRIVATE zraft_host)
 add_executable(core_load drivers/core_load.cc)
-target_link_libraries(core_load PRIVATE zraft_raft)
+target_link_libraries(core_load PRIVATE zraft_core)
 
 # For bench/networks.py, and for runbooks over slow links.
 add_executable(slow_link drivers/slow_link.cc)

@@ -3,7 +3,7 @@
 #
 # Compares the library with other Raft libraries (rivals/) and with its last release, in interleaved rounds: on this
 # disk, without disk and network, and on a disk with slow syncs. There it also compares zraftd with etcd. Without cargo
-# openraft is left out, and without FUSE the slow disk.
+# openraft and raft-rs are left out, and without FUSE the slow disk.
 #
 #   make bench-build && bench/libraries.py [--rounds N] [--seconds S] [--parts LIST] [--data DIR] [--write]
 #
@@ -29,7 +29,8 @@ COMMAND_BYTES = 16
 SYNC_MS = 10
 PARTS = ["disk", "core", "slow"]
 HANDLE, CLIENT, EARLIER, DRAGONBOAT = "LocalMember", "Client", f"Client of {RELEASE}", "dragonboat 3.3.8"
-HASHICORP, CORE, OPENRAFT = "hashicorp/raft 1.7.3", "zraft's core", "openraft 0.10.2"
+HASHICORP, CORE, OPENRAFT = "hashicorp/raft 1.7.3", "zraft::core", "openraft 0.10.2"
+ETCD_RAFT, RAFT_RS = "etcd-io/raft 3.6.0", "raft-rs 0.7.0"
 PROGRAMS: dict[str, list[Any]] = {
     HANDLE: [clusters.BIN / "counter_load", "handle"],
     CLIENT: [clusters.BIN / "counter_load", "client"],
@@ -37,6 +38,8 @@ PROGRAMS: dict[str, list[Any]] = {
     DRAGONBOAT: [clusters.BUILT / "dragonboat"],
     HASHICORP: [clusters.BUILT / "hashicorp"],
     OPENRAFT: [clusters.BUILT / "openraft"],
+    ETCD_RAFT: [clusters.BUILT / "etcd_raft"],
+    RAFT_RS: [clusters.BUILT / "raft_rs"],
 }
 ON_ONE_GROUP = [HANDLE, CLIENT, EARLIER, DRAGONBOAT, HASHICORP]
 # Groups, commands in flight, and the systems.
@@ -59,9 +62,10 @@ def build(parts: list[str]) -> None:
                             *built.glob("**/libzraft_*.a"), "-Wl,--end-group", "-luring", "-lssl", "-lcrypto"])
     if "core" in parts and shutil.which("cargo"):
         target = clusters.BUILT / "cargo"
-        clusters.output_of(["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target],
-                           cwd=RIVALS / "openraft")
-        shutil.copy(target / "release/openraft-load", PROGRAMS[OPENRAFT][0])
+        for system, folder in ((OPENRAFT, "openraft"), (RAFT_RS, "raft_rs")):
+            clusters.output_of(["cargo", "build", "--quiet", "--release", "--locked", "--target-dir", target],
+                               cwd=RIVALS / folder)
+            shutil.copy(target / "release" / f"{folder.replace('_', '-')}-load", PROGRAMS[system][0])
     if "slow" in parts:
         clusters.fetch_etcd()
         source = clusters.DRIVERS / "etcd_load.cc"
@@ -95,6 +99,17 @@ def run_loads(rounds: Rounds, loads: list[tuple[int, int, list[str]]], data: pat
             note(rounds, row_of(groups, in_flight), system, found)
 
 
+def run_cores(rounds: Rounds, data: pathlib.Path) -> None:
+    load = [1024, COMMAND_BYTES, 2]
+    note(rounds, "1,024, encoded", CORE, json.loads(clusters.output_of([clusters.BIN / "core_load", *load])))
+    for form in ("encoded", "objects"):
+        for system in (ETCD_RAFT, RAFT_RS):
+            if PROGRAMS[system][0].exists():
+                note(rounds, f"1,024, {form}", system, json.loads(clusters.output_of([*PROGRAMS[system], form, *load])))
+    if PROGRAMS[OPENRAFT][0].exists():
+        note(rounds, "1,024, objects", OPENRAFT, run_library(OPENRAFT, data, 1, 1024, 2))
+
+
 def run_servers(rounds: Rounds, data: pathlib.Path, seconds: float) -> None:
     for system, kind in SERVERS.items():
         with kind(system, data) as cluster:
@@ -113,10 +128,7 @@ def measure(arguments: argparse.Namespace) -> dict[str, Rounds]:
         if "disk" in arguments.parts:
             run_loads(found["disk"], LOADS, arguments.data, arguments.seconds)
         if "core" in arguments.parts:
-            command = [clusters.BIN / "core_load", 1024, COMMAND_BYTES, 1]
-            note(found["core"], row_of(1, 1024), CORE, json.loads(clusters.output_of(command)))
-            if PROGRAMS[OPENRAFT][0].exists():
-                note(found["core"], row_of(1, 1024), OPENRAFT, run_library(OPENRAFT, arguments.data, 1, 1024, 1))
+            run_cores(found["core"], arguments.data)
         if "slow" in arguments.parts and os.access("/dev/fuse", os.W_OK):
             with slow_disk(arguments.data, SYNC_MS) as slow:
                 run_loads(found["slow"], SLOW_LOADS, slow, arguments.seconds / 2)
@@ -177,8 +189,9 @@ with the caller's copy of it:
 """
     if "core" in found:
         text += f"""
-Without disk and network. zraft's core runs on one thread, and makes checksums; openraft runs its tasks on all cores,
-and is built without link-time optimisation:
+Without disk and network. [zraft::core](../docs/core.md) always encodes its messages and writes, with checksums. The
+rivals encode them with protobuf and without checksums, or pass objects, which no real program can do. openraft runs its
+tasks on all cores, and the others on one thread. Commands a second; processor time of all three members for each:
 
 {table(found["core"], "{per_second:,.0f}; {cpu_us:.2f} us")}
 """

@@ -2,11 +2,16 @@
 #
 # `cmake --install` installs the programs, the libraries, the public headers, and a CMake package. find_package(zraft)
 # defines the targets zraft::host, zraft::client, zraft::machines, zraft::testing and zraft::c; with COMPONENTS
-# rocksdb also zraft::rocksdb.
+# rocksdb also zraft::rocksdb. With COMPONENTS core alone, it needs no other package.
 include(CMakePackageConfigHelpers)
 include(${CMAKE_CURRENT_LIST_DIR}/public_headers.cmake)
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/zraft)
+set(described zraft zraft_backup zraft_rocksdb zraft_c zraft_testing zraft_core)
+if(ZRAFT_CORE_ONLY)
+  set(ZRAFT_PUBLIC_HEADERS zraft/core/raft.h)
+  set(described zraft_core)
+endif()
 foreach(header ${ZRAFT_PUBLIC_HEADERS})
   cmake_path(GET header PARENT_PATH folder)
   install(FILES ${PROJECT_SOURCE_DIR}/${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/${folder})
@@ -26,16 +31,17 @@ write_basic_package_version_file(${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake CO
 install(FILES ${CMAKE_BINARY_DIR}/zraftConfig.cmake ${CMAKE_BINARY_DIR}/zraftConfigVersion.cmake DESTINATION ${package})
 
 # pkg-config, for programs that are built without CMake. `up` leads from the folder of these files to the prefix. Two
-# libraries need others that few programs have, so they have files of their own, like the simulator.
+# libraries need others that few programs have, so they have files of their own, like the simulator and the
+# core alone.
 string(REGEX REPLACE "[^/]+" ".." up ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 get_property(layers GLOBAL PROPERTY zraft_installed)
-list(REMOVE_ITEM layers backup rocksdb simworld testing)
+list(REMOVE_ITEM layers backup core rocksdb simworld testing)
 list(REVERSE layers)
 list(TRANSFORM layers PREPEND "-lzraft_")
 list(JOIN layers " " libraries)
 get_property(zstd_flags GLOBAL PROPERTY zraft_flags_of_zstd)
 get_property(rocksdb_flags GLOBAL PROPERTY zraft_flags_of_rocksdb)
-foreach(name zraft zraft_backup zraft_rocksdb zraft_c zraft_testing)
+foreach(name ${described})
   if(NOT name STREQUAL "zraft" AND NOT TARGET ${name})
     continue()
   endif()

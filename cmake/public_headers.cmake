@@ -25,6 +25,7 @@ set(ZRAFT_PUBLIC_HEADERS
   zraft/client/session.h
   zraft/client/settings.h
   zraft/client/watch.h
+  zraft/core/raft.h
   zraft/host/embed.h
   zraft/host/embed_inside.h
   zraft/host/group_view.h

@@ -56,5 +56,6 @@ zraft_fuzzer(etcd_snap DEPENDS zraft_etcd)
 zraft_fuzzer(etcd_wal DEPENDS zraft_etcd)
 
 # Input of users.
+zraft_fuzzer(core SOURCES ../test/core/chaos.cc DEPENDS zraft_core zraft_raft)
 zraft_fuzzer(settings DEPENDS zraft_server)
 zraft_fuzzer(etcd_yaml DEPENDS zraft_server)

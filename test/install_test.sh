@@ -53,6 +53,9 @@ try_example election 45
 try_example sqlite 420
 "$place/build/sqlite/sqlite_test" 1 1
 
+try_example own_io 280
+"$place/build/own_io/own_io" "$place/log_of_own_io"
+
 unwanted='rocksdb|protobuf|nghttp2|zstd|tcmalloc|etcd'
 [[ ! -f $("$cxx" -print-file-name=liburing.a) ]] || unwanted+='|-luring'  # then the package has a copy
 if grep -E "$unwanted" "$place"/build/{counter,sqlite}/build.ninja; then

@@ -6,7 +6,7 @@
 # left to CMake, which names what is really missing.
 #
 #   tools/install_deps.sh [library] [build] [test] [clang] [lint] [chaos] [bench] [micro] [profile] [packages]
-#     [package_test] [systems] [etcd_test] [go] [aarch64]      (no group: build)
+#     [package_test] [systems] [etcd_test] [go] [aarch64] [libcxx] [mingw]      (no group: build)
 set -euo pipefail
 
 library=(g++ cmake make libssl-dev liburing-dev nlohmann-json3-dev)
@@ -14,7 +14,7 @@ build=("${library[@]}" ninja-build ccache libcli11-dev libbrotli-dev
   libtomlplusplus-dev librocksdb-dev libzstd-dev libgoogle-perftools-dev libnghttp2-dev
   libprotobuf-dev protobuf-compiler libyaml-dev libcrypt-dev)
 test=(libgtest-dev pkgconf python3 procps strace patch curl doxygen chromium prometheus etcd-client python3-grpcio
-  libsqlite3-dev)
+  libsqlite3-dev libasio-dev)
 clang=(clang-19 lld-19 libclang-rt-19-dev llvm-19)
 lint=(clang-format-19 python3-venv libfuse3-dev)
 chaos=(iproute2 python3)
@@ -29,6 +29,8 @@ micro=(libbenchmark-dev)
 profile=(linux-perf python3)
 go=(golang-go ca-certificates)
 aarch64=(cmake ninja-build g++-aarch64-linux-gnu qemu-user)
+libcxx=(libc++-19-dev libc++abi-19-dev)
+mingw=(g++-mingw-w64-x86-64-posix wine wine64)
 
 wanted=()
 for group in "${@:-build}"; do
@@ -44,6 +46,8 @@ for group in "${@:-build}"; do
     profile) wanted+=("${profile[@]}") ;;
     go) wanted+=("${go[@]}") ;;
     aarch64) wanted+=("${aarch64[@]}") ;;
+    libcxx) wanted+=("${libcxx[@]}") ;;
+    mingw) wanted+=("${mingw[@]}") ;;
     packages) wanted+=("${packages[@]}") ;;
     package_test) wanted+=("${package_test[@]}") ;;
     systems) wanted+=("${systems[@]}") ;;

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A layer comes after those that it needs. cmake/parts.cmake decides which parts this build has.
-set(layers base kv raft node session machines)
+set(layers base raft core)
+if(NOT ZRAFT_CORE_ONLY)
+  list(APPEND layers kv node session machines)
+endif()
 if(zraft_has_host)
   list(APPEND layers storage net snapshots directories roles monitoring client host c)
 endif()

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The core without disk, network and sessions: three members on one thread, which pass their messages as objects. A
-// write is durable at once. Each command gets its record with both checksums. Prints one line of JSON.
+// zraft::core without disk and network: three members on one thread. All messages and writes are encoded, with their
+// checksums. A write is durable at once. Prints one line of JSON.
 //
 //   core_load IN_FLIGHT BYTES SECONDS
 #include <cstdlib>
@@ -12,81 +12,56 @@
 #include <vector>
 
 #include "bench/drivers/tally.h"
-#include "zraft/raft/core.h"
+#include "zraft/core/raft.h"
 
-namespace zraft::raft {
+namespace zraft::core {
 namespace {
 
-constexpr std::uint64_t members = 3;
-constexpr std::uint64_t entries_kept = 10'000;  // then a snapshot drops them
-constexpr std::size_t proposed_max = 256;       // in one input
+constexpr Index entries_kept = 10'000;  // then a snapshot drops them
 
 class Cores {
  public:
   Cores() {
-    std::vector<Member> all;
-    all.reserve(members);
-    for (std::uint64_t id = 1; id <= members; ++id) all.push_back({{id}, "n" + std::to_string(id) + "@host:1"});
-    Bytes membership;
-    encode(membership_of(all), membership);
-    const Record first = Record::make({1}, {{1}, {1}}, EntryType::membership, {}, membership);
-    cores_.reserve(members);
-    for (const Member& member : all) {
-      Config config;
-      config.group = {1};
-      config.self = member.id;
-      config.log_bytes_retained = 0;
-      Recovered recovered;
-      recovered.entries = {first};
-      cores_.emplace_back(config, std::move(recovered), now_);
+    const std::vector<Member> members{{1}, {2}, {3}};
+    for (const Member& member : members) {
+      cores_.push_back(create({.group = 1, .self = member.id, .log_bytes_retained = 0}, members, now_).raft);
     }
-    now_ = now_ + Duration::seconds(10);
-    cores_.front().step(now_, Tick{});
+    settle();
+    now_ += std::chrono::seconds(10);
     settle();
   }
 
-  // Returns the number of entries that the leader has applied meanwhile.
-  std::uint64_t replicate(std::size_t count, std::uint32_t bytes) {
-    Core& leader = cores_.front();
-    const Index before = leader.applied();
-    while (count > 0) {
-      const std::size_t some = std::min(count, proposed_max);
-      leader.step(now_, Propose{.id = {1}, .data = Bytes(some * bytes, 'x'), .sizes = std::vector(some, bytes)});
-      count -= some;
-    }
+  // Returns the number of commands that the leader has applied meanwhile.
+  std::uint64_t replicate(std::size_t count, std::string_view command) {
+    for (; count > 0; --count) cores_.front()->propose(command);
     settle();
-    return leader.applied() - before;
+    return std::exchange(answered_, 0);
   }
 
  private:
   void settle() {
     for (bool is_busy = true; std::exchange(is_busy, false);) {
-      for (Core& core : cores_) is_busy |= perform(core);
+      for (const auto& core : cores_) is_busy |= perform(*core);
     }
   }
 
-  bool perform(Core& core) {
-    Output output = core.take_output();
-    const bool is_busy = !output.is_empty();
-    for (Message& message : output.send) {
-      Core& receiver = cores_[message.to.value - 1];
-      receiver.step(now_, Receive{std::move(message)});
-    }
-    if (output.write) core.step(now_, Written{output.write->id});
-    if (!output.apply.empty()) core.step(now_, Applied{output.apply.back().index()});
-    if (core.applied() - core.snapshot().last.index >= entries_kept) {
-      core.step(now_, SnapshotSaved{core.log().meta_at(core.applied())});
-      return true;
-    }
-    return is_busy;
+  bool perform(Raft& core) {
+    const Output output = core.take(&core == cores_.front().get() ? now_ : Time());  // so the first one leads
+    for (const Message& message : output.messages) cores_[message.to - 1]->receive(message.bytes, now_);
+    for (const Write& write : output.writes) core.stored(write.number);
+    for (const Task& task : output.tasks) answered_ += task.kind == Task::Kind::apply && task.request != 0 ? 1 : 0;
+    const Status status = core.status();
+    if (status.applied - status.snapshot >= entries_kept) core.save_snapshot(status.applied, "");
+    return !output.messages.empty() || !output.writes.empty() || !output.tasks.empty();
   }
 
-  Instant now_;  // stands still, so there are no heartbeats
-  std::vector<Core> cores_;
+  Time now_;  // stands still, so there are no heartbeats
+  std::vector<std::unique_ptr<Raft>> cores_;
+  std::uint64_t answered_ = 0;
 };
 
 }  // namespace
-}  // namespace zraft::raft
+}  // namespace zraft::core
 
 int main(int count, char** words) {
   if (count != 4) {
@@ -94,14 +69,14 @@ int main(int count, char** words) {
     return 2;
   }
   const std::size_t in_flight = std::strtoul(words[1], nullptr, 10);
-  const auto bytes = static_cast<std::uint32_t>(std::strtoul(words[2], nullptr, 10));
+  const std::string command(std::strtoul(words[2], nullptr, 10), 'x');
   const std::chrono::duration<double> length(std::strtod(words[3], nullptr));
   std::thread([] {}).join();  // without a second thread, shared pointers would count without atomic instructions
-  zraft::raft::Cores cores;
+  zraft::core::Cores cores;
   double operations = 0;
   const std::clock_t processor = std::clock();
   const Clock::time_point begun = Clock::now();
-  while (Clock::now() - begun < length) operations += static_cast<double>(cores.replicate(in_flight, bytes));
+  while (Clock::now() - begun < length) operations += static_cast<double>(cores.replicate(in_flight, command));
   std::printf("{\"operations\":%.0f,\"errors\":0,\"per_second\":%.1f,\"cpu_us\":%.3f}\n", operations,
               operations / std::chrono::duration<double>(Clock::now() - begun).count(),
               static_cast<double>(std::clock() - processor) / CLOCKS_PER_SEC * 1e6 / operations);

@@ -7,7 +7,7 @@ if(NOT TARGET zraft-cli)
   return()
 endif()
 set(names ports serving streams lock bad_input stopping stderr lost_disk log_damage read_only kill members moved
-  recover snapshot backup restore earlier_data session accounts examples sqlite jobs c_client http
+  recover snapshot backup restore earlier_data session accounts examples sqlite jobs own_io c_client http
   http_sessions dashboard monitoring prometheus tls etcd etcd_cluster etcd_flags etcd_users store demo)
 # Python loads the C library into its own process, and others measure memory: none of them goes with a sanitizer.
 if(NOT ZRAFT_SANITIZE)
@@ -47,6 +47,10 @@ add_executable(example_jobs_test ${jobs}/test.cc)
 target_link_libraries(example_jobs_test PRIVATE zraft::testing ${rocksdb})
 add_test(NAME example_jobs_simulated COMMAND example_jobs_test 1 2)
 set_tests_properties(example_jobs_simulated PROPERTIES LABELS testing TIMEOUT ${timeout})
+zraft_find_header(has_asio asio.hpp)
+add_executable(example_own_io ${PROJECT_SOURCE_DIR}/examples/own_io/main.cc)
+set_target_properties(example_own_io PROPERTIES CXX_STANDARD 17)
+target_link_libraries(example_own_io PRIVATE zraft::core)
 add_executable(c_client ../c/c_client.c)
 set_target_properties(c_client PROPERTIES C_STANDARD 99 C_STANDARD_REQUIRED ON C_EXTENSIONS OFF)
 target_compile_definitions(c_client PRIVATE _POSIX_C_SOURCE=200809L)

@@ -4,8 +4,10 @@
 // nobody reads standard error, the line is dropped, because a blocked process would neither serve nor restart.
 #include "zraft/base/check.h"
 
+#if defined(__linux__)
 #include <poll.h>
 #include <unistd.h>
+#endif
 
 #include <algorithm>
 #include <array>
@@ -16,6 +18,7 @@
 namespace zraft {
 
 void check_failed(const char* file, int line, const char* claim, std::string_view why) {
+#if defined(__linux__)
   // A pipe that poll() reports as writable takes this many bytes without blocking.
   std::array<char, PIPE_BUF> text;
   const int wanted = std::snprintf(text.data(), text.size(), "%s:%d: CHECK failed: %s: %.*s\n", file, line, claim,
@@ -25,6 +28,9 @@ void check_failed(const char* file, int line, const char* claim, std::string_vie
     const std::size_t size = std::min(static_cast<std::size_t>(wanted), text.size() - 1);
     static_cast<void>(!::write(STDERR_FILENO, text.data(), size));
   }
+#else  // only the core is built, with nothing but the standard library
+  std::fprintf(stderr, "%s:%d: CHECK failed: %s: %.*s\n", file, line, claim, static_cast<int>(why.size()), why.data());
+#endif
   std::abort();
 }
 

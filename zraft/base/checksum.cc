@@ -17,6 +17,8 @@
 #include <immintrin.h>
 #elif defined(__AARCH64EL__)
 #include <arm_acle.h>
+#endif
+#if defined(__AARCH64EL__) && defined(__linux__)
 #include <sys/auxv.h>
 #endif
 
@@ -144,7 +146,8 @@ __attribute__((target("avx512f,vpclmulqdq"))) __m512i fold(__m512i earlier, __m5
 }
 
 // Folds all whole blocks of four vectors into one vector, whose checksum is theirs. Requires: there is such a block.
-__attribute__((target("avx512f,vpclmulqdq,sse4.2"))) std::uint32_t by_vectors(BytesView data, std::uint32_t previous) {
+[[maybe_unused]] __attribute__((target("avx512f,vpclmulqdq,sse4.2"))) std::uint32_t by_vectors(BytesView data,
+                                                                                               std::uint32_t previous) {
   const char* at = data.data();
   const char* const end = at + data.size() / vectors_size * vectors_size;
   __m512i a = _mm512_xor_si512(_mm512_loadu_si512(at), _mm512_maskz_set1_epi32(1, static_cast<int>(~previous)));
@@ -184,6 +187,8 @@ std::uint32_t crc32c_by_table(BytesView data, std::uint32_t previous) {
 std::uint32_t crc32c(BytesView data, std::uint32_t previous) {
 #if defined(__x86_64__)
   if (data.size() < 3 * short_stream_size && has_short_way) return by_one_stream(data.data(), data.size(), ~previous);
+#endif
+#if defined(__x86_64__) && !defined(_WIN32)  // there, GCC does not align the stack for such vectors
   const bool has_vectors = __builtin_cpu_supports("avx512f") != 0 && __builtin_cpu_supports("vpclmulqdq") != 0;
   if (data.size() >= vectors_size && has_vectors) return by_vectors(data, previous);
 #endif
@@ -193,8 +198,10 @@ std::uint32_t crc32c(BytesView data, std::uint32_t previous) {
 bool has_crc32c_instruction() {
 #if defined(__x86_64__)
   return __builtin_cpu_supports("sse4.2") != 0 && __builtin_cpu_supports("pclmul") != 0;
-#elif defined(__AARCH64EL__)
+#elif defined(__AARCH64EL__) && defined(__linux__)
   return (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+#elif defined(__AARCH64EL__) && defined(__ARM_FEATURE_CRC32)
+  return true;
 #else
   return false;
 #endif

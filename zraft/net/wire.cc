@@ -14,6 +14,7 @@
 #include "zraft/base/checksum.h"
 #include "zraft/base/fields.h"
 #include "zraft/base/versions.h"
+#include "zraft/raft/message_fields.h"
 
 namespace zraft::net {
 namespace {
@@ -22,63 +23,14 @@ constexpr std::size_t hello_name_max = 256;
 constexpr std::size_t why_max = 1024;
 constexpr std::size_t pieces_reserved_max = 16;  // records that were made together share a piece
 
-// The message types must not change if the variant is reordered.
-static_assert(is_alternative<1, raft::Body, raft::RequestPreVote> && is_alternative<2, raft::Body, raft::PreVote> &&
-              is_alternative<3, raft::Body, raft::RequestVote> && is_alternative<4, raft::Body, raft::Vote> &&
-              is_alternative<5, raft::Body, raft::Append> && is_alternative<6, raft::Body, raft::Appended> &&
-              is_alternative<7, raft::Body, raft::AppendRejected> && is_alternative<8, raft::Body, raft::Heartbeat> &&
-              is_alternative<9, raft::Body, raft::HeartbeatReply> && is_alternative<10, raft::Body, raft::StaleTerm> &&
-              is_alternative<11, raft::Body, raft::TimeoutNow> && is_alternative<12, raft::Body, raft::Removed> &&
-              is_alternative<13, raft::Body, raft::RequestReadIndex> &&
-              is_alternative<14, raft::Body, raft::ReadIndex> && is_alternative<15, raft::Body, raft::OfferSnapshot> &&
-              is_alternative<16, raft::Body, raft::LostEntries> && is_alternative<17, raft::Body, raft::Committed> &&
-              std::variant_size_v<raft::Body> == 17);
-
-struct PeerFields {
+struct PeerFields : raft::MessageFields {
+  using MessageFields::list;
   static void list(Is<node::Room> auto& self, auto& fields) { fields(self.total, self.left); }
   static void list(Is<Beat> auto& self, auto& fields) {
     fields(self.run, self.number);
     fields.ending(self.room, [](const auto& room) { return room.has_value(); });
     if (self.room) fields.ending(self.program_version, [](std::uint32_t version) { return version != 0; });
   }
-  static void list(Is<raft::Position> auto& self, auto& fields) { fields(self.term, self.index); }
-  static void list(Is<raft::RequestPreVote> auto& self, auto& fields) {
-    fields(self.proposed, self.last, self.membership);
-  }
-  static void list(Is<raft::PreVote> auto& self, auto& fields) {
-    fields(self.proposed, self.granted);
-    fields.ending(self.is_incomplete, std::identity());
-  }
-  static void list(Is<raft::RequestVote> auto& self, auto& fields) { fields(self.last, self.transfer); }
-  static void list(Is<raft::Vote> auto& self, auto& fields) {
-    fields(self.granted);
-    fields.ending(self.is_incomplete, std::identity());
-  }
-  // The number of the entries and their records follow.
-  static void list(Is<raft::Append> auto& self, auto& fields) { fields(self.previous, self.commit); }
-  static void list(Is<raft::Appended> auto& self, auto& fields) {
-    fields(self.match, self.round);
-    fields.ending(self.applied, [](const auto& applied) { return applied.has_value(); });
-  }
-  static void list(Is<raft::AppendRejected> auto& self, auto& fields) { fields(self.rejected, self.hint); }
-  static void list(Is<raft::Heartbeat> auto& self, auto& fields) {
-    fields(self.commit, self.round, self.sent, self.may_quiesce, self.match);
-  }
-  static void list(Is<raft::HeartbeatReply> auto& self, auto& fields) {
-    fields(self.round, self.sent, self.quiesces, self.is_full);
-    fields.ending(self.applied, [](const auto& applied) { return applied.has_value(); });
-    if (self.applied) fields.ending(self.promise, [](Duration promise) { return promise != Duration{}; });
-  }
-  static void list(Is<raft::StaleTerm> auto&, auto&) {}
-  static void list(Is<raft::TimeoutNow> auto& self, auto& fields) {
-    fields.ending(self.applied, [](raft::Index applied) { return applied != raft::Index{}; });
-  }
-  static void list(Is<raft::Removed> auto& self, auto& fields) { fields(self.membership); }
-  static void list(Is<raft::RequestReadIndex> auto& self, auto& fields) { fields(self.attempt); }
-  static void list(Is<raft::ReadIndex> auto& self, auto& fields) { fields(self.attempt, self.index); }
-  static void list(Is<raft::OfferSnapshot> auto& self, auto& fields) { fields(self.last); }
-  static void list(Is<raft::LostEntries> auto& self, auto& fields) { fields(self.attempt, self.last); }
-  static void list(Is<raft::Committed> auto& self, auto& fields) { fields(self.index); }
 };
 
 // Small records refer to the input. A large one is copied out of it, so that a store which keeps its value does not

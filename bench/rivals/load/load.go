@@ -72,7 +72,7 @@ func FreeAddresses() (addresses []string) {
 	return addresses
 }
 
-func processorTime() time.Duration {
+func ProcessorTime() time.Duration {
 	var usage syscall.Rusage
 	Check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
@@ -142,10 +142,10 @@ func Run[P any](work Work, library Library[P]) {
 	t.latencies = nil
 	t.mutex.Unlock()
 	terms := library.Terms()
-	start, processor, done, failed := time.Now(), processorTime(), t.done.Load(), t.failed.Load()
+	start, processor, done, failed := time.Now(), ProcessorTime(), t.done.Load(), t.failed.Load()
 	time.Sleep(work.Duration)
 	elapsed := time.Since(start)
-	processor, done, failed = processorTime()-processor, t.done.Load()-done, t.failed.Load()-failed
+	processor, done, failed = ProcessorTime()-processor, t.done.Load()-done, t.failed.Load()-failed
 	t.mutex.Lock() // for good: the process ends
 	slices.Sort(t.latencies)
 	percentile := func(p int) float64 {

@@ -1,0 +1,528 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The class of raft.h, around raft::Core. It turns the requirements of that class into errors, or meets them itself: it
+// orders the reports of writes, keeps the time from going back, and counts an entry as applied when it gives it out.
+//
+// A start may read writes that a killed process has never synced. So it writes all that it has read anew, and the
+// member is silent until that is durable.
+#include "zraft/core/raft.h"
+
+#include <algorithm>
+#include <deque>
+#include <iterator>
+#include <map>
+#include <ranges>
+#include <utility>
+
+#include "zraft/base/checksum.h"
+#include "zraft/base/digest.h"
+#include "zraft/core/agenda.h"
+#include "zraft/core/formats.h"
+#include "zraft/raft/describe.h"
+
+namespace zraft::core {
+namespace {
+
+constexpr std::size_t address_bytes_max = 1024;
+constexpr std::size_t senders_max = 2048;
+constexpr std::size_t gathered_bytes_max = std::size_t{64} << 10;  // of the proposals that share one buffer
+constexpr std::int64_t timeouts_between_warnings = 10;
+// A start leaves a gap in the numbers, so that no late write of the run before can be taken for one of this run.
+constexpr std::uint64_t writes_of_run = 10'000'000'000;
+// The core takes the Instant 0 for long ago.
+constexpr Instant first_instant{std::int64_t{1} << 59};
+constexpr Duration run_max = Duration::nanoseconds(std::int64_t{1} << 61);
+
+Error public_error(const zraft::Error& error) { return {static_cast<Code>(error.code), error.text}; }
+
+// Addresses may be empty or equal, but the core wants distinct ones.
+std::string address_of(const raft::Member& member) { return member.peer.substr(member.peer.find('@') + 1); }
+
+Result<raft::Membership> membership_from(std::vector<Member> members) {
+  std::ranges::sort(members, {}, &Member::id);
+  raft::Membership membership;
+  for (const Member& member : members) {
+    if (member.address.size() > address_bytes_max)
+      return fail(zraft::Code::too_large, "an address has over 1,024 bytes");
+    membership.members.push_back({.id = {member.id}, .peer = std::to_string(member.id) + "@" + member.address});
+    if (member.role == Member::Role::voter) membership.voters.push_back({member.id});
+    if (member.role == Member::Role::future_voter) membership.promoting.push_back({member.id});
+  }
+  if (const Result<> valid = membership.valid(); !valid) return fail(valid);
+  return membership;
+}
+
+std::pair<Code, const char*> reason_of(zraft::Code refusal) {
+  switch (refusal) {
+    case zraft::Code::not_leader:
+      return {Code::not_leader, "this member is not the leader, or knows none: ask another"};
+    case zraft::Code::leader_changed: return {Code::unknown_outcome, "the leader has stepped down before the end"};
+    case zraft::Code::bad_request:
+      return {Code::bad_request,
+              "only another voter can take over; and the id of a removed member cannot be used again"};
+    case zraft::Code::timeout: return {Code::busy, "no member has taken over within an election timeout"};
+    case zraft::Code::busy:
+      return {Code::busy, "the leader is handing over, too much is in flight, or its log is full and needs a snapshot"};
+    default: return {Code::busy, "the leader is new, another change is in progress, or a new voter lags: try again"};
+  }
+}
+
+const char* problem_of(const Options& options) {
+  if (options.group == 0 || options.self == 0) return "group and self must not be 0";
+  if (options.address.size() > address_bytes_max) return "address must have at most 1,024 bytes";
+  if (options.election_timeout > std::chrono::hours(1)) return "election_timeout must be at most an hour";
+  if (options.heartbeat_interval.count() <= 0 || options.heartbeat_interval > options.election_timeout / 2) {
+    return "heartbeat_interval must be above 0, and at most half of election_timeout";
+  }
+  if (options.command_bytes_max > raft::record_payload_max) return "command_bytes_max must be at most 64 MiB";
+  if (options.log_bytes_max / 4 < options.command_bytes_max + raft::record_header_size) {
+    return "log_bytes_max must be more than four times command_bytes_max";
+  }
+  return nullptr;
+}
+
+// A member whose log is above its limit could not take the first entry of a leader, and so never apply the others.
+raft::Config config_of(const Options& options, const Stored& stored, std::uint64_t seed) {
+  std::size_t log_bytes = 0;
+  for (const raft::Record& record : stored.entries) log_bytes += record.size();
+  return {.group = {options.group},
+          .self = {options.self},
+          .election_timeout = options.election_timeout,
+          .heartbeat_interval = options.heartbeat_interval,
+          .command_bytes_max = options.command_bytes_max,
+          .uncommitted_bytes_max = std::min(options.log_bytes_max / 2, raft::record_payload_max * 2),
+          .log_bytes_max = std::max(std::min(options.log_bytes_max, SIZE_MAX / 4), log_bytes),
+          .log_bytes_retained = std::min(options.log_bytes_retained, options.log_bytes_max / 8),
+          .replication = {.append_bytes_max = options.message_bytes},
+          .lease_reads = options.lease_reads,
+          .promised_until = first_instant + stored.standing.promise,
+          .seed = seed};
+}
+
+class CoreMember final : public Raft {
+ public:
+  CoreMember(const Options& options, const raft::Config& config, Stored stored, Time now)
+      : address_(options.address),
+        began_(now),
+        standing_(stored.standing),
+        first_write_(standing_.number + 1),
+        state_(std::move(stored.snapshot.state)),
+        core_(config,
+              {.hard_state = standing_.hard_state,
+               .base = stored.snapshot.meta,
+               .entries = std::move(stored.entries),
+               .snapshot = stored.snapshot.meta,
+               .is_restarted = true},
+              now_) {}
+
+  Output take(Time now) override;
+  Error receive(std::string_view bytes, Time now) override;
+  Error stored(std::uint64_t write) override;
+  Request propose(std::string_view command) override;
+  Request read(Time now) override;
+  Request change_members(const std::vector<Member>& wanted) override;
+  Request transfer_leadership(MemberId to) override;
+  Error save_snapshot(Index index, std::string_view state) override;
+  Error install(const Offer& offer) override;
+  [[nodiscard]] Status status() const override;
+  [[nodiscard]] std::vector<Member> members() const override;
+
+ private:
+  struct Unstored {
+    std::optional<raft::WriteId> id;  // of the core, if it has asked for this write
+    Instant since;
+    bool is_reported = false;
+  };
+  // Where a member has last sent from. It counts until the list gives that member another address.
+  struct Sender {
+    std::string address;
+    std::optional<std::string> listed;
+  };
+
+  [[nodiscard]] bool has_started() const { return first_write_ <= standing_.stored; }
+  void advance(Time now);
+  void step(raft::Input input);
+  void append_gathered();
+  [[nodiscard]] Request begin_request();
+  [[nodiscard]] Result<Envelope> admit(std::string_view bytes) const;
+  [[nodiscard]] Write write_of(const std::optional<raft::Write>& wanted);
+  void give_writes(Output& output);
+  [[nodiscard]] std::optional<std::string> listed_address(raft::NodeId id) const;
+  void send(raft::Message message, Output& output) const;
+  void take_answer(const raft::Answer& answer);
+  void give_entries(std::vector<raft::Record> records);
+  void warn(Output& output);
+
+  const std::string address_;
+  const Time began_;
+  Instant now_ = first_instant;
+  Standing standing_;
+  const std::uint64_t first_write_;
+  Bytes state_;  // of the core's snapshot
+  raft::Core core_;
+  Agenda agenda_;
+
+  std::deque<Unstored> unstored_;  // the last writes, up to Standing::number
+  bool begins_anew_ = true;        // the next write
+  // Writes wait while one that begins anew is not reported. Stored before it, they would be deleted with the old file.
+  std::deque<Write> ungiven_;
+  std::optional<std::uint64_t> awaited_;
+  // The core's snapshot is restored when this write is stored, and the entries after it wait. A state machine on disk
+  // is never ahead of the log then.
+  std::optional<std::uint64_t> restored_after_ = first_write_;
+  std::vector<raft::Record> waiting_;
+
+  Request last_request_ = 0;
+  raft::Propose gathered_;                   // the last requests, if they are proposals that the core has not got yet
+  std::map<Request, std::size_t> proposed_;  // the counts of those that it has not answered
+  std::map<raft::NodeId, Sender> senders_;
+  std::optional<Offer> offer_;
+  Instant next_warning_;
+};
+
+// --- inputs ---
+
+void CoreMember::advance(Time now) {
+  const Duration passed = Duration(now.time_since_epoch()) - Duration(began_.time_since_epoch());
+  now_ = std::max(now_, first_instant + std::min(passed, run_max));
+}
+
+// A proposal belongs to the term in which it was made, so no input overtakes it.
+void CoreMember::step(raft::Input input) {
+  append_gathered();
+  core_.step(now_, std::move(input));
+}
+
+void CoreMember::append_gathered() {
+  if (gathered_.sizes.empty()) return;
+  proposed_.emplace(gathered_.id.value, gathered_.sizes.size());
+  core_.step(now_, std::exchange(gathered_, {}));
+}
+
+Result<Envelope> CoreMember::admit(std::string_view bytes) const {
+  Result<Envelope> envelope = decode_envelope(bytes);
+  if (!envelope) return envelope;
+  const raft::Message& message = envelope->message;
+  if (envelope->group != standing_.group || message.to != standing_.self) {
+    return fail(zraft::Code::wrong_owner, "the message is for the member " + std::to_string(message.to.value) +
+                                              " of the group " + std::to_string(envelope->group.value) +
+                                              ": check the addresses and Options");
+  }
+  if (envelope->origin != 0 && standing_.origin != 0 && envelope->origin != standing_.origin) {
+    return fail(zraft::Code::wrong_owner, "the member " + std::to_string(message.from.value) +
+                                              " began with another list of members: give create() the same list "
+                                              "everywhere, and start later members with join()");
+  }
+  return envelope;
+}
+
+Error CoreMember::receive(std::string_view bytes, Time now) {
+  Result<Envelope> envelope = admit(bytes);
+  if (!envelope) return public_error(envelope.error());
+  if (!has_started()) return {};
+  advance(now);
+  const raft::NodeId from = envelope->message.from;
+  const bool is_offer = std::holds_alternative<raft::OfferSnapshot>(envelope->message.body);
+  const bool is_of_leader = raft::is_of_leader(envelope->message);
+  step(raft::Receive{std::move(envelope->message)});
+  if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
+  senders_[from] = {envelope->address, listed_address(from)};
+  if (!is_of_leader || core_.leader() != from) return {};
+  if (standing_.origin == 0) standing_.origin = envelope->origin;
+  if (!is_offer) return {};
+  offer_ = {from.value, std::move(envelope->address), envelope->snapshot.meta.last.index.value,
+            std::move(envelope->snapshot.state), std::string(bytes)};
+  return {};
+}
+
+Error CoreMember::stored(std::uint64_t write) {
+  if (write < first_write_ || standing_.number - ungiven_.size() < write) {
+    return {Code::bad_request, "this object has not given out the write " + std::to_string(write)};
+  }
+  if (awaited_ == write) awaited_.reset();
+  if (standing_.number - write >= unstored_.size()) return {};  // reported before
+  unstored_[unstored_.size() - 1 - (standing_.number - write)].is_reported = true;
+  for (; !unstored_.empty() && unstored_.front().is_reported; unstored_.pop_front()) {
+    standing_.stored = standing_.number - unstored_.size() + 1;
+    if (const std::optional<raft::WriteId> id = unstored_.front().id) step(raft::Written{*id});
+  }
+  return {};
+}
+
+// --- requests ---
+
+Request CoreMember::begin_request() {
+  append_gathered();
+  return ++last_request_;
+}
+
+Request CoreMember::propose(std::string_view command) {
+  if (command.size() > core_.config().command_bytes_max) {
+    agenda_.refuse(begin_request(), 1, Code::too_large, "the command has more than Options::command_bytes_max");
+    return last_request_;
+  }
+  if (gathered_.data.size() + gathered_.sizes.size() >= gathered_bytes_max) append_gathered();
+  if (gathered_.sizes.empty()) gathered_.id = {last_request_ + 1};
+  gathered_.data.append(command);
+  gathered_.sizes.push_back(static_cast<std::uint32_t>(command.size()));
+  return ++last_request_;
+}
+
+Request CoreMember::read(Time now) {
+  const Request request = begin_request();
+  advance(now);
+  if (agenda_.reads() >= core_.config().reads_max) {
+    agenda_.refuse(request, 1, Code::busy, "too many reads wait until this member has caught up");
+  } else {
+    step(raft::ReadBarrier{{request}, core_.is_leader() ? raft::ReadFrom::lease : raft::ReadFrom::anywhere});
+  }
+  return request;
+}
+
+Request CoreMember::change_members(const std::vector<Member>& wanted) {
+  const Request request = begin_request();
+  const auto is_new = [this](raft::NodeId id) { return core_.is_leader() && core_.membership().find(id) == nullptr; };
+  std::vector<Member> members = wanted;
+  for (Member& member : members) {
+    const bool is_promoted = member.role == Member::Role::future_voter && core_.membership().is_voter({member.id});
+    if (is_promoted) member.role = Member::Role::voter;
+  }
+  Result<raft::Membership> membership = membership_from(std::move(members));
+  if (!membership) {
+    agenda_.refuse(request, 1, public_error(membership.error()).code, membership.error().text);
+  } else if (std::ranges::any_of(membership->voters, is_new)) {
+    agenda_.refuse(request, 1, Code::bad_request, "a new member has no log yet: add it as a future_voter");
+  } else {
+    step(raft::Reconfigure{{request}, core_.log().membership_index(), std::move(*membership)});
+  }
+  return request;
+}
+
+Request CoreMember::transfer_leadership(MemberId to) {
+  const Request request = begin_request();
+  step(raft::Transfer{{request}, to == 0 ? std::nullopt : std::optional(raft::NodeId{to})});
+  return request;
+}
+
+// --- snapshots ---
+
+Error CoreMember::save_snapshot(Index index, std::string_view state) {
+  if (agenda_.applied().value < index) {
+    return {Code::bad_request, "the tasks have not reached this index: give that of the last task that you performed"};
+  }
+  if (state.size() > state_bytes_max) {
+    return {Code::too_large, "the state has over 32 KiB: write it to files, and give their name instead"};
+  }
+  if (index <= core_.snapshot().last.index.value) return {};
+  step(raft::SnapshotSaved{core_.log().meta_at({index})});
+  state_ = state;
+  begins_anew_ = true;
+  return {};
+}
+
+Error CoreMember::install(const Offer& offer) {
+  Result<Envelope> envelope = admit(offer.bytes);
+  if (!envelope) return public_error(envelope.error());
+  const raft::Position last = envelope->snapshot.meta.last;
+  // The offer may be old, or from before a restart. The leader repeats it if it is still needed.
+  if (!has_started() || core_.is_leader() || last.index <= core_.commit() || core_.term() < last.term) return {};
+  step(raft::SnapshotInstalled{std::move(envelope->snapshot.meta)});
+  state_ = std::move(envelope->snapshot.state);
+  begins_anew_ = true;
+  restored_after_ = standing_.number + 1;
+  waiting_.clear();
+  return {};
+}
+
+// --- the output ---
+
+Output CoreMember::take(Time now) {
+  append_gathered();
+  advance(now);
+  if (has_started() && core_.deadline() <= now_) step(raft::Tick{});
+  raft::Output out = core_.take_output();
+  Output output;
+  if (out.write || begins_anew_) ungiven_.push_back(write_of(out.write));
+  give_writes(output);
+  for (raft::Message& message : out.send) send(std::move(message), output);
+  for (const raft::Answer& answer : out.answers) take_answer(answer);
+  give_entries(std::move(out.apply));
+  if (core_.is_removed() && !core_.has_more()) agenda_.end_after_removal();
+  agenda_.give_to(output);
+  if (out.fetch) output.offer = std::move(offer_);
+  offer_.reset();
+  for (const raft::Event& event : out.events) {
+    if (event.kind != raft::Event::Kind::commits) output.lines.push_back(raft::describe(standing_.self, event));
+  }
+  warn(output);
+  const Duration pause = has_started() ? core_.deadline() - now_ : core_.config().election_timeout;
+  const Duration due = Duration(now.time_since_epoch()) + (core_.has_more() ? Duration() : pause);
+  output.deadline = Time(std::chrono::ceil<Time::duration>(std::chrono::nanoseconds(due.ns)));
+  return output;
+}
+
+// The core truncates only to append, or for a snapshot.
+Write CoreMember::write_of(const std::optional<raft::Write>& wanted) {
+  const raft::Config& config = core_.config();
+  ++standing_.number;
+  standing_.hard_state = core_.hard_state();
+  standing_.promise = std::max(config.lease_reads ? config.election_timeout : Duration(), config.promised_until - now_);
+  unstored_.push_back({.id = wanted ? std::optional(wanted->id) : std::nullopt, .since = now_});
+  if (wanted && !begins_anew_) return {standing_.number, encode_write(standing_, nullptr, wanted->entries), false};
+  begins_anew_ = false;
+  const Snapshot snapshot{core_.snapshot(), state_};
+  std::vector<raft::Record> entries;
+  for (raft::Index index = snapshot.meta.last.index; index < core_.log().last().index; index = next(index)) {
+    entries.push_back(core_.log().at(next(index)));
+  }
+  return {standing_.number, encode_write(standing_, &snapshot, entries), true, snapshot.meta.last.index.value};
+}
+
+void CoreMember::give_writes(Output& output) {
+  for (; !awaited_ && !ungiven_.empty(); ungiven_.pop_front()) {
+    if (ungiven_.front().begins_anew) awaited_ = ungiven_.front().number;
+    output.writes.push_back(std::move(ungiven_.front()));
+  }
+}
+
+// Members that were just removed are still told so.
+std::optional<std::string> CoreMember::listed_address(raft::NodeId id) const {
+  for (const raft::LogWindow::Placed& placed : std::views::reverse(core_.log().memberships())) {
+    if (const raft::Member* member = placed.membership.find(id)) return address_of(*member);
+  }
+  return std::nullopt;
+}
+
+// An offer always names the newest snapshot, because the user may have deleted the others.
+void CoreMember::send(raft::Message message, Output& output) const {
+  std::optional<std::string> address = listed_address(message.to);
+  if (const auto found = senders_.find(message.to); found != senders_.end()) {
+    const Sender& sender = found->second;
+    if (!address || (address == sender.listed && !sender.address.empty())) address = sender.address;
+  }
+  if (!address) return;  // a snapshot has dropped the last trace of a removed member
+  Envelope envelope{standing_.group, standing_.origin, address_, std::move(message)};
+  if (std::holds_alternative<raft::OfferSnapshot>(envelope.message.body))
+    envelope.snapshot = {core_.snapshot(), state_};
+  output.messages.push_back({envelope.message.to.value, std::move(*address), encode(envelope)});
+}
+
+void CoreMember::take_answer(const raft::Answer& answer) {
+  Request request = std::visit([](const auto& any) { return any.id.value; }, answer);
+  if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) return agenda_.await_index(request, ready->index);
+  if (std::holds_alternative<raft::Completed>(answer)) return agenda_.complete(request);
+  const auto proposals = proposed_.extract(request);
+  std::size_t count = proposals ? proposals.mapped() : 1;
+  const auto* const accepted = std::get_if<raft::Accepted>(&answer);
+  if (accepted != nullptr) {
+    agenda_.await_entries(request, accepted->position, accepted->count);
+    request += accepted->count;
+    count -= accepted->count;
+  }
+  const auto [code, why] = reason_of(accepted != nullptr ? zraft::Code::busy : std::get<raft::Refused>(answer).code);
+  if (count > 0) agenda_.refuse(request, count, code, why);
+}
+
+void CoreMember::give_entries(std::vector<raft::Record> records) {
+  if (restored_after_) {
+    std::ranges::move(records, std::back_inserter(waiting_));
+    if (standing_.stored < *restored_after_) return;
+    restored_after_.reset();
+    if (core_.snapshot().last.index != raft::Index{}) agenda_.restore(core_.snapshot().last, state_);
+    records = std::exchange(waiting_, {});
+  }
+  agenda_.apply(std::move(records));
+  if (core_.applied() < agenda_.applied()) step(raft::Applied{agenda_.applied()});
+}
+
+void CoreMember::warn(Output& output) {
+  const Duration patience = core_.config().election_timeout * timeouts_between_warnings;
+  if (now_ < next_warning_) return;
+  if (!unstored_.empty() && unstored_.front().since + patience <= now_) {
+    output.lines.push_back("the write " + std::to_string(standing_.number - unstored_.size() + 1) +
+                           " is not reported, and all later ones wait: call stored() when it is durable");
+  } else if (core_.log().bytes() > core_.config().log_bytes_max / 4 * 3) {
+    output.lines.emplace_back("the log is nearly full (log_bytes_max): call save_snapshot()");
+  } else if (address_.empty() && !listed_address(standing_.self).value_or("").empty()) {
+    output.lines.emplace_back("new members cannot answer this one: set Options::address");
+  } else {
+    return;
+  }
+  next_warning_ = now_ + patience;
+}
+
+// --- the state ---
+
+Status CoreMember::status() const {
+  const auto* const role = std::get_if<raft::Leader>(&core_.role());
+  return {.term = core_.term().value,
+          .leader = core_.leader().value_or(raft::NodeId{}).value,
+          .leads = role != nullptr && role->term_start <= agenda_.applied(),
+          .is_removed = core_.is_removed(),
+          .applied = agenda_.applied().value,
+          .snapshot = core_.snapshot().last.index.value,
+          .log_bytes = core_.log().bytes_after(core_.snapshot().last.index)};
+}
+
+std::vector<Member> CoreMember::members() const {
+  const raft::Membership& membership = core_.membership();
+  std::vector<Member> members;
+  for (const raft::Member& member : membership.members) {
+    const bool is_future = std::ranges::binary_search(membership.promoting, member.id);
+    const Member::Role role = is_future ? Member::Role::future_voter : Member::Role::learner;
+    members.push_back(
+        {member.id.value, address_of(member), membership.is_voter(member.id) ? Member::Role::voter : role});
+  }
+  return members;
+}
+
+// Requests of the core have random numbers, which must differ from those of an earlier run.
+Started start(const Options& options, Stored stored, Time now) {
+  if (const char* const problem = problem_of(options)) return {nullptr, {Code::bad_request, problem}};
+  Standing& standing = stored.standing;
+  if (standing.group.value != options.group || standing.self.value != options.self) {
+    return {nullptr,
+            {Code::wrong_owner, "the writes are of the member " + std::to_string(standing.self.value) +
+                                    " of the group " + std::to_string(standing.group.value) + ": check Options"}};
+  }
+  const auto time = static_cast<std::uint64_t>(now.time_since_epoch().count());
+  const std::uint64_t seed =
+      mix(mix(mix(mix(mix(1, options.seed), options.group), options.self), standing.number), time);
+  if (standing.number == 0) standing.life = seed;
+  standing.number = (standing.number + writes_of_run - 1) / writes_of_run * writes_of_run;
+  const raft::Config config = config_of(options, stored, seed);
+  return {std::make_unique<CoreMember>(options, config, std::move(stored), now), {}};
+}
+
+}  // namespace
+
+Started open(const Options& options, const std::vector<std::string>& stored, Time now) {
+  Result<Stored> decoded = decode_writes(stored);
+  return decoded ? start(options, std::move(*decoded), now) : Started{nullptr, public_error(decoded.error())};
+}
+
+Started create(const Options& options, const std::vector<Member>& members, Time now) {
+  const Result<raft::Membership> membership = membership_from(members);
+  if (!membership) return {nullptr, {Code::bad_request, membership.error().text}};
+  if (membership->find({options.self}) == nullptr) {
+    return {nullptr, {Code::bad_request, "self is not among the members: add it there, or call join()"}};
+  }
+  if (address_of(*membership->find({options.self})) != options.address) {
+    return {nullptr, {Code::bad_request, "Options::address must be that of self among the members"}};
+  }
+  Bytes payload;
+  encode(*membership, payload);
+  const raft::GroupId group{options.group};
+  const Standing standing{
+      .group = group, .self = {options.self}, .origin = crc32c(payload) | 1, .hard_state = {.term = {1}}};
+  const raft::Record first = raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload);
+  return start(options, {.standing = standing, .entries = {first}}, now);
+}
+
+Started join(const Options& options, Time now) {
+  const raft::HardState incomplete{.is_incomplete = true};
+  return start(options, {.standing = {.group = {options.group}, .self = {options.self}, .hard_state = incomplete}},
+               now);
+}
+
+}  // namespace zraft::core
