@@ -2,8 +2,9 @@
 //
 // A replicated counter on zraft::core, with Asio's event loop, UDP, and a log in a plain file.
 //
-//   own_io DIRECTORY MEMBER [MEMBER...]   runs the first member. The others, or none, are those of a new group
-//   own_io DIRECTORY                      tests the log file
+//   own_io DIRECTORY new MEMBER OTHER...   prepares one of the first members of a new group
+//   own_io DIRECTORY MEMBER                runs a member; without data, it waits until the leader reaches it
+//   own_io DIRECTORY                       tests the log file
 //
 // A MEMBER is ID=IP:PORT. Each line of the input gets one line of output, which begins with the number of that line:
 //
@@ -19,7 +20,7 @@
 namespace core = zraft::core;
 using asio::ip::udp;
 
-constexpr std::size_t log_bytes_between_snapshots = 10'000;
+constexpr core::Index entries_between_snapshots = 200;
 
 core::Time now() { return std::chrono::steady_clock::now(); }
 std::uint64_t number_of(std::string_view text) { return std::strtoull(std::string(text).c_str(), nullptr, 10); }
@@ -105,7 +106,7 @@ class Counter {
   // The state is so small that it travels inside the offer.
   void tend_snapshots(const std::optional<core::Offer>& offer) {
     const core::Status status = raft_->status();
-    const bool is_due = status.log_bytes > log_bytes_between_snapshots && status.snapshot < status.applied;
+    const bool is_due = status.applied >= status.snapshot + entries_between_snapshots;
     if (is_due) raft_->save_snapshot(status.applied, std::to_string(sum_));
     if (offer) raft_->install(*offer);
     if (is_due || offer) asio::post(loop_, [this] { turn(); });
@@ -184,19 +185,22 @@ int test(LogFile& log) {
 }
 
 int main(int argc, char** argv) try {
-  if (argc < 2) return fail("usage: own_io DIRECTORY [ID=IP:PORT [OTHER_FIRST_MEMBER...]]");
+  if (argc < 2) return fail("usage: own_io DIRECTORY new ID=IP:PORT... | DIRECTORY ID=IP:PORT | DIRECTORY");
   LogFile log(argv[1]);
   if (argc == 2) return test(log);
+  const bool is_new = argc > 3 && argv[2] == std::string("new");
+  if (argc > 3 && !is_new) return fail("only `new` takes several members");
   std::vector<core::Member> members;
-  std::transform(argv + 2, argv + argc, std::back_inserter(members), member_of);
+  std::transform(argv + (is_new ? 3 : 2), argv + argc, std::back_inserter(members), member_of);
   core::Options options{/*group=*/1, members[0].id, members[0].address};
   options.message_bytes = options.command_bytes_max = 1'000;  // for one datagram
-  options.log_bytes_retained = log_bytes_between_snapshots;
+  options.log_bytes_retained = 10'000;
   core::Started started = core::open(options, {log.read()}, now());
-  if (started.error.code == core::Code::not_found) {
-    started = members.size() > 1 ? core::create(options, members, now()) : core::join(options, now());
-  }
+  const bool is_empty = started.error.code == core::Code::not_found;
+  if (is_new && !is_empty) return fail("the directory has a member already");
+  if (is_empty) started = is_new ? core::create(options, members, now()) : core::join(options, now());
   if (started.error) return fail(started.error.text);
+  if (is_new) return log.store(started.raft->take(now()).writes.at(0)), 0;
   Counter(log, std::move(started.raft), *endpoint_of(options.address)).run();
 } catch (const std::exception& error) {
   return fail(error.what());

@@ -129,16 +129,49 @@ TEST_F(Group, AMemberThatHasMissedAMoveAnswersAtTheNewAddress) {
   write(1, "a");
 }
 
-TEST_F(Group, ALowerLimitOfTheLogDoesNotStopTheGroup) {
+TEST_F(Group, AMemberThatHasMovedIsReachedAlthoughItLastSentFromElsewhere) {
+  for (const MemberId id : {1, 2, 3}) at(id).options.address = std::to_string(id);
+  found(3);
+  raft(1).change_members({{1, "1"}, {2, "2"}, {3, "new"}});
+  write(1, "a");
+  EXPECT_TRUE(at(3).lines.contains("another address"));
+  at(3).options.address = "new";
+  at(3) = {.options = at(3).options, .raft = join(at(3).options, now_).raft};
+  run(5);
+  EXPECT_EQ(at(3).state, "a");
+}
+
+TEST_F(Group, ATransferIsDoneOnlyIfAnElectionHasBegun) {
+  found(3);
+  at(1).is_cut_off = true;
+  run(5);
+  const Request transfer = raft(1).transfer_leadership(2);
+  run(15);
+  EXPECT_TRUE(at(1).ends[transfer].starts_with("failed 2")) << at(1).ends[transfer];
+}
+
+TEST_F(Group, AChangeWhoseJointListIsTooLongIsRefused) {
   found(2);
+  std::vector<Member> members{{1}};
+  for (MemberId id = 3; members.size() < 1'024; ++id) members.push_back({id, "", Member::Role::learner});
+  const Request change = raft(1).change_members(members);
+  run(1);
+  EXPECT_TRUE(at(1).ends[change].contains("at most 1,024")) << at(1).ends[change];
+}
+
+TEST_F(Group, ALowerLimitOfTheLogDoesNotStopTheGroup) {
+  at(1).options.message_bytes = 1;
+  found(3);
+  at(3).is_cut_off = true;
   for (int count = 0; count < 30; ++count) write(1, std::string(100, 'x'));
-  for (const MemberId id : {1, 2}) {
+  at(2).is_cut_off = true;
+  for (const MemberId id : {1, 3}) {
     at(id).options.command_bytes_max = 100;
     at(id).options.log_bytes_max = 1'000;
     ASSERT_FALSE(restart(id));
   }
   lead(1);
-  EXPECT_EQ(at(2).state.size(), 3'000U);
+  EXPECT_EQ(at(3).state.size(), 3'000U);
 }
 
 TEST_F(Group, LateWritesOfTheRunBeforeAreIgnored) {
@@ -164,9 +197,11 @@ TEST_F(Group, AWriteThatBeginsAnewNamesItsSnapshotAndComesAlone) {
   ASSERT_EQ(at(1).held.size(), 1U);
   EXPECT_EQ(at(1).held[0].snapshot, raft(1).status().applied);
   EXPECT_TRUE(says(raft(1).stored(at(1).held[0].number + 1), Code::bad_request, "has not given out"));
+  const std::uint64_t number = at(1).held[0].number;
   release_writes(at(1));
   run(1);
   EXPECT_EQ(at(1).state, "abbb");
+  EXPECT_TRUE(raft(1).stored(number + 2)) << "the three proposals share one write";
 }
 
 TEST_F(Group, AStartSaysWhatIsWrong) {

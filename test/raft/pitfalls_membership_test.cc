@@ -220,6 +220,17 @@ TEST(Pitfall, P56_RemovingTheLastVoterAndDuplicateIdsAndPeersAreRefused) {
   }
 }
 
+// The wanted members are valid, but for a while the group would have the old ones too.
+TEST(Pitfall, P56_AVoterIsNotReplacedInOneStepByAnotherIdOfTheSamePeer) {
+  Membership wanted = voters_up_to(3);
+  wanted.members.back().id = wanted.voters.back() = {4};
+  ASSERT_TRUE(wanted.valid());
+  OneCore bench = leading();
+  bench.give(Reconfigure{{1}, {1}, wanted});
+  EXPECT_EQ(bench.answered<Refused>().at(0).code, Code::bad_request);
+  EXPECT_EQ(bench->membership(), voters_up_to(3));
+}
+
 // Acknowledgements of a removed follower do not count for a new member. A removed id is not added again: its member was
 // told about the removal and has stopped, so the group would wait for it for ever.
 TEST(Pitfall, P58_ARemovedIdIsNeverAddedAgain) {

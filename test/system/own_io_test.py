@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # examples/own_io, as users run it. No addition is lost or repeated through kills, snapshots and a change of members.
+import shutil
 import subprocess
 import unittest
 
@@ -33,7 +34,9 @@ class OwnIoExample(SystemTest):
                  for number, port in enumerate(free_ports(count), len(self.nodes) + 1)]
         self.nodes += nodes
         for node in nodes:
-            node.peers = [other.peer for other in nodes if are_founders and other is not node]
+            if are_founders:
+                others = [other.peer for other in nodes if other is not node]
+                subprocess.run([BIN / "example_own_io", node.data, "new", node.peer, *others], check=True)
             node.start()
         return nodes
 
@@ -60,6 +63,10 @@ class OwnIoExample(SystemTest):
             self.assertIn("has installed the snapshot", leader.log())
         self.assertEqual(sums, sorted(set(sums)))
         before = nodes[0].insist("get")
+        nodes[1].kill()
+        shutil.rmtree(nodes[1].data)
+        nodes[1].start()
+        self.assertEqual(nodes[1].insist("get"), before)
         for node in nodes:
             node.kill()
         for node in nodes:

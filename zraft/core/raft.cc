@@ -26,7 +26,6 @@ namespace {
 constexpr std::size_t address_bytes_max = 1024;
 constexpr std::size_t senders_max = 2048;
 constexpr std::size_t gathered_bytes_max = std::size_t{64} << 10;  // of the proposals that share one buffer
-constexpr std::int64_t timeouts_between_warnings = 10;
 // A start leaves a gap in the numbers, so that no late write of the run before can be taken for one of this run.
 constexpr std::uint64_t writes_of_run = 10'000'000'000;
 // The core takes the Instant 0 for long ago.
@@ -59,10 +58,10 @@ std::pair<Code, const char*> reason_of(zraft::Code refusal) {
     case zraft::Code::leader_changed: return {Code::unknown_outcome, "the leader has stepped down before the end"};
     case zraft::Code::bad_request:
       return {Code::bad_request,
-              "only another voter can take over; and the id of a removed member cannot be used again"};
-    case zraft::Code::timeout: return {Code::busy, "no member has taken over within an election timeout"};
+              "only another voter can take over; a removed id cannot return; a group has at most 1,024 members"};
+    case zraft::Code::timeout: return {Code::unknown_outcome, "no member has taken over in time, but one still may"};
     case zraft::Code::busy:
-      return {Code::busy, "the leader is handing over, too much is in flight, or its log is full and needs a snapshot"};
+      return {Code::busy, "the leader is handing over, has too many reads, or its log is full and needs a snapshot"};
     default: return {Code::busy, "the leader is new, another change is in progress, or a new voter lags: try again"};
   }
 }
@@ -81,17 +80,14 @@ const char* problem_of(const Options& options) {
   return nullptr;
 }
 
-// A member whose log is above its limit could not take the first entry of a leader, and so never apply the others.
 raft::Config config_of(const Options& options, const Stored& stored, std::uint64_t seed) {
-  std::size_t log_bytes = 0;
-  for (const raft::Record& record : stored.entries) log_bytes += record.size();
   return {.group = {options.group},
           .self = {options.self},
           .election_timeout = options.election_timeout,
           .heartbeat_interval = options.heartbeat_interval,
           .command_bytes_max = options.command_bytes_max,
-          .uncommitted_bytes_max = std::min(options.log_bytes_max / 2, raft::record_payload_max * 2),
-          .log_bytes_max = std::max(std::min(options.log_bytes_max, SIZE_MAX / 4), log_bytes),
+          .uncommitted_bytes_max = SIZE_MAX / 4,  // the log has a limit; see receive() for followers
+          .log_bytes_max = std::min(options.log_bytes_max, SIZE_MAX / 4),
           .log_bytes_retained = std::min(options.log_bytes_retained, options.log_bytes_max / 8),
           .replication = {.append_bytes_max = options.message_bytes},
           .lease_reads = options.lease_reads,
@@ -129,24 +125,24 @@ class CoreMember final : public Raft {
 
  private:
   struct Unstored {
-    std::optional<raft::WriteId> id;  // of the core, if it has asked for this write
+    raft::WriteId covers;  // the writes of the core up to this one
     Instant since;
     bool is_reported = false;
   };
-  // Where a member has last sent from. It counts until the list gives that member another address.
+  // Where a member has last sent from.
   struct Sender {
     std::string address;
-    std::optional<std::string> listed;
+    Instant heard;
   };
 
   [[nodiscard]] bool has_started() const { return first_write_ <= standing_.stored; }
+  [[nodiscard]] Duration patience() const { return core_.config().election_timeout * 10; }
   void advance(Time now);
   void step(raft::Input input);
   void append_gathered();
   [[nodiscard]] Request begin_request();
   [[nodiscard]] Result<Envelope> admit(std::string_view bytes) const;
-  [[nodiscard]] Write write_of(const std::optional<raft::Write>& wanted);
-  void give_writes(Output& output);
+  void give_write(std::optional<raft::Write> wanted, Output& output);
   [[nodiscard]] std::optional<std::string> listed_address(raft::NodeId id) const;
   void send(raft::Message message, Output& output) const;
   void take_answer(const raft::Answer& answer);
@@ -162,10 +158,11 @@ class CoreMember final : public Raft {
   raft::Core core_;
   Agenda agenda_;
 
-  std::deque<Unstored> unstored_;  // the last writes, up to Standing::number
-  bool begins_anew_ = true;        // the next write
-  // Writes wait while one that begins anew is not reported. Stored before it, they would be deleted with the old file.
-  std::deque<Write> ungiven_;
+  std::deque<Unstored> unstored_;   // the last writes, up to Standing::number
+  bool begins_anew_ = true;         // the next write
+  std::optional<raft::Write> due_;  // all that the core has asked for since the last write
+  raft::WriteId written_;           // the last one that the core knows to be durable
+  // A write that begins anew and is not reported. A later one that was stored before it would go with the old file.
   std::optional<std::uint64_t> awaited_;
   // The core's snapshot is restored when this write is stored, and the entries after it wait. A state machine on disk
   // is never ahead of the log then.
@@ -175,6 +172,7 @@ class CoreMember final : public Raft {
   Request last_request_ = 0;
   raft::Propose gathered_;                   // the last requests, if they are proposals that the core has not got yet
   std::map<Request, std::size_t> proposed_;  // the counts of those that it has not answered
+  std::map<Request, raft::Term> transfers_;
   std::map<raft::NodeId, Sender> senders_;
   std::optional<Offer> offer_;
   Instant next_warning_;
@@ -224,9 +222,14 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
   const raft::NodeId from = envelope->message.from;
   const bool is_offer = std::holds_alternative<raft::OfferSnapshot>(envelope->message.body);
   const bool is_of_leader = raft::is_of_leader(envelope->message);
+  // A full log takes no entries until the user saves a snapshot. If that would free nothing, it must go on: a new
+  // leader commits only when this member has all its entries.
+  const bool is_full = core_.log().bytes() / 2 > core_.config().log_bytes_max;
+  auto* const append = std::get_if<raft::Append>(&envelope->message.body);
+  if (append != nullptr && is_full && core_.snapshot().last.index < core_.commit()) append->entries.clear();
   step(raft::Receive{std::move(envelope->message)});
   if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
-  senders_[from] = {envelope->address, listed_address(from)};
+  senders_[from] = {envelope->address, now_};
   if (!is_of_leader || core_.leader() != from) return {};
   if (standing_.origin == 0) standing_.origin = envelope->origin;
   if (!is_offer) return {};
@@ -236,7 +239,7 @@ Error CoreMember::receive(std::string_view bytes, Time now) {
 }
 
 Error CoreMember::stored(std::uint64_t write) {
-  if (write < first_write_ || standing_.number - ungiven_.size() < write) {
+  if (write < first_write_ || standing_.number < write) {
     return {Code::bad_request, "this object has not given out the write " + std::to_string(write)};
   }
   if (awaited_ == write) awaited_.reset();
@@ -244,7 +247,7 @@ Error CoreMember::stored(std::uint64_t write) {
   unstored_[unstored_.size() - 1 - (standing_.number - write)].is_reported = true;
   for (; !unstored_.empty() && unstored_.front().is_reported; unstored_.pop_front()) {
     standing_.stored = standing_.number - unstored_.size() + 1;
-    if (const std::optional<raft::WriteId> id = unstored_.front().id) step(raft::Written{*id});
+    while (written_ < unstored_.front().covers) step(raft::Written{written_ = next(written_)});
   }
   return {};
 }
@@ -300,6 +303,7 @@ Request CoreMember::change_members(const std::vector<Member>& wanted) {
 
 Request CoreMember::transfer_leadership(MemberId to) {
   const Request request = begin_request();
+  transfers_.emplace(request, core_.term());
   step(raft::Transfer{{request}, to == 0 ? std::nullopt : std::optional(raft::NodeId{to})});
   return request;
 }
@@ -342,14 +346,13 @@ Output CoreMember::take(Time now) {
   if (has_started() && core_.deadline() <= now_) step(raft::Tick{});
   raft::Output out = core_.take_output();
   Output output;
-  if (out.write || begins_anew_) ungiven_.push_back(write_of(out.write));
-  give_writes(output);
+  give_write(std::move(out.write), output);
   for (raft::Message& message : out.send) send(std::move(message), output);
   for (const raft::Answer& answer : out.answers) take_answer(answer);
   give_entries(std::move(out.apply));
   if (core_.is_removed() && !core_.has_more()) agenda_.end_after_removal();
   agenda_.give_to(output);
-  if (out.fetch) output.offer = std::move(offer_);
+  if (out.fetch && !restored_after_) output.offer = std::move(offer_);
   offer_.reset();
   for (const raft::Event& event : out.events) {
     if (event.kind != raft::Event::Kind::commits) output.lines.push_back(raft::describe(standing_.self, event));
@@ -361,28 +364,32 @@ Output CoreMember::take(Time now) {
   return output;
 }
 
-// The core truncates only to append, or for a snapshot.
-Write CoreMember::write_of(const std::optional<raft::Write>& wanted) {
+// The core truncates only to append, or for a snapshot. So its writes can be joined by joining their entries.
+void CoreMember::give_write(std::optional<raft::Write> wanted, Output& output) {
+  if (wanted && due_) {
+    due_->id = wanted->id;
+    std::ranges::move(wanted->entries, std::back_inserter(due_->entries));
+  } else if (wanted) {
+    due_ = std::move(wanted);
+  }
+  if (due_ && begins_anew_) due_->entries.clear();
+  if (awaited_ || (!due_ && !begins_anew_)) return;
+  raft::Write due = std::exchange(due_, std::nullopt).value_or(raft::Write{});
   const raft::Config& config = core_.config();
   ++standing_.number;
   standing_.hard_state = core_.hard_state();
   standing_.promise = std::max(config.lease_reads ? config.election_timeout : Duration(), config.promised_until - now_);
-  unstored_.push_back({.id = wanted ? std::optional(wanted->id) : std::nullopt, .since = now_});
-  if (wanted && !begins_anew_) return {standing_.number, encode_write(standing_, nullptr, wanted->entries), false};
-  begins_anew_ = false;
+  unstored_.push_back({.covers = due.id, .since = now_});
+  if (!std::exchange(begins_anew_, false)) {
+    return output.writes.push_back({standing_.number, encode_write(standing_, nullptr, due.entries)});
+  }
   const Snapshot snapshot{core_.snapshot(), state_};
-  std::vector<raft::Record> entries;
-  for (raft::Index index = snapshot.meta.last.index; index < core_.log().last().index; index = next(index)) {
-    entries.push_back(core_.log().at(next(index)));
+  const raft::Index last = snapshot.meta.last.index;
+  for (raft::Index index = last; index < core_.log().last().index; index = next(index)) {
+    due.entries.push_back(core_.log().at(next(index)));
   }
-  return {standing_.number, encode_write(standing_, &snapshot, entries), true, snapshot.meta.last.index.value};
-}
-
-void CoreMember::give_writes(Output& output) {
-  for (; !awaited_ && !ungiven_.empty(); ungiven_.pop_front()) {
-    if (ungiven_.front().begins_anew) awaited_ = ungiven_.front().number;
-    output.writes.push_back(std::move(ungiven_.front()));
-  }
+  output.writes.push_back({standing_.number, encode_write(standing_, &snapshot, due.entries), true, last.value});
+  awaited_ = standing_.number;
 }
 
 // Members that were just removed are still told so.
@@ -393,24 +400,29 @@ std::optional<std::string> CoreMember::listed_address(raft::NodeId id) const {
   return std::nullopt;
 }
 
-// An offer always names the newest snapshot, because the user may have deleted the others.
+// An offer always names the newest snapshot, because the user may have deleted the others. If the receiver has lately
+// sent from another address than this log has, either may be outdated, so the message goes to both.
 void CoreMember::send(raft::Message message, Output& output) const {
-  std::optional<std::string> address = listed_address(message.to);
-  if (const auto found = senders_.find(message.to); found != senders_.end()) {
-    const Sender& sender = found->second;
-    if (!address || (address == sender.listed && !sender.address.empty())) address = sender.address;
-  }
-  if (!address) return;  // a snapshot has dropped the last trace of a removed member
+  const raft::NodeId to = message.to;
   Envelope envelope{standing_.group, standing_.origin, address_, std::move(message)};
   if (std::holds_alternative<raft::OfferSnapshot>(envelope.message.body))
     envelope.snapshot = {core_.snapshot(), state_};
-  output.messages.push_back({envelope.message.to.value, std::move(*address), encode(envelope)});
+  const std::optional<std::string> listed = listed_address(to);
+  if (listed) output.messages.push_back({to.value, *listed, encode(envelope)});
+  const auto found = senders_.find(to);
+  if (found == senders_.end() || found->second.address == listed) return;
+  if (listed && (found->second.address.empty() || found->second.heard + patience() < now_)) return;
+  output.messages.push_back({to.value, found->second.address, encode(envelope)});
 }
 
 void CoreMember::take_answer(const raft::Answer& answer) {
   Request request = std::visit([](const auto& any) { return any.id.value; }, answer);
   if (const auto* ready = std::get_if<raft::ReadReady>(&answer)) return agenda_.await_index(request, ready->index);
-  if (std::holds_alternative<raft::Completed>(answer)) return agenda_.complete(request);
+  const auto transfer = transfers_.extract(request);
+  if (std::holds_alternative<raft::Completed>(answer)) {
+    if (!transfer || transfer.mapped() < core_.term()) return agenda_.complete(request);
+    return agenda_.refuse(request, 1, Code::unknown_outcome, reason_of(zraft::Code::leader_changed).second);
+  }
   const auto proposals = proposed_.extract(request);
   std::size_t count = proposals ? proposals.mapped() : 1;
   const auto* const accepted = std::get_if<raft::Accepted>(&answer);
@@ -436,19 +448,20 @@ void CoreMember::give_entries(std::vector<raft::Record> records) {
 }
 
 void CoreMember::warn(Output& output) {
-  const Duration patience = core_.config().election_timeout * timeouts_between_warnings;
   if (now_ < next_warning_) return;
-  if (!unstored_.empty() && unstored_.front().since + patience <= now_) {
+  if (!unstored_.empty() && unstored_.front().since + patience() <= now_) {
     output.lines.push_back("the write " + std::to_string(standing_.number - unstored_.size() + 1) +
                            " is not reported, and all later ones wait: call stored() when it is durable");
   } else if (core_.log().bytes() > core_.config().log_bytes_max / 4 * 3) {
     output.lines.emplace_back("the log is nearly full (log_bytes_max): call save_snapshot()");
-  } else if (address_.empty() && !listed_address(standing_.self).value_or("").empty()) {
-    output.lines.emplace_back("new members cannot answer this one: set Options::address");
+  } else if (const auto listed = listed_address(standing_.self); listed && listed != address_) {
+    output.lines.push_back("the list of members has another address than Options::address: " + *listed);
+  } else if (core_.hard_state().is_incomplete && core_.leader_heard() + patience() <= now_) {
+    output.lines.emplace_back("this member has joined or lost writes, and waits for a leader among the others");
   } else {
     return;
   }
-  next_warning_ = now_ + patience;
+  next_warning_ = now_ + patience();
 }
 
 // --- the state ---

@@ -63,9 +63,9 @@ struct Member {
 
 // The settings of one member. All but the first two may differ between members, and between starts.
 struct Options {
-  std::uint64_t group = 0;   // not 0; the same at all members, and another one for each group
+  std::uint64_t group = 0;   // not 0; the same at all members. Each group needs a new one, also if created again
   MemberId self = 0;         // this member
-  std::string address = {};  // of this member, as in the list. The others answer there, even if their list is older
+  std::string address = {};  // of this member, as in the list. The others also answer there if their list is older
   // A follower that hears no leader for a random time between this and twice this starts an election.
   std::chrono::milliseconds election_timeout{1000};
   std::chrono::milliseconds heartbeat_interval{100};  // at most half of that
@@ -94,7 +94,7 @@ struct Write {
   // This write has all that the member needs. Begin a new file with it. When it is durable, and not before, delete all
   // earlier writes. That happens at each start, and after each snapshot. No later write comes until it is reported.
   bool begins_anew = false;
-  Index snapshot = 0;  // if it begins anew: snapshots before this index may be deleted too
+  Index snapshot = 0;  // if it begins anew: snapshots before this index may go too, once no given task needs them
 };
 
 // One step of your state machine, or the end of a request.
@@ -187,7 +187,7 @@ class Raft {
   // Replaces the list of members, at the leader. Any number of voters may change at once (joint consensus). A new
   // member begins as a learner or a future voter. A future voter that votes already stays a voter.
   virtual Request change_members(const std::vector<Member>& wanted) = 0;
-  // Hands the leadership over to a voter. 0: to the most suitable one.
+  // Hands the leadership over to a voter. 0: to the most suitable one. It is done when that one has begun its election.
   virtual Request transfer_leadership(MemberId to) = 0;
 
   // --- snapshots ---

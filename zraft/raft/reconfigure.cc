@@ -34,6 +34,8 @@ std::optional<Code> Core::reason_to_refuse(const Leader& role, const Reconfigure
   if (input.expected < log_.membership_index()) return Code::newer_exists;
   if (input.expected != log_.membership_index()) return Code::peers_changed;
   if (input.wanted.is_joint() || !input.wanted.valid() || names_removed(input.wanted)) return Code::bad_request;
+  // The joint membership has the members of both, so it may have too many, or an address twice.
+  if (!first_step(membership(), input.wanted).valid()) return Code::bad_request;
   if (!would_work(role, input.wanted)) return Code::not_stable;
   return std::nullopt;
 }
