@@ -98,6 +98,61 @@ TEST_F(Group, AFullLogRefusesCommandsUntilASnapshot) {
   write(1, "a");
 }
 
+TEST_F(Group, AFullFollowerWaitsQuietlyForASnapshot) {
+  at(1).options.message_bytes = 1'000;
+  at(3).options.command_bytes_max = 1'000;
+  at(3).options.log_bytes_max = 8'000;
+  found(3);
+  for (int count = 0; count < 30; ++count) write(1, std::string(900, 'x'));
+  ASSERT_LT(at(3).state.size(), at(1).state.size());
+  sent_.clear();
+  run(1);
+  EXPECT_LT(sent_.size(), 50U);
+  save(3);
+  run(5);
+  EXPECT_EQ(at(3).state.size(), at(1).state.size());
+}
+
+// The entry of a new leader gives no task, so a user's snapshot may end before the commit index.
+TEST_F(Group, AFullFollowerTakesEntriesIfASnapshotCoversAllItsCommands) {
+  at(1).options.message_bytes = 1'000;
+  at(2).options.command_bytes_max = 1'000;
+  at(2).options.log_bytes_max = 8'000;
+  at(2).options.election_timeout = std::chrono::seconds(5);
+  found(2);
+  write(1, "a");
+  const Index command = raft(2).status().applied;
+  ASSERT_FALSE(restart(1));
+  lead(1);
+  ASSERT_FALSE(raft(2).save_snapshot(command, "a"));
+  at(2).is_cut_off = true;
+  for (int count = 0; count < 50; ++count) raft(1).propose(std::string(900, 'x'));
+  run(40);
+  ASSERT_FALSE(raft(1).status().leads);
+  at(2).is_cut_off = false;
+  lead(1);
+}
+
+TEST_F(Group, AMemberThatWasToldOfItsRemovalNeverBecomesAVoter) {
+  found(3);
+  at(4).raft = join(at(4).options, now_).raft;
+  const std::vector<Member> wanted = {{1}, {2}, {3}, {4, "", Member::Role::future_voter}};
+  at(2).is_cut_off = at(3).is_cut_off = true;
+  raft(1).change_members(wanted);
+  run(8);
+  at(1).is_cut_off = true;
+  at(2).is_cut_off = at(3).is_cut_off = false;
+  lead(2);
+  at(1).is_cut_off = false;
+  write(2, "a");
+  raft(2).change_members({{1}, {2}, {3}, {5, "", Member::Role::learner}});
+  run(300);
+  ASSERT_TRUE(raft(4).status().is_removed);
+  raft(2).change_members(wanted);
+  run(100);
+  EXPECT_EQ(raft(2).members().at(3).role, Member::Role::future_voter);
+}
+
 TEST_F(Group, TheDeadlineIsEnoughToElectAndToReplayALongLog) {
   found(1);
   for (int count = 0; count < 5'000; ++count) raft(1).propose("a");

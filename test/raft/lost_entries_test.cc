@@ -121,6 +121,21 @@ TEST(LostEntries, AMemberIsCompleteWhenAllCommittedEntriesAreDurableAgain) {
   EXPECT_FALSE(bench.writes().back().hard_state->is_incomplete);
 }
 
+// Otherwise a leader could hand its vote to members that cannot vote after a crash, and only a leader can repair them.
+TEST(LostEntries, TheFenceIsReportedAsAppliedOnlyWhenTheRepairIsDurable) {
+  OneCore bench = with_a_loss();
+  bench.receive(2, 1, ReadIndex{bench.sent_to<LostEntries>(2)->attempt, {4}});
+  bench.auto_write(false);
+  bench.append(2, 1, at(1, 2), {entry(1, 3), entry(1, 4)}, 4);
+  ASSERT_EQ(bench->applied(), Index{4});
+  const Heartbeat heartbeat{.commit = {2}, .round = {}, .sent = {}, .match = at(1, 2)};
+  bench.receive(2, 1, heartbeat);
+  EXPECT_EQ(bench.sent_to<HeartbeatReply>(2)->applied, Index{3});
+  bench.auto_write(true);
+  bench.receive(2, 1, heartbeat);
+  EXPECT_EQ(bench.sent_to<HeartbeatReply>(2)->applied, Index{4});
+}
+
 TEST(LostEntries, AReportWithoutAnAnswerIsRepeated) {
   OneCore bench = with_a_loss();
   const auto first = bench.sent_to<LostEntries>(2);

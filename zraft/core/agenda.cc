@@ -35,6 +35,7 @@ void Agenda::apply(std::vector<raft::Record> records) {
     }
     applied_ = record.index();
     if (record.type() != raft::EntryType::command) continue;
+    last_command_ = applied_;
     Task& task = tasks_.emplace_back();
     task.index = record.index().value;
     task.term = record.term().value;

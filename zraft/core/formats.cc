@@ -238,7 +238,8 @@ Result<Stored> decode_writes(const std::vector<Bytes>& files) {
     if (survey.bytes < write_header_size || is_first_torn) {
       return fail(zraft::Code::not_found, "nothing is stored: call create() for a new group, or else join()");
     }
-    return corrupt("no write that begins anew is whole; earlier ones may be deleted only when it is durable" + advice);
+    return corrupt("no write that begins anew is whole; earlier ones may be deleted only when it is durable" + advice +
+                   ", or create() if no write of this new member was ever reported as stored");
   }
   Stored stored;
   std::uint64_t last = start->first - 1;

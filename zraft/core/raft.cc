@@ -217,16 +217,18 @@ Result<Envelope> CoreMember::admit(std::string_view bytes) const {
 Error CoreMember::receive(std::string_view bytes, Time now) {
   Result<Envelope> envelope = admit(bytes);
   if (!envelope) return public_error(envelope.error());
-  if (!has_started()) return {};
+  // The id of a member whose addition was undone may be added again. This object must not count as that member.
+  if (!has_started() || core_.is_removed()) return {};
   advance(now);
   const raft::NodeId from = envelope->message.from;
   const bool is_offer = std::holds_alternative<raft::OfferSnapshot>(envelope->message.body);
   const bool is_of_leader = raft::is_of_leader(envelope->message);
   // A full log takes no entries until the user saves a snapshot. If that would free nothing, it must go on: a new
-  // leader commits only when this member has all its entries.
+  // leader commits only when this member has all its entries. An answer would make the leader send them again at once.
   const bool is_full = core_.log().bytes() / 2 > core_.config().log_bytes_max;
-  auto* const append = std::get_if<raft::Append>(&envelope->message.body);
-  if (append != nullptr && is_full && core_.snapshot().last.index < core_.commit()) append->entries.clear();
+  const auto* const append = std::get_if<raft::Append>(&envelope->message.body);
+  const bool has_entries = append != nullptr && !append->entries.empty();
+  if (has_entries && is_full && core_.snapshot().last.index < agenda_.last_command()) return {};
   step(raft::Receive{std::move(envelope->message)});
   if (senders_.size() >= senders_max) senders_.erase(senders_.begin());
   senders_[from] = {envelope->address, now_};
@@ -526,10 +528,11 @@ Started create(const Options& options, const std::vector<Member>& members, Time 
   Bytes payload;
   encode(*membership, payload);
   const raft::GroupId group{options.group};
-  const Standing standing{
+  Stored stored;
+  stored.standing = {
       .group = group, .self = {options.self}, .origin = crc32c(payload) | 1, .hard_state = {.term = {1}}};
-  const raft::Record first = raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload);
-  return start(options, {.standing = standing, .entries = {first}}, now);
+  stored.entries.push_back(raft::Record::make(group, {{1}, {1}}, raft::EntryType::membership, {}, payload));
+  return start(options, std::move(stored), now);
 }
 
 Started join(const Options& options, Time now) {

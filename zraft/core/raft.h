@@ -141,7 +141,7 @@ struct Status {
   std::uint64_t term = 0;     // the latest
   MemberId leader = 0;        // 0: unknown
   bool leads = false;         // it is the leader, and the commands of all earlier leaders have been given out as tasks
-  bool is_removed = false;    // from the group: stop it, and delete its writes
+  bool is_removed = false;    // from the group. It is silent then: stop it, and delete its writes
   Index applied = 0;          // the tasks so far cover the log up to here
   Index snapshot = 0;         // the end of the newest one
   std::size_t log_bytes = 0;  // after that
@@ -187,7 +187,8 @@ class Raft {
   // Replaces the list of members, at the leader. Any number of voters may change at once (joint consensus). A new
   // member begins as a learner or a future voter. A future voter that votes already stays a voter.
   virtual Request change_members(const std::vector<Member>& wanted) = 0;
-  // Hands the leadership over to a voter. 0: to the most suitable one. It is done when that one has begun its election.
+  // Hands the leadership over to a voter. 0: to the most suitable one. It is done when that one was asked, and an
+  // election has begun. Another member may win that; see Status::leader.
   virtual Request transfer_leadership(MemberId to) = 0;
 
   // --- snapshots ---

@@ -268,16 +268,23 @@ void Core::follow(Follower& role, NodeId leader) {
   arm_election();
 }
 
+// The leader takes a member that has applied its fence for one that can vote (can_vote). That is true only when the
+// repair is over, also after a crash. The messages wait for that write.
+static Index applied_to_report(const Follower* role, Index applied) {
+  return role != nullptr && role->repair.fence ? std::min(applied, *role->repair.fence - 1) : applied;
+}
+
 void Core::acknowledge(const Follower& role, Index match) {
   if (!may_confirm(role)) return;
-  send(*role.leader, Appended{.match = match, .round = role.round, .applied = applied_}, Promises::Needs::everything);
+  send(*role.leader, Appended{.match = match, .round = role.round, .applied = applied_to_report(&role, applied_)},
+       Promises::Needs::everything);
 }
 
 HeartbeatReply Core::reply_to(const Heartbeat& body) const {
   return {.round = body.round,
           .sent = body.sent,
           .is_full = !has_room(),
-          .applied = applied_,
+          .applied = applied_to_report(std::get_if<Follower>(&role_), applied_),
           .promise = config_.lease_reads ? config_.election_timeout : Duration{}};
 }
 
