@@ -125,14 +125,9 @@ TEST(LostEntries, AMemberIsCompleteWhenAllCommittedEntriesAreDurableAgain) {
 TEST(LostEntries, TheFenceIsReportedAsAppliedOnlyWhenTheRepairIsDurable) {
   OneCore bench = with_a_loss();
   bench.receive(2, 1, ReadIndex{bench.sent_to<LostEntries>(2)->attempt, {4}});
-  bench.auto_write(false);
-  bench.append(2, 1, at(1, 2), {entry(1, 3), entry(1, 4)}, 4);
-  ASSERT_EQ(bench->applied(), Index{4});
-  const Heartbeat heartbeat{.commit = {2}, .round = {}, .sent = {}, .match = at(1, 2)};
-  bench.receive(2, 1, heartbeat);
-  EXPECT_EQ(bench.sent_to<HeartbeatReply>(2)->applied, Index{3});
-  bench.auto_write(true);
-  bench.receive(2, 1, heartbeat);
+  bench.give(SnapshotInstalled{{.last = at(1, 4), .membership = voters_up_to(3)}});
+  EXPECT_EQ(bench.sent_to<Appended>(2)->applied, Index{3}) << "it did not wait for the write that ends the repair";
+  bench.receive(2, 1, Heartbeat{.commit = {4}, .round = {}, .sent = {}, .match = at(1, 4)});
   EXPECT_EQ(bench.sent_to<HeartbeatReply>(2)->applied, Index{4});
 }
 
