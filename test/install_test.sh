@@ -42,7 +42,7 @@ try_example() {
     echo "install_test: examples/$1 has $lines lines, more than $2" >&2
     exit 1
   fi
-  build_against "$1" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-Wall -Wextra $werror -fno-rtti"
+  build_against "$1" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-Wall -Wextra $werror -fno-rtti -DASIO_NO_TYPEID"
 }
 
 cxx=$2
