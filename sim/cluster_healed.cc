@@ -20,6 +20,8 @@ constexpr Duration links_mend = Duration::seconds(3);
 // Several members may fetch snapshots from one host at the same time, and its limit may be as low as 16 KiB/s.
 constexpr Duration snapshots_sent = Duration::seconds(20);
 constexpr Duration expiry_takes = Duration::seconds(4);  // longer than a session timeout
+// After an entry that took long, as with a hung machine, a leader spares the sessions (SessionKeeper).
+constexpr Duration spared_max = Duration::seconds(10);
 // A front end that is not at the leader waits for some seconds longer until it ends a lease.
 constexpr Duration lease_end_takes = Duration::seconds(10);
 
@@ -292,7 +294,7 @@ void Cluster::await_end_of_sessions() {
 // Without faults, the sessions of clients that left must expire in time, and no others.
 void Cluster::end_sessions() {
   if (scenario_.sessions.clients == 0) return;
-  const Duration limit = scenario_.sessions.client.session_max + expiry_takes;
+  const Duration limit = std::max(scenario_.sessions.client.session_max, spared_max) + expiry_takes;
   const bool is_tidy = run_until(
       limit, [this] { return all_groups([](const Group& group) { return group.session_clients->is_tidy(); }); });
   if (!broken_.empty()) return;
