@@ -161,7 +161,15 @@ void Cluster::check_frozen_leader() {
   } else {
     world_.pause((*frozen)->id(), limit * 10);
   }
+  // In the other groups, the host may be a follower. A renewal can wait there, and no new leader extends its lease.
+  const auto expect_fault_until = [this](Instant end) {
+    for (std::size_t other = 1; other < groups_.size(); ++other) {
+      for (const auto& front_end : groups_[other]->front_ends) front_end->expect_fault_until(end);
+    }
+  };
+  expect_fault_until(world_.now() + limit);
   const bool is_served = serves_everybody(limit);
+  expect_fault_until(world_.now());
   if (!broken_.empty()) return;
   expect(is_served, "I50", "a client is not served while the host of the old leader is frozen or its log hangs");
   world_.resume((*frozen)->id());

@@ -60,6 +60,11 @@ void FrontEnd::leave() {
   life_.reset();
 }
 
+void FrontEnd::expect_fault_until(Instant end) {
+  if (life_ == nullptr) return;
+  for (const auto& holder : life_->holders) holder->expect_fault_until(end);
+}
+
 void FrontEnd::calm() {
   is_calm_ = true;
   world_.resume(host_);

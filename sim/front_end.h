@@ -66,6 +66,8 @@ class FrontEnd {
   void lift_quota() { lifts_quota_ = true; }
   // To be called after the faults are healed. The process is neither paused nor killed any more.
   void calm();
+  // See LeaseHolder.
+  void expect_fault_until(Instant end);
   // Ends the process.
   void leave();
   // After calm(): every follower has seen all changes up to this revision, and every holder has a lease.

@@ -32,6 +32,8 @@ class LeaseHolder {
   void start() { grant(); }
   // To be called after the faults are healed.
   void calm();
+  // A lease that was last renewed before `end` may be lost in spite of calm().
+  void expect_fault_until(Instant end) { calm_since_ = end; }
   [[nodiscard]] std::int64_t lease() const { return lease_; }  // 0: none
   // Returns the holder's lease if it was renewed since calm(), otherwise 0.
   [[nodiscard]] std::int64_t kept() const { return is_kept_ ? lease_ : 0; }
