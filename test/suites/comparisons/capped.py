@@ -44,6 +44,8 @@ REQUEST = 1500 * KIB  # fits etcd's default limit
 # The one exception that docs/zraftd.md names: what stays in memory may be refused at a third of the cap. The quota also
 # counts the writes that are under way.
 STORE_PART = 0.3
+# At its cap, etcd may page its own code in and out for ever instead of being killed. After this long it has not served.
+ETCD_SECONDS_MAX = 150
 
 
 @dataclass
@@ -285,9 +287,15 @@ def play(system: str, plan: Plan, writes: list[int], is_verbose: bool) -> tuple[
         peak = stack.enter_context(PeakMemory(cluster.nodes))
         run = Run(cluster, stack.enter_context(Clients("shaped", *cluster.nodes, SHAPE=cluster.shape())), is_verbose,
                   writes)
+        limit = threading.Timer(ETCD_SECONDS_MAX, run.clients.process.kill)
+        stack.callback(limit.cancel)
+        if system == "etcd":
+            limit.start()
         try:
             run.play()
         except (AssertionError, OSError) as problem:
+            if limit.finished.is_set():
+                raise AssertionError(f"it has not finished in {ETCD_SECONDS_MAX} s") from problem
             run.expect_running(cluster.nodes)
             raise AssertionError(str(problem)) from problem
     return run, peak.bytes
