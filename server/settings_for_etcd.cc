@@ -130,7 +130,7 @@ std::vector<Setting> settings_for_etcd() {
             "Empty: the address of etcd_listen."},
            [](Settings& s) -> auto& { return s.cluster.client_urls; }),
       text({"etcd_data", "DIR", "Folder `member` of a stopped etcd, with whose data the group kv begins.",
-            "Its files are never changed. Empty: none."},
+            "When the group has formed, its files are moved aside, and etcd refuses the folder. Empty: none."},
            [](Settings& s) -> auto& { return s.cluster.etcd_data; }),
       text({"etcd_wal", "DIR", "Folder with the WAL of this etcd. Empty: `wal` in etcd_data.", ""},
            [](Settings& s) -> auto& { return s.cluster.etcd_wal; }),

@@ -65,7 +65,7 @@ class Factory {
   std::function<Made(const MachinePlace&)> make_;
 };
 
-// State machines by name. A group names its backend when it is created (directories::NewGroup::backend, `zraft create
+// State machines by name. A group names its backend when it is created (client::NewGroup::backend, `zraft create
 // --backend`).
 using Backends = std::map<std::string, Factory>;
 
