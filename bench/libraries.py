@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 #
-# Compares the library with other Raft libraries (rivals/) and with its last release, in interleaved rounds: on this
-# disk, without disk and network, and on a disk with slow syncs. There it also compares zraftd with etcd. Without cargo
-# openraft and raft-rs are left out, and without FUSE the slow disk.
+# Compares the library with other Raft libraries (rivals/), in interleaved rounds: on this disk, without disk and
+# network, and on a disk with slow syncs. There it also compares zraftd with etcd. Without cargo, openraft and
+# raft-rs are left out, and without FUSE the slow disk.
 #
 #   make bench-build && bench/libraries.py [--rounds N] [--seconds S] [--parts LIST] [--data DIR] [--write]
 #
@@ -23,25 +23,23 @@ import results
 from harness.etcd_json import call
 from slow_disk import slow_disk
 
-RELEASE = "630555c6"
 RIVALS = clusters.ROOT / "bench/rivals"
 COMMAND_BYTES = 16
 SYNC_MS = 10
 PARTS = ["disk", "core", "slow"]
-HANDLE, CLIENT, EARLIER, DRAGONBOAT = "LocalMember", "Client", f"Client of {RELEASE}", "dragonboat 3.3.8"
+HANDLE, CLIENT, DRAGONBOAT = "LocalMember", "Client", "dragonboat 3.3.8"
 HASHICORP, CORE, OPENRAFT = "hashicorp/raft 1.7.3", "zraft::core", "openraft 0.10.2"
 ETCD_RAFT, RAFT_RS = "etcd-io/raft 3.6.0", "raft-rs 0.7.0"
 PROGRAMS: dict[str, list[Any]] = {
     HANDLE: [clusters.BIN / "counter_load", "handle"],
     CLIENT: [clusters.BIN / "counter_load", "client"],
-    EARLIER: [clusters.BUILT / "earlier_counter_load", "client"],
     DRAGONBOAT: [clusters.BUILT / "dragonboat"],
     HASHICORP: [clusters.BUILT / "hashicorp"],
     OPENRAFT: [clusters.BUILT / "openraft"],
     ETCD_RAFT: [clusters.BUILT / "etcd_raft"],
     RAFT_RS: [clusters.BUILT / "raft_rs"],
 }
-ON_ONE_GROUP = [HANDLE, CLIENT, EARLIER, DRAGONBOAT, HASHICORP]
+ON_ONE_GROUP = [HANDLE, CLIENT, DRAGONBOAT, HASHICORP]
 # Groups, commands in flight, and the systems.
 LOADS = [(1, 1, ON_ONE_GROUP), (1, 64, ON_ONE_GROUP), (1, 1024, ON_ONE_GROUP),
          (1, 16384, [HANDLE, CLIENT, DRAGONBOAT]), (48, 1024, [HANDLE, DRAGONBOAT])]
@@ -55,11 +53,6 @@ Rounds = dict[str, dict[str, list[Figures]]]  # by row and system
 def build(parts: list[str]) -> None:
     clusters.BUILT.mkdir(parents=True, exist_ok=True)
     clusters.output_of(["go", "build", "-C", RIVALS, "-o", f"{clusters.BUILT}/", "./..."])
-    if "disk" in parts:
-        built = clusters.programs_of(RELEASE).parent
-        clusters.output_of(["g++", "-std=c++23", "-O2", "-I", built.parent.parent, "-o", PROGRAMS[EARLIER][0],
-                            clusters.DRIVERS / "counter_load.cc", "-Wl,--start-group",
-                            *built.glob("**/libzraft_*.a"), "-Wl,--end-group", "-luring", "-lssl", "-lcrypto"])
     if "core" in parts and shutil.which("cargo"):
         target = clusters.BUILT / "cargo"
         for system, folder in ((OPENRAFT, "openraft"), (RAFT_RS, "raft_rs")):

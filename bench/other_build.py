@@ -7,7 +7,7 @@
 #   start   one node with a million values of 64 bytes: from its start after SIGKILL to its first answer
 #
 #   bench/other_build.py WORK [--binaries DIR | --commit COMMIT] [--systems LIST] [--keys N] [--sizes BYTES ...]
-#                             [--rounds N] [--seconds S] [--data DIR] [--write]
+#                             [--rounds N] [--seconds S] [--data DIR]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -133,7 +133,7 @@ def cells_of(found: dict[str, list[float]], systems: list[str]) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare this build with another one and with etcd.")
     parser.add_argument("work", choices=["rates", "start"])
-    parser.add_argument("--commit", default="630555c6", help="of the other build")
+    parser.add_argument("--commit", default="f89d40df", help="of the other build")
     parser.add_argument("--binaries", type=pathlib.Path, help="the directory of its zraftd; default: build it")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=SYSTEMS)
     parser.add_argument("--keys", type=int, help="default: 10,000 for rates, a million for start")
@@ -141,7 +141,6 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=2, help="of a rate; more for puts of large values")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - set(SYSTEMS):
         parser.error(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")
@@ -149,8 +148,6 @@ def main() -> None:
         arguments.binaries = clusters.programs_of(arguments.commit)
     if "etcd" in arguments.systems:
         clusters.build_go_load()
-    if arguments.write:
-        results.require_quiet()
     rounds: Rounds = defaultdict(dict)
     (rates if arguments.work == "rates" else start)(arguments, rounds)
     rows = [[row, *cells_of(found, arguments.systems)] for row, found in rounds.items()]
@@ -159,7 +156,7 @@ def main() -> None:
 
 {results.table([*head, f"zraft / {arguments.commit}"], rows)}"""
     command = f"bench/other_build.py {arguments.work} --commit {arguments.commit}"
-    results.report(command, "ratios " + ", ".join(row[-1] for row in rows), page, arguments.write)
+    results.report(command, "ratios " + ", ".join(row[-1] for row in rows), page, write=False)
 
 
 if __name__ == "__main__":

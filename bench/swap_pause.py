@@ -11,13 +11,17 @@ import argparse
 import pathlib
 import re
 import signal
+import sys
 import time
 
 import clusters
 import results
 from harness import wait
-from large_store import START_MAX, VALUE_BYTES, Etcd, told
+from harness.clients import Clients
+from harness.etcd_json import call, encoded
 
+VALUE_BYTES = 4096
+START_MAX = 300  # seconds
 RECIPES = {  # the heading, the signal, and the number of members that are swapped before the pause
     "term": ("all together, SIGTERM", signal.SIGTERM, 0),
     "kill": ("all together, SIGKILL", signal.SIGKILL, 0),
@@ -25,13 +29,24 @@ RECIPES = {  # the heading, the signal, and the number of members that are swapp
 }
 
 
-class Members(Etcd):
+class Members(clusters.Etcd):
     size = 3
     patience = START_MAX
 
     def __init__(self, data: pathlib.Path, program: str) -> None:
-        super().__init__(data, program)
-        self.settings = [f"--quota-backend-bytes={4 << 30}"]
+        super().__init__("etcd", data)
+        self.etcd, self.settings = program, [f"--quota-backend-bytes={4 << 30}"]
+
+    def program(self) -> list[str]:
+        return [self.etcd]
+
+    def await_leader(self) -> None:
+        self.wait_for_answer()
+
+    def fill(self, keys: int) -> None:
+        with Clients("large", *self.nodes) as clients:
+            for step in (f"keys {keys}", f"size {VALUE_BYTES}", "fill"):
+                clients.step(step)
 
     def keep_logs(self) -> None:
         for node in self.nodes:
@@ -41,8 +56,15 @@ class Members(Etcd):
         node = self.nodes[number]
         wait.until(f"{node.log_path} has a verdict", lambda: "verdict" in node.log(), START_MAX)
 
+    def wait_for_answer(self) -> None:
+        wait.until("the cluster takes a write", self.answers, START_MAX)
+
     def answers(self) -> bool:
-        return self.succeeds("kv/put")
+        try:
+            call(self.endpoints[0], "kv/put", START_MAX, key=encoded("ready"))
+        except OSError:
+            return False
+        return True
 
 
 def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[str, float]:
@@ -59,7 +81,8 @@ def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[str,
         begun = time.monotonic()
         members.swap(range(3 - first), zraft, ending)
         members.wait_for_answer()
-        pause = told(f"{keys} keys, {heading}", time.monotonic() - begun)
+        pause = time.monotonic() - begun
+        print(f"{keys} keys, {heading}: {pause:.2f}", file=sys.stderr, flush=True)
         return re.findall(r"expect about (\d+) seconds", said)[0], pause
 
 
