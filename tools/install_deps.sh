@@ -23,7 +23,7 @@ package_test=(debootstrap lintian)
 systems=(debootstrap git)
 etcd_test=(iproute2 python3-yaml)
 # redis-tools contains the server too, and does not start a service.
-bench=(etcd-server iproute2 golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace valgrind libsqlite3-dev
+bench=(etcd-server iproute2 golang-go maven zookeeper libnghttp2-dev redis-tools python3 strace libsqlite3-dev
   libfuse3-dev fuse3)
 micro=(libbenchmark-dev)
 profile=(linux-perf python3)
