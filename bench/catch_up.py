@@ -111,6 +111,7 @@ def main() -> None:
     table = results.table(["", "state, MB", "missed, MB", "fetched, MB", "seconds"],
                           [[name, *(f"{figure:,.0f}" for figure in row)] for name, row in rows.items()])
     page = f"""{results.machine()}.
+A single run.
 
 One of three members is killed, and starts again after the others have written a snapshot. The values have
 {VALUE_BYTES // 1000} KB. `sqlite` is [examples/sqlite](../examples/sqlite).

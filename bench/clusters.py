@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The systems that the benchmarks measure on this machine, and the load on them: zraft, the limit without consensus
+# The systems that the benchmarks measure on this machine, and the load on them: zraft, a baseline without consensus
 # (drivers/floor.cc), etcd, ZooKeeper, and one node of redis. All of them acknowledge a write when it is on disk, the
 # first four when it is on the disks of a majority of three members. tools/harness starts and stops their nodes.
 import contextlib
@@ -125,10 +125,8 @@ class Floor(Cluster):
         nodes[0].flags = [BUILT / "floor", "leader", leader, nodes[0].data, *followers]
         return nodes
 
-    # Each client has a connection of its own. With shared ones, this program would measure how many requests fit into a
-    # packet: 256 clients on 8 connections reach three times as many writes.
     def load_command(self, load, seconds):
-        return [BUILT / "floor", "load", self.nodes[0].port, load.clients, load.clients, load.value_bytes, seconds]
+        return [BUILT / "floor", "load", self.nodes[0].port, load.clients, load.connections, load.value_bytes, seconds]
 
 
 class Etcd(Cluster):
@@ -272,7 +270,7 @@ def fetch_zookeeper():
 
 
 def build_drivers():
-    """Builds the load generators of the other systems, and the floor."""
+    """Builds the load generators of the other systems, and the baseline."""
     BUILT.mkdir(parents=True, exist_ok=True)
     fetch_etcd()
     fetch_zookeeper()

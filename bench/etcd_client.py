@@ -10,7 +10,6 @@
 # mypy: allow-untyped-calls
 import argparse
 import pathlib
-import statistics
 from collections import defaultdict
 
 import clusters
@@ -23,11 +22,10 @@ OPERATIONS = {"put": "put", "get": "linearizable get"}
 FLOOR = clusters.BUILT / "etcd_floor"
 WARM_UP = 5  # seconds
 COLUMNS = {
-    "per_second": ("rate", "{:,.0f}/s"),
-    "p50_ms": ("median", "{:.1f} ms"),
-    "p99_ms": ("99th percentile", "{:.1f} ms"),
-    "cpu_us": ("processor time of the servers", "{:.0f} us"),
-    "generator_cpu_us": ("of the client", "{:.0f} us"),
+    "per_second": ("calls a second", "{:,.0f}"),
+    "p99_ms": ("99th percentile, ms", "{:.1f}"),
+    "cpu_us": ("processor time of the servers for each call, µs", "{:.0f}"),
+    "generator_cpu_us": ("the same of the client", "{:.0f}"),
 }
 
 Figures = dict[str, float]
@@ -60,7 +58,7 @@ class Floor(clusters.Cluster):
         return rush(self.nodes, load.op, seconds)
 
 
-SYSTEMS = {"floor": Floor, "zraft": Zraft, "etcd": Etcd}
+SYSTEMS = {"baseline": Floor, "zraft": Zraft, "etcd": Etcd}
 
 
 def measure(arguments: argparse.Namespace) -> Rounds:
@@ -74,35 +72,30 @@ def measure(arguments: argparse.Namespace) -> Rounds:
     return rounds
 
 
-def ratio(rounds: Rounds, operation: str, field: str, name: str = "zraft") -> str:
-    pairs = zip(rounds[operation, name], rounds[operation, "etcd"], strict=True)
-    return f"{statistics.median(ours[field] / theirs[field] for ours, theirs in pairs):.2f}"
-
-
-def medians(measured: list[Figures]) -> list[str]:
-    return [form.format(statistics.median(one[field] for one in measured)) for field, (_, form) in COLUMNS.items()]
+def column(rounds: Rounds, operation: str, name: str, field: str) -> list[float]:
+    return [one[field] for one in rounds[operation, name]]
 
 
 def page(arguments: argparse.Namespace, rounds: Rounds) -> str:
-    rows = []
-    for operation, work in OPERATIONS.items():
-        rows += [[f"{work}, {name}", *medians(rounds[operation, name])] for name in SYSTEMS]
-        rows += [[f"{name} / etcd", *(ratio(rounds, operation, field, name) for field in COLUMNS)]
-                 for name in ("floor", "zraft")]
+    rows = [[f"{work}, {name}",
+             *(results.spread(column(rounds, operation, name, field), form) for field, (_, form) in COLUMNS.items())]
+            for operation, work in OPERATIONS.items() for name in SYSTEMS]
     version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
-    return f"""{results.machine()}; etcd {version}. Rounds: {arguments.rounds}, of {arguments.seconds:g} s each.
+    return f"""{results.machine()}.
+{arguments.rounds} rounds of {arguments.seconds:g} s, against etcd {version}.
 
-Three members, values of 256 bytes, and 64 clients of etcd's library for Go with a connection each, spread over the
-members. The floor is one process that answers each call at once with an empty message. A ratio is the median of the
-ratios in each round. The client runs with `GOGC=800`, so that it collects garbage less often.
+64 clients use etcd's library for Go. Each has a connection of its own to one of three members, and values have 256
+bytes. The clients run with `GOGC=800`, so that they collect garbage less often. They still take much of the processor
+from the servers. The *baseline* shows how far they get against one process that answers each call at once with an empty
+message.
 
 {results.table(["", *(head for head, _ in COLUMNS.values())], rows)}"""
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare zraft with etcd through etcd's client for Go.")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=5, help="of each measurement")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=float, default=4, help="of each measurement")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
@@ -112,8 +105,12 @@ def main() -> None:
     if arguments.write:
         results.require_quiet()
     rounds = measure(arguments)
-    rates = ", ".join(f"{work} {ratio(rounds, operation, 'per_second')}" for operation, work in OPERATIONS.items())
-    results.report("bench/etcd_client.py", f"compared with etcd: {rates}", page(arguments, rounds), arguments.write)
+    headlines = [results.Headline(f"Server: {work}s a second, 64 clients of etcd's library", "etcd",
+                                  column(rounds, operation, "zraft", "per_second"),
+                                  column(rounds, operation, "etcd", "per_second"))
+                 for operation, work in OPERATIONS.items()]
+    summary = "; ".join(f"{headline.what}: {headline.cells()[-1]}" for headline in headlines)
+    results.report("bench/etcd_client.py", summary, page(arguments, rounds), arguments.write, headlines)
 
 
 if __name__ == "__main__":

@@ -5,13 +5,12 @@
 # adds it to bench/results.md.
 #   CPU: user and system time of all three processes without requests.
 #   memory: growth of the resident set for each group and node. The groups contain no data.
-#   busy: `zraft bench` on one group, alone on fresh nodes and among the idle groups.
+#   busy: `zraft bench` on one group, in turns among the idle groups and alone on three other nodes.
 #
-#   bench/idle_groups.py [--groups N] [--idle SECONDS] [--seconds S] [--data DIR] [--write]
+#   bench/idle_groups.py [--groups N] [--rounds N] [--idle SECONDS] [--seconds S] [--data DIR] [--write]
 import argparse
 import concurrent.futures
 import pathlib
-import statistics
 import time
 
 import clusters as bench
@@ -33,23 +32,26 @@ class Nodes(bench.Zraft):
             time.sleep(1)  # a measurement over time, not a test
             spent.append(self.cpu())
 
-    def throughput(self, rounds, seconds):
-        return [self.run(bench.Load(), seconds)["per_second"] for _ in range(rounds)]
+    def share_of_a_core(self, seconds):
+        cpu, begin = self.cpu(), time.monotonic()
+        time.sleep(seconds)  # a measurement over time, not a test
+        return (self.cpu() - cpu) / (time.monotonic() - begin)
+
+    def throughput(self, seconds):
+        return self.run(bench.Load(), seconds)["per_second"]
 
 
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--groups", type=int, default=10000)
-    parser.add_argument("--idle", type=int, default=60)
-    parser.add_argument("--seconds", type=int, default=10)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--idle", type=int, default=10)
+    parser.add_argument("--seconds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
     parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
 
-    with Nodes("alone", arguments.data) as nodes:
-        alone = nodes.throughput(arguments.rounds, arguments.seconds)
-    with Nodes("among", arguments.data) as nodes:
+    with Nodes("alone", arguments.data) as others, Nodes("among", arguments.data) as nodes:
         nodes.settle()
         before = [node.memory() for node in nodes.nodes]
         begin = time.monotonic()
@@ -57,23 +59,22 @@ def main():
         created = time.monotonic() - begin
         nodes.settle()
         grown = sum(node.memory() for node in nodes.nodes) - sum(before)
-        cpu, begin = nodes.cpu(), time.monotonic()
-        time.sleep(arguments.idle)  # a measurement over time, not a test
-        share = (nodes.cpu() - cpu) / (time.monotonic() - begin)
-        among = nodes.throughput(arguments.rounds, arguments.seconds)
+        idle = results.spread((100 * nodes.share_of_a_core(arguments.idle) for _ in range(arguments.rounds)), "{:.1f}")
+        # The first turn of each only warms it up.
+        turns = [(nodes.throughput(arguments.seconds), others.throughput(arguments.seconds))
+                 for _ in range(arguments.rounds + 1)][1:]
 
-    ratio = statistics.median(among) / statistics.median(alone)
-    table = (f"{results.machine()}; three nodes on one machine, {arguments.groups} "
-             f"groups of three on them, created in {created:.0f} s.\n\n"
-             "| what | measured |\n|---|---|\n"
-             f"| CPU of all three nodes while all groups are idle, over {arguments.idle} s "
-             f"| {100 * share:.2f} % of a core |\n"
-             f"| memory for each group and node | {grown / 3 / arguments.groups / 1024:.1f} KiB |\n"
-             f"| one busy group among them, 64 clients | {statistics.median(among):.0f} put/s, "
-             f"{ratio:.2f} of alone |\n")
-    summary = (f"{100 * share:.2f} % of a core, {grown / 3 / arguments.groups / 1024:.1f} KiB a group and node, "
-               f"{ratio:.2f} of the speed")
-    results.report(f"bench/idle_groups.py --groups {arguments.groups}", summary, table, arguments.write)
+    ratio = results.spread(results.ratios(*zip(*turns)), "{:.2f}")
+    memory = f"{grown / 3 / arguments.groups / 1024:.0f} KiB"
+    table = results.table(["what", "measured"], [
+        ["processor time of all three nodes while the groups are idle, in percent of a core", idle],
+        ["memory for each group on each node", memory],
+        ["rate of one busy group among them, as a share of its rate alone", ratio]])
+    text = (f"{results.machine()}.\n{arguments.rounds} rounds of {arguments.idle} s without load, and of "
+            f"{arguments.seconds} s with 64 clients.\n\nThree nodes carry {arguments.groups:,} empty groups of three "
+            f"members. Creating them took {created:.0f} s.\n\n{table}")
+    summary = f"{idle} percent of a core, {memory} a group and node, {ratio} of the speed"
+    results.report(f"bench/idle_groups.py --groups {arguments.groups}", summary, text, arguments.write)
 
 
 if __name__ == "__main__":

@@ -5,14 +5,13 @@
 # of zraft with the same flags. Both get the same requests at the same times. Reports processor time, memory, disk and
 # latency, and fails if a request fails or a watch has a gap.
 #
-#   make bench-build && bench/kubernetes.py [--seconds S] [--updates N] [--systems LIST] [--binaries DIR] [--data DIR]
-#                                           [--write]
+#   make bench-build && bench/kubernetes.py [--rounds N] [--seconds S] [--updates N] [--systems LIST] [--binaries DIR]
+#                                           [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
 import pathlib
 import time
-from collections.abc import Callable
 from typing import Any
 
 import clusters
@@ -27,16 +26,17 @@ REQUESTS = {
     "renewal_event": "from a renewal to its event",
     "page": "page of a list",
 }
-COSTS = {
+ROWS = {
     "cores": ("processor time of all members", "{:.2f} cores"),
-    "busiest_cores": ("of the busiest member", "{:.2f} cores"),
-    "client_cores": ("of the clients", "{:.2f} cores"),
-    "VmRSS": ("memory of the largest member, at the end", "{:,.0f} MiB"),
+    "busiest_cores": ("processor time of the busiest member", "{:.2f} cores"),
+    "client_cores": ("processor time of the clients", "{:.2f} cores"),
+    "VmRSS": ("memory of the largest member at the end", "{:,.0f} MiB"),
     "RssAnon": ("the same without mapped files", "{:,.0f} MiB"),
-    "VmHWM": ("its peak, with the creation of the objects", "{:,.0f} MiB"),
+    "VmHWM": ("its peak, including the creation of the objects", "{:,.0f} MiB"),
     "written": ("written to the disk by all members", "{:.1f} MiB/s"),
-    "took": ("until the last answer and event", "{:.1f} s"),
-    "creation": ("creation of the objects", "{:.1f} s"),
+    "creation": ("time to create the objects", "{:.1f} s"),
+    **{f"{kind} {field}": (f"{what}, {name}", "{:,.1f} ms")
+       for kind, what in REQUESTS.items() for field, name in (("p50", "median"), ("p99", "99th percentile"))},
 }
 
 Figures = dict[str, float]
@@ -72,47 +72,33 @@ def measure(cluster: Etcd, seconds: int, updates: int) -> Figures:
         figures["written"] = (clusters.written_bytes(cluster.place) - written) / took / MIB
         largest = max(cluster.nodes, key=lambda node: node.memory())
         figures |= {kind: largest.memory(kind) / MIB for kind in ("VmRSS", "RssAnon", "VmHWM")}
-    figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client, "took": took}
+    figures |= {"cores": sum(members), "busiest_cores": max(members), "client_cores": client}
     return figures | {f"{kind} {name}": value for kind, found in latencies.items() for name, value in found.items()}
 
 
-def page(seconds: int, measured: dict[str, Figures]) -> str:
-    are_compared = len(measured) == len(SYSTEMS)
-
-    def row(what: str, field: str, cell: Callable[[Figures], str]) -> list[str]:
-        ratio = [f"{measured['zraft'][field] / measured['etcd'][field]:.2f}"] if are_compared else []
-        return [what, *map(cell, measured.values()), *ratio]
-
-    def cost_row(field: str, what: str, form: str) -> list[str]:
-        return row(what, field, lambda figures: form.format(figures[field]))
-
-    def latency_row(kind: str, what: str) -> list[str]:
-        fields = [f"{kind} {name}" for name in ("p50", "p99", "max")]
-        return row(what, f"{kind} p99", lambda figures: ", ".join(f"{figures[one]:.1f}" for one in fields) + " ms")
-
-    head = ["", *measured, *(["zraft / etcd"] if are_compared else [])]
-    count = {kind: next(iter(measured.values()))[f"{kind} count"] for kind in [*REQUESTS, "list", "compaction"]}
-    updates, renewals = count["update"] / seconds, count["renewal"] / seconds
+def page(arguments: argparse.Namespace, measured: dict[str, list[Figures]]) -> str:
+    rows = [[what, *(results.spread((one[field] for one in rounds), form) for rounds in measured.values())]
+            for field, (what, form) in ROWS.items()]
+    count = {kind: next(iter(measured.values()))[0][f"{kind} count"] for kind in [*REQUESTS, "list", "compaction"]}
+    updates, renewals = count["update"] / arguments.seconds, count["renewal"] / arguments.seconds
     version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
-    return f"""{results.machine()}; etcd {version}. {seconds} s for each system.
+    return f"""{results.machine()}.
+{arguments.rounds} rounds of {arguments.seconds} s, against etcd {version}.
 
-Three members with the same flags hold 100,000 objects of 4 KiB below 20 prefixes, and 10,000 keys of 400 bytes.
-In each second, transactions at all members update {updates:,.0f} objects and renew {renewals:,.0f} small keys.
-1,000 watches follow the objects, and three the small keys, with the previous values.
-Lists of 5,000 objects in pages of 500: {count["list"]:.0f}. Compactions, a minute apart: {count["compaction"]:.0f}.
-No watch had a gap in {count["update_event"] + count["renewal_event"]:,.0f} events.
+Three members with the same flags hold 100,000 objects of 4 KiB under 20 prefixes, and 10,000 keys of 400 bytes.
+Each second, transactions at all members update {updates:,.0f} objects and renew {renewals:,.0f} of the small keys.
+1,000 watches follow the objects, and three follow the small keys; all ask for the previous values.
+Each round also has {count["list"]:.0f} lists of 5,000 objects in pages of 500, and {count["compaction"]:.0f} \
+compactions.
+No watch had a gap. A latency counts from the time at which its request was due, so it includes any backlog.
 
-
-{results.table(head, [cost_row(field, *cost) for field, cost in COSTS.items()])}
-
-Median, 99th percentile and maximum, from the time at which a request was due. The ratio compares the 99th percentiles:
-
-{results.table(head, [latency_row(*request) for request in REQUESTS.items()])}"""
+{results.table(["", *measured], rows)}"""
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare zraft with etcd under the load of a Kubernetes cluster.")
-    parser.add_argument("--seconds", type=int, default=110, help="of load for each system")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=95, help="of load for each system")
     # Each update is 50 events. With 100 a second, three members of etcd fall behind on two cores.
     parser.add_argument("--updates", type=int, default=20, help="of objects, in each second")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=list(SYSTEMS), help="default: both")
@@ -128,13 +114,16 @@ def main() -> None:
     clusters.build_go_load()
     if arguments.write:
         results.require_quiet()
-    measured = {}
-    for name in arguments.systems:
-        with SYSTEMS[name](name, arguments.data) as cluster:
-            measured[name] = measure(cluster, arguments.seconds, arguments.updates)
-    summary = "; ".join(f"{name}: {figures['cores']:.2f} cores, {figures['VmRSS']:,.0f} MiB, "
-                        f"p99 of an update {figures['update p99']:.1f} ms" for name, figures in measured.items())
-    results.report("bench/kubernetes.py", summary, page(arguments.seconds, measured), arguments.write)
+    measured: dict[str, list[Figures]] = {name: [] for name in arguments.systems}
+    for _ in range(arguments.rounds):
+        for name, rounds in measured.items():
+            with SYSTEMS[name](name, arguments.data) as cluster:
+                rounds.append(measure(cluster, arguments.seconds, arguments.updates))
+    cores = {name: [one["cores"] for one in rounds] for name, rounds in measured.items()}
+    summary = "; ".join(f"{name}: {results.spread(rounds, '{:.2f} cores')}" for name, rounds in cores.items())
+    headlines = [results.Headline("Server: processor cores under the load of Kubernetes", "etcd", cores["zraft"],
+                                  cores["etcd"], "{:.2f}", is_more_better=False)] if len(cores) == len(SYSTEMS) else []
+    results.report("bench/kubernetes.py", summary, page(arguments, measured), arguments.write, headlines)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@
 #   catch_up  three members: one is wiped, and catches up under writes
 #
 #   bench/larger_than_memory.py WORK [--gigabytes N] [--cap MIB] [--tenth] [--members N] [--value-bytes N]
-#                                    [--systems LIST] [--binaries DIR] [--data DIR] [--write]
+#                                    [--rounds N] [--systems LIST] [--binaries DIR] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -38,15 +38,19 @@ PATIENCE = 3600  # seconds
 WRITE_RATE = 200  # puts a second while a member catches up
 # etcd reads all events that a watch lacks into memory for each batch that it sends.
 WATCHED_SHARE_OF_CAP = 1 / 16
-DETAILS = {
+COLUMNS = {"seconds": ("time", "{:.1f} s"), "memory": ("memory", "{:,.0f} MiB"), "disk": ("disk", "{:.1f} GB")}
+DETAILS = {  # shown if they are not zero
+    "elections": "{:.0f} elections",
     "per_second": "{:,.0f}/s",
     "p99_ms": "p99 {:.1f} ms",
     "events": "{:,.0f} events",
     "longest_write_ms": "longest write {:,.0f} ms",
     "errors": "{:.0f} failed writes",
 }
+COLD_START = "start after SIGKILL, cold page cache"
 
 Figures = dict[str, float]
+Steps = dict[str, Figures]  # a step that has failed has no figures
 
 
 class Members(clusters.Cluster):
@@ -58,7 +62,7 @@ class Members(clusters.Cluster):
         self.keys = round(arguments.gigabytes * 1e9 / arguments.value_bytes)
         self.program = [clusters.etcd_program()] if system == "etcd" else [arguments.binaries / "zraftd", "etcd"]
         self.caps = contextlib.ExitStack()
-        self.measured: dict[str, str] = {}  # by step
+        self.measured: Steps = {}
 
     def new_node(self, name: str) -> EtcdNode:
         cap = self.arguments.cap * MIB
@@ -104,16 +108,15 @@ class Members(clusters.Cluster):
 
     def step(self, what: str, work: Callable[[], Figures | None], is_start: bool = False) -> None:
         """Measures the work. A start of all members needs an election, so none is counted for it."""
-        self.measured[what] = "failed"
+        self.measured[what] = {}
         term = 0 if is_start else self.term()
         with PeakMemory(self.nodes) as peak:
             begun = time.monotonic()
             details = work() or {}
             seconds = time.monotonic() - begun
-        cells = [f"{seconds:.2f} s", f"{peak.bytes / MIB:,.0f} MiB", f"{self.disk_bytes() / 1e9:.2f} GB"]
-        cells += [] if is_start else [f"{self.term() - term} elections"]
-        cells += [form.format(details[name]) for name, form in DETAILS.items() if details.get(name)]
-        self.measured[what] = ", ".join(cells)
+        elections = 0 if is_start else self.term() - term
+        self.measured[what] = details | {"seconds": seconds, "memory": peak.bytes / MIB, "elections": elections,
+                                         "disk": self.disk_bytes() / 1e9}
         print(f"{self.name}, {what}: {self.measured[what]}", file=sys.stderr, flush=True)
 
     def restart(self, is_cold: bool) -> None:
@@ -121,7 +124,7 @@ class Members(clusters.Cluster):
             node.kill()
         if is_cold:
             drop_from_page_cache(self.place)
-        self.step(f"start after SIGKILL, {'cold' if is_cold else 'warm'} page cache", self.launch, is_start=True)
+        self.step(COLD_START if is_cold else "start after SIGKILL, warm page cache", self.launch, is_start=True)
 
     def launch(self) -> None:
         for node in self.nodes:
@@ -232,17 +235,18 @@ class Work(NamedTuple):
     cap: int  # MiB
     members: int
     value_bytes: int = 4096
+    rounds: int = 3
 
 
 WORKS = {
     "memory": Work(memory, 4.096, 0, 1),
-    "steps": Work(steps, 16, 2048, 1),
+    "steps": Work(steps, 16, 2048, 1, rounds=1),
     "reads": Work(reads, 2.7, 256, 1, 8192),  # values of 4 KiB would have too many keys for the quota
     "catch_up": Work(catch_up, 2, 512, 3),
 }
 
 
-def measure(system: str, arguments: argparse.Namespace) -> dict[str, str]:
+def measure(system: str, arguments: argparse.Namespace) -> Steps:
     """The steps of a system end with the first one that fails, for example because the kernel has killed a member."""
     with Members(system, arguments) as members, Clients("large", *members.nodes, GOGC="400") as clients:
         clients.step("keys", members.keys)
@@ -264,6 +268,7 @@ def parsed_arguments() -> argparse.Namespace:
     parser.add_argument("--tenth", action="store_true", help="use a tenth of the data and of the cap")
     parser.add_argument("--members", type=int, help="default: 1, or 3 for catch_up")
     parser.add_argument("--value-bytes", type=int, help="default: 4096, or 8192 for reads")
+    parser.add_argument("--rounds", type=int, help="default: 3, or 1 for steps")
     parser.add_argument("--seconds", type=float, default=20, help="of random gets")
     parser.add_argument("--idle", type=float, default=60, help="seconds after the compaction")
     parser.add_argument("--events", type=int, help="that the watch reads; default: a sixteenth of the cap")
@@ -275,11 +280,13 @@ def parsed_arguments() -> argparse.Namespace:
     if unknown := set(arguments.systems) - {"zraft", "etcd"}:
         parser.error(f"there is no system {', '.join(unknown)}: use zraft, etcd")
     arguments.command = f"bench/larger_than_memory.py {arguments.work}"
-    for name in ("gigabytes", "cap", "members", "value_bytes"):
+    for name in ("gigabytes", "cap", "members", "value_bytes", "rounds"):
         if getattr(arguments, name) is None:
             setattr(arguments, name, getattr(WORKS[arguments.work], name))
         else:
             arguments.command += f" --{name.replace('_', '-')} {getattr(arguments, name):g}"
+    if len(arguments.systems) == 1:
+        arguments.command += f" --systems {arguments.systems[0]}"
     if arguments.tenth:
         arguments.gigabytes, arguments.cap = arguments.gigabytes / 10, arguments.cap // 10
         arguments.command += " --tenth"
@@ -288,23 +295,50 @@ def parsed_arguments() -> argparse.Namespace:
     return arguments
 
 
+def row_of(step: str, system: str, rounds: list[Figures]) -> list[str]:
+    if not all(rounds):
+        return [step, system, "failed", "", "", ""]
+    details = [results.spread((one.get(name, 0) for one in rounds), form)
+               for name, form in DETAILS.items() if any(one.get(name) for one in rounds)]
+    figures = [results.spread((one[name] for one in rounds), form) for name, (_, form) in COLUMNS.items()]
+    return [step, system, *figures, "; ".join(details)]
+
+
+def page(arguments: argparse.Namespace, measured: dict[str, list[Steps]]) -> str:
+    rows = [row_of(step, system, [found[step] for found in rounds if step in found])
+            for step in max((found for rounds in measured.values() for found in rounds), key=len)
+            for system, rounds in measured.items() if any(step in found for found in rounds)]
+    members = "One member" if arguments.members == 1 else f"Each of {arguments.members} members"
+    cap = f"under a memory cap of {arguments.cap:,} MiB" if arguments.cap else "without a memory cap"
+    version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
+    rounds = "A single run" if arguments.rounds == 1 else f"{arguments.rounds} rounds"
+    return f"""{results.machine()}.
+{rounds}{f", against etcd {version}" if "etcd" in measured else ""}.
+
+{members} holds {arguments.gigabytes:.2g} GB in values of {arguments.value_bytes:,} bytes, {cap}.
+
+{results.table(["step", "system", *(head for head, _ in COLUMNS.values()), "other"], rows)}"""
+
+
 def main() -> None:
     arguments = parsed_arguments()
     clusters.build_go_load()
     if arguments.write:
         results.require_quiet()
-    measured = {system: measure(system, arguments) for system in arguments.systems}
-    rows = [[step, *(found.get(step, "") for found in measured.values())] for step in max(measured.values(), key=len)]
-    cap = f"each under a cap of {arguments.cap:,} MiB" if arguments.cap else "without a cap"
-    version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
-    page = f"""{results.machine()}; etcd {version}. {arguments.gigabytes:g} GB in values of \
-{arguments.value_bytes:,} bytes. Members: {arguments.members}, {cap}.
-Each cell has the time, the peak of the anonymous memory and the size on the disk, for the largest member.
-
-{results.table(["step", *measured], rows)}"""
-    failed = [system for system, found in measured.items() if "failed" in found.values()]
-    summary = f"failed: {', '.join(failed)}" if failed else "all steps work"
-    results.report(arguments.command, summary, page, arguments.write)
+    measured: dict[str, list[Steps]] = {system: [] for system in arguments.systems}
+    failed: set[str] = set()
+    for _ in range(arguments.rounds):
+        for system in (one for one in arguments.systems if one not in failed):
+            measured[system].append(measure(system, arguments))
+            if not all(measured[system][-1].values()):
+                failed.add(system)
+    headlines = []
+    if arguments.command == "bench/larger_than_memory.py memory" and not failed:
+        ours, theirs = ([found[COLD_START]["seconds"] for found in measured[system]] for system in ("zraft", "etcd"))
+        headlines.append(results.Headline("Server: seconds to start with 4 GB, after a crash", "etcd", ours, theirs,
+                                          "{:.1f}", is_more_better=False))
+    summary = f"failed: {', '.join(sorted(failed))}" if failed else "all steps work"
+    results.report(arguments.command, summary, page(arguments, measured), arguments.write, headlines)
     sys.exit("zraft" in failed)
 
 

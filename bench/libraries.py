@@ -13,7 +13,6 @@ import json
 import os
 import pathlib
 import shutil
-import statistics
 import sys
 from collections import defaultdict
 from typing import Any
@@ -129,84 +128,78 @@ def measure(arguments: argparse.Namespace) -> dict[str, Rounds]:
     return found
 
 
-def median(rounds: list[Figures], field: str) -> float:
-    return statistics.median(one[field] for one in rounds)
+def column(rounds: list[Figures], field: str) -> list[float]:
+    return [one[field] for one in rounds]
 
 
-def table(rounds: Rounds, form: str) -> str:
-    """`form` names the medians of the fields. Elections and errors are sums; errors appear if there are any."""
-    systems = list(dict.fromkeys(system for row in rounds.values() for system in row))
+def table(rounds: Rounds, field: str, form: str = "{:,.0f}") -> str:
+    """The rates also show the elections and errors of all rounds, if there were any."""
+    systems = list(dict.fromkeys(system for row in rounds.values() for system in row if field in row[system][0]))
 
     def cell(found: list[Figures]) -> str:
-        sums = {field: sum(one.get(field, 0) for one in found) for field in ("elections", "errors")}
-        text = form.format(**{field: median(found, field) for field in found[0]} | sums)
-        return text + (f"; {sums['errors']} errors" if sums["errors"] else "")
+        sums = {name: sum(one.get(name, 0) for one in found) for name in ("elections", "errors")}
+        troubles = [f"{count:.0f} {name}" for name, count in sums.items() if count and field == "per_second"]
+        return "; ".join([results.spread(column(found, field), form), *troubles])
 
     rows = [[name, *(cell(row[system]) if system in row else "" for system in systems)] for name, row in rounds.items()]
     return str(results.table(["in flight", *systems], rows))
 
 
-def ratios(rounds: Rounds) -> str:
-    def ratio(row: str, ours: str, field: str) -> str:
-        if ours not in rounds[row]:
-            return ""
-        pairs = zip(rounds[row][ours], rounds[row][DRAGONBOAT], strict=True)
-        return f"{statistics.median(one[field] / other[field] for one, other in pairs):.2f}"
-
-    def cells(row: str, ours: str) -> list[str]:
-        allocations = f"{median(rounds[row][ours], 'allocations'):.1f}" if ours in rounds[row] else ""
-        return [ratio(row, ours, "per_second"), ratio(row, ours, "cpu_us"), allocations]
-
-    head = [f"{ours}: {what}" for ours in (HANDLE, CLIENT) for what in ("rate", "processor time", "allocations")]
-    return str(results.table(["in flight", *head], [[row, *cells(row, HANDLE), *cells(row, CLIENT)] for row in rounds]))
-
-
 def page(arguments: argparse.Namespace, found: dict[str, Rounds]) -> str:
-    text = f"""{results.machine()}. Medians of {arguments.rounds} rounds of up to {arguments.seconds:g} s.
+    text = f"""{results.machine()}.
+{arguments.rounds} rounds of up to {arguments.seconds:g} s.
 
-Three members and their callers run in one process, with TCP on loopback, a counter, and commands of
-{COMMAND_BYTES} bytes. All sync their logs before they answer. Only zraft applies a command exactly once; it has its
-default options and the default allocator. [Each rival](rivals) is tuned for throughput, and proposes in its fastest
-way.
+Three members of a counter and their callers run in one process. They talk over TCP on loopback, and sync their logs
+before they answer. A command has {COMMAND_BYTES} bytes. zraft runs with its default options and the default allocator,
+and is the only one that applies a command exactly once. It is called through the handle `LocalMember`, or through a
+`Client`. [Each rival](rivals) is tuned for throughput, and proposes in its fastest way.
 """
     if "disk" in found:
         text += f"""
-Commands a second; 99th percentile; processor time of the process for each command:
+Commands a second:
 
-{table(found["disk"], "{per_second:,.0f}; {p99_ms:.1f} ms; {cpu_us:.1f} us")}
+{table(found["disk"], "per_second")}
 
-Compared with dragonboat, as medians of the rounds' ratios. Allocations are those of the process for each command,
-with the caller's copy of it:
+99th percentile of the latency, in ms:
 
-{ratios(found["disk"])}
+{table(found["disk"], "p99_ms", "{:.1f}")}
+
+Processor time of the whole process for each command, in µs:
+
+{table(found["disk"], "cpu_us", "{:,.1f}")}
 """
     if "core" in found:
         text += f"""
-Without disk and network. [zraft::core](../docs/core.md) always encodes its messages and writes, with checksums. The
-rivals encode them with protobuf and without checksums, or pass objects, which no real program can do. openraft runs its
-tasks on all cores, and the others on one thread. Commands a second; processor time of all three members for each:
+**The core alone,** without disk and network. [zraft::core](../docs/core.md) always encodes its messages and writes,
+with checksums. The rivals either encode them with protobuf and without checksums, or pass objects, which a program with
+a real network cannot do. openraft runs its tasks on all cores, and the others use one thread. Commands a second:
 
-{table(found["core"], "{per_second:,.0f}; {cpu_us:.2f} us")}
+{table(found["core"], "per_second")}
 """
     if "slow" in found:
-        form = "{per_second:,.0f}; {p99_ms:.0f} ms; {elections:.0f}"
         text += f"""
-On a disk whose syncs take {SYNC_MS} ms longer ([slow_disk.py](slow_disk.py)). Commands a second; 99th
-percentile; elections:
+**On a slow disk,** where each sync takes {SYNC_MS} ms longer ([slow_disk.py](slow_disk.py)). Commands a second:
 
-{table(found["slow"], form)}
+{table(found["slow"], "per_second")}
 
-The same for puts of {clusters.VALUE_BYTES} bytes through the API of etcd, with three servers:
+Puts a second on that disk, through the API of etcd, with three servers and values of {clusters.VALUE_BYTES} bytes:
 
-{table(found["servers"], form)}
+{table(found["servers"], "per_second")}
 """
     return text
+
+
+def headlines(found: dict[str, Rounds]) -> list[results.Headline]:
+    if "disk" not in found:
+        return []
+    ours, theirs = (column(found["disk"][row_of(1, 1024)][system], "per_second") for system in (HANDLE, DRAGONBOAT))
+    return [results.Headline("Library: commands a second, 1,024 in flight", "dragonboat", ours, theirs)]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Compare the library with other Raft libraries on this machine.")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=8, help="of the longest measurements")
+    parser.add_argument("--seconds", type=float, default=6, help="of the longest measurements")
     parser.add_argument("--parts", type=lambda text: text.split(","), default=PARTS, help=f"default: {','.join(PARTS)}")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
@@ -222,7 +215,7 @@ def main() -> None:
         found = measure(arguments)
     finally:
         shutil.rmtree(arguments.data, ignore_errors=True)
-    results.report("bench/libraries.py", "Raft libraries", page(arguments, found), arguments.write)
+    results.report("bench/libraries.py", "Raft libraries", page(arguments, found), arguments.write, headlines(found))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,8 @@
 # Compares the etcd port with etcd, and the library with dragonboat, on links that are long, slow or lossy. Clients are
 # beside their member. Runs in a network of its own, and needs /dev/net/tun.
 #
-#   make bench-build && bench/networks.py [--links MS/MBIT[/LOSS],...] [--parts LIST] [--seconds S] [--write]
+#   make bench-build && bench/networks.py [--links MS/MBIT[/LOSS],...] [--parts LIST] [--rounds N] [--seconds S]
+#                                         [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -15,6 +16,7 @@ import pathlib
 import shutil
 import statistics
 import sys
+import textwrap
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -29,8 +31,9 @@ from harness.nodes import EtcdNode
 from harness.ports import free_ports
 from harness.slow_links import Link, slow_links
 
-LINKS = "2/10,2/100,20/10,20/100,100/10,100/100,20/100/1"
+LINKS = "20/10,100/100,20/100/1"
 PARTS = ["calls", "quiet", "loads", "library"]
+USUAL_PARTS = "calls,loads,library"
 SAMPLES = 5
 QUIET_SECONDS = 25  # a node closes its idle session after 10 to 20
 LARGE_BYTES = 128 << 10
@@ -241,35 +244,46 @@ def measure_library(system: str, link: Link, arguments: argparse.Namespace) -> F
     return found | {name: (COUNT, sum(one[name] for one in runs)) for name in ("errors", "elections")}
 
 
-def misses_goal(row: str, ours: tuple[Unit, float], theirs: tuple[Unit, float]) -> bool:
-    unit, value = ours
-    is_short = (unit is SHARE and value < FILLED_GOAL) or (row == "elections" and value > 0)
-    return is_short or unit.is_behind(value, theirs[1])
+def misses_goal(row: str, unit: Unit, ours: float, theirs: float) -> bool:
+    is_short = (unit is SHARE and ours < FILLED_GOAL) or (row == "elections" and ours > 0)
+    return is_short or unit.is_behind(ours, theirs)
 
 
 def compare(measure: Measure, rival: str, arguments: argparse.Namespace) -> str:
+    """Calls that neither system sends over the link are only named: their times are those of the client."""
     rows: dict[str, list[str]] = {}
+    remote = set()
     for link in arguments.links:
-        ours, theirs = measure("zraft", link, arguments), measure(rival, link, arguments)
-        for row, (unit, value) in ours.items():
-            cell = f"{unit.form.format(value)} / {unit.form.format(theirs[row][1])}"
-            rows.setdefault(row, []).append(f"**{cell}**" if misses_goal(row, ours[row], theirs[row]) else cell)
+        rounds = [[measure(system, link, arguments) for system in ("zraft", rival)] for _ in range(arguments.rounds)]
+        for row, (unit, _) in rounds[0][0].items():
+            both = [[found[row][1] for found in side] for side in zip(*rounds, strict=True)]
+            both = [[sum(side)] for side in both] if unit is COUNT else both
+            ours, theirs = (statistics.median(side) for side in both)
+            cell = " / ".join(results.spread(side, unit.form) for side in both)
+            rows.setdefault(row, []).append(f"**{cell}**" if misses_goal(row, unit, ours, theirs) else cell)
+            if unit is not MS or max(ours, theirs) > link.round_trip_ms / 2:
+                remote.add(row)
             print(f"{link}: {row}: {rows[row][-1]}", file=sys.stderr, flush=True)
     head = [f"zraft / {rival}", *map(str, arguments.links)]
-    return str(results.table(head, [[row, *cells] for row, cells in rows.items()]))
+    text = str(results.table(head, [[row, *cells] for row, cells in rows.items() if row in remote]))
+    local = "; ".join(row.removesuffix(": ms") for row in rows if row not in remote)
+    remark = textwrap.fill(f"Both answer these calls without a round trip: {local}.", 120)
+    return f"{text}\n\n{remark}" if local else text
 
 
 def page(arguments: argparse.Namespace) -> str:
-    text = f"""{results.machine()}. One round. Calls are medians of {SAMPLES}, and loads last {arguments.seconds:g} s.
+    text = f"""{results.machine()}.
+{arguments.rounds} rounds. In each, a call is the median of {SAMPLES}, and a load lasts {arguments.seconds:g} s.
 
-Three members with default timers. Each is behind [a link](drivers/slow_link.cc) with the given round trip, and the
-given bandwidth towards it. Large values have {LARGE_BYTES >> 10} KiB. In bold, zraft is behind by more than a tenth,
-has an election, or fills less than {FILLED_GOAL} of the link.
+Three members run with default timers. Each is behind [a link](drivers/slow_link.cc) with the given round-trip time and
+the given bandwidth towards it. The clients are beside the member that the row names. Large values have
+{LARGE_BYTES >> 10} KiB. A cell is bold if zraft is behind by more than a tenth, has an election, or uses less than
+{FILLED_GOAL} of the bandwidth.
 """
     if set(arguments.parts) != {"library"}:
-        text += f"\n{compare(measure_server, 'etcd', arguments)}\n"
+        text += f"\nThe server, through the API of etcd:\n\n{compare(measure_server, 'etcd', arguments)}\n"
     if "library" in arguments.parts:
-        text += f"\n`LocalMember`, with a counter:\n\n{compare(measure_library, 'dragonboat', arguments)}\n"
+        text += f"\nThe library, with a counter:\n\n{compare(measure_library, 'dragonboat', arguments)}\n"
     return text
 
 
@@ -290,8 +304,10 @@ def main() -> None:
 
     parser = argparse.ArgumentParser(description="Compare zraft with etcd and dragonboat on slow links.")
     parser.add_argument("--links", type=links, default=LINKS, help=f"ms/Mbit/loss in %%; default: {LINKS}")
-    parser.add_argument("--parts", type=lambda text: text.split(","), default=PARTS, help=f"default: {','.join(PARTS)}")
-    parser.add_argument("--seconds", type=float, default=5, help="of each load")
+    parser.add_argument("--parts", type=lambda text: text.split(","), default=USUAL_PARTS,
+                        help=f"of {','.join(PARTS)}; default: {USUAL_PARTS}")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=3, help="of each load")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     parser.add_argument("--alone", action="store_true", help=argparse.SUPPRESS)

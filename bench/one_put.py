@@ -5,7 +5,7 @@
 # three nodes on this machine, and nothing else that uses the disk or the loopback interface. The times come from the
 # metrics of the leader, the system calls from a second run with strace, which is slower.
 #
-#   bench/one_put.py [--seconds S] [--data DIR] [--write]
+#   bench/one_put.py [--rounds N] [--seconds S] [--data DIR] [--write]
 import argparse
 import pathlib
 import re
@@ -25,8 +25,6 @@ STAGES = {"durable write to the leader's disk": "zraft_log_sync_seconds",
           "until a majority has it on disk": "zraft_commit_seconds",
           "state machine, for each batch": "zraft_apply_seconds",
           "in the leader, from arrival to answer": "zraft_request_seconds"}
-CALLS = {"send": r"sendmsg|sendto|write|writev", "receive": r"recvfrom|recvmsg|read|readv", "epoll": r"epoll_.*",
-         "io_uring": r"io_uring_.*", "timer": r"timerfd_.*"}
 
 
 class Nodes(clusters.Zraft):
@@ -64,17 +62,14 @@ def measure(nodes, load, seconds):
     grown = [{name: after.get(name, 0) - before.get(name, 0) for name in after}
              for before, after in zip(metrics, nodes.metrics())]
     leader = max(grown, key=lambda node: node.get("zraft_commit_seconds_count", 0))
-    row = {"at the client, median": f"{1000 * found['p50_ms']:.0f} us"}
-    for stage, metric in STAGES.items():
-        row[stage] = f"{1e6 * leader[metric + '_sum'] / max(leader[metric + '_count'], 1):.0f} us"
     puts = found["operations"]
-    row["puts in each durable write of the leader"] = f"{puts / max(leader['zraft_log_sync_seconds_count'], 1):.1f}"
-    row["processor time of the leader"] = f"{found['busiest_cpu_us']:.1f} us"
-    row["processor time of all members"] = f"{found['cpu_us']:.1f} us"
-    row["changes to another thread, all members"] = f"{(nodes.switches() - switches) / puts:.1f}"
-    row["bytes on the network"] = f"{sent / puts:,.0f}"
-    row["bytes written to the disk"] = f"{found['disk_bytes']:,.0f}"
-    return row
+    row = {"at the client, µs": 1e6 * load.clients / found["per_second"]}
+    for stage, metric in STAGES.items():
+        row[f"{stage}, µs"] = 1e6 * leader[metric + "_sum"] / max(leader[metric + "_count"], 1)
+    return row | {"puts in each durable write of the leader": puts / max(leader["zraft_log_sync_seconds_count"], 1),
+                  "processor time of the leader, µs": found["busiest_cpu_us"],
+                  "thread switches, all members": (nodes.switches() - switches) / puts,
+                  "bytes on the network": sent / puts}
 
 
 def count_calls(nodes, load, seconds):
@@ -89,27 +84,32 @@ def count_calls(nodes, load, seconds):
         tracer.wait()
     lines = [re.match(r"\s*[\d.]+\s+[\d.]+\s+\d+\s+(\d+)\s.*?(\w+)$", line)
              for file in files for line in file.read_text().splitlines()]
-    calls = [(match[2], int(match[1])) for match in lines if match and match[2] != "total"]
-    kinds = [f"{kind} {sum(count for name, count in calls if re.fullmatch(names, name)) / puts:.1f}"
-             for kind, names in CALLS.items()]
-    return f"{sum(count for _, count in calls) / puts:.1f} ({', '.join(kinds)})"
+    return sum(int(match[1]) for match in lines if match and match[2] != "total") / puts
+
+
+def cell(rounds):
+    return results.spread(rounds, "{:,.0f}" if min(rounds) >= 10 else "{:.1f}")
 
 
 def main():
     parser = argparse.ArgumentParser(description="Show where the time of a put goes.")
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
-    columns = {}
+    columns = {name: [] for name in LOADS}
     with Nodes("one_put", arguments.data) as nodes:
-        for name, load in LOADS.items():
-            columns[name] = measure(nodes, load, arguments.seconds)
-            columns[name]["system calls, all members"] = count_calls(nodes, load, 1)
-    rows = [[field, *(column[field] for column in columns.values())] for field in columns["1 client"]]
-    text = f"{results.machine()}; {clusters.VALUE_BYTES}-byte values. Mean values for each put.\n\n"
-    summary = ", ".join(f"{name}: {column['at the client, median']}" for name, column in columns.items())
-    results.report("bench/one_put.py", summary, text + results.table(["a put", *columns], rows), arguments.write)
+        nodes.run(Load(), arguments.seconds)  # warms up
+        for _ in range(arguments.rounds):
+            for name, load in LOADS.items():
+                found = measure(nodes, load, arguments.seconds)
+                columns[name].append(found | {"system calls, all members": count_calls(nodes, load, 1)})
+    rows = [[field, *(cell([one[field] for one in rounds]) for rounds in columns.values())]
+            for field in columns["1 client"][0]]
+    text = (f"{results.machine()}.\n{arguments.rounds} rounds of {arguments.seconds:g} s.\n\nThe figures are means for "
+            f"one put of {clusters.VALUE_BYTES} bytes, in a group of three members.\n\n")
+    results.report("bench/one_put.py", "; ".join(rows[0]), text + results.table(["", *columns], rows), arguments.write)
 
 
 if __name__ == "__main__":

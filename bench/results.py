@@ -1,18 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Keeps bench/results.md: for each benchmark a section with its newest run.
+# Keeps bench/results.md: for each benchmark a section with its newest run, and before them a table and a chart of the
+# main results. The headings of the page, their order and the rows of that table are written by hand.
 import datetime
 import os
 import pathlib
 import platform
+import re
+import statistics
 import sys
 import time
+from dataclasses import dataclass
+
+import plot
 
 KNOWN_LOAD = "ZRAFT_BENCH_LOAD"  # a variable of the environment: the load before a series of benchmarks (run_all.py)
 LOAD = float(os.environ.get(KNOWN_LOAD, os.getloadavg()[0]))  # of other programs, before the benchmark starts
 LOAD_MAX = 1  # above it, figures are not published
 QUIET_WAIT = 300  # seconds. The average still contains a build that has just ended
 PAGE = pathlib.Path(__file__).resolve().parent / "results.md"
+RUN = "Measured with `{}` on "  # begins a run, which ends at the next heading
 
 
 def wait_until_quiet():
@@ -35,28 +42,80 @@ def require_quiet():
 
 
 def machine():
-    return (f"{datetime.date.today()}: {os.cpu_count()} cores, Linux {platform.release().split('-')[0]}, "
-            f"load average {LOAD:.1f} before the run")
+    return (f"{datetime.date.today()} ({os.cpu_count()} cores, Linux {platform.release().split('-')[0]}, "
+            f"load average {LOAD:.1f} before the run)")
 
 
 def table(head, rows):
     return "\n".join("| " + " | ".join(cells) + " |" for cells in [head, ["---"] * len(head), *rows])
 
 
+def spread(values, form="{:,.0f}"):
+    """The median of the rounds, and half the distance between the lowest and the highest as a share of it."""
+    values = list(values)
+    median = statistics.median(values)
+    if len(values) == 1 or min(values) == max(values):
+        return form.format(median)
+    if median <= 0:
+        return f"{form.format(min(values))} to {form.format(max(values))}"
+    return f"{form.format(median)} ±{50 * (max(values) - min(values)) / median:.0f}%"
+
+
+def ratios(ours, theirs):
+    """One for each round, because the speed of a machine changes between the rounds."""
+    return [one / other for one, other in zip(ours, theirs, strict=True)]
+
+
+@dataclass(frozen=True)
+class Headline:
+    """A row of the first table. `ours` and `theirs` have a figure for each round."""
+
+    what: str
+    rival: str
+    ours: list[float]
+    theirs: list[float]
+    form: str = "{:,.0f}"
+    is_more_better: bool = True
+
+    def cells(self):
+        lead = ratios(self.ours, self.theirs) if self.is_more_better else ratios(self.theirs, self.ours)
+        ours, theirs = (self.form.format(statistics.median(rounds)) for rounds in (self.ours, self.theirs))
+        return [ours, f"{self.rival}: {theirs}",
+                f"**{statistics.median(lead):.1f}** ({min(lead):.1f} to {max(lead):.1f})"]
+
+
+def with_headline(page, headline):
+    row = re.search(rf"(?m)^\| \[{re.escape(headline.what)}\]\(.*?\) (\|.*)$", page)
+    if not row:
+        sys.exit(f"bench: the first table of {PAGE} has no row [{headline.what}]: add it")
+    return f"{page[:row.start(1)]}| {' | '.join(headline.cells())} |{page[row.end(1):]}"
+
+
+def chart_of(page):
+    rows = re.findall(r"(?m)^\| \[(.*?)\]\(.*?\) \| .*? \| (.*?): .*? \| \*\*(.*?)\*\* \((.*?) to (.*?)\) \|$", page)
+    return plot.bars([(what, rival, *map(float, lead)) for what, rival, *lead in rows])
+
+
+def commands_of(page):
+    return re.findall("(?m)^" + RUN.format("(.*?)"), page)
+
+
 def with_run(page, command, body):
-    """Returns the page with a new run, which replaces the one before. The heading of its section is the command."""
-    heading = f"## `{command}`\n"
-    before, found, rest = page.partition(heading)
-    _, found_next, following = rest.partition("\n## ")
-    after = f"\n## {following}" if found_next else ""
-    separator = "" if found else "\n"
-    return f"{before}{separator}{heading}\n{body.strip()}\n{after}"
+    """Returns the page with a new run, which replaces the one before. A new command gets a section at the end."""
+    before, found, rest = page.partition(RUN.format(command))
+    _, found_next, following = rest.partition("\n#")
+    heading = "" if found else f"\n## `{command}`\n\n"
+    return f"{before}{heading}{RUN.format(command)}{body.strip()}\n{found_next}{following}"
 
 
-def report(command, summary, body, write):
-    """Prints a run and, with `write`, updates bench/results.md."""
+def report(command, summary, body, write, headlines=()):
+    """Prints a run and, with `write`, updates bench/results.md and its chart. The body begins with machine()."""
     if LOAD > LOAD_MAX:
         summary += f" (other programs were running: load average {LOAD:.1f})"
     print(f"{command}: {summary}\n\n{body}")
     if write:
-        PAGE.write_text(with_run(PAGE.read_text(), command, body))
+        page = with_run(PAGE.read_text(), command, body)
+        for headline in headlines:
+            page = with_headline(page, headline)
+        PAGE.write_text(page)
+        PAGE.with_suffix(".svg").write_text(chart_of(page))

@@ -6,7 +6,7 @@
 #   CPU and memory: of the three nodes, with the sessions and before they were opened.
 #   watch: time from the write to the last event, and the same with only one watch.
 #
-#   bench/sessions.py [--sessions N] [--watchers N] [--seconds S] [--data DIR] [--write]
+#   bench/sessions.py [--sessions N] [--watchers N] [--rounds N] [--seconds S] [--data DIR] [--write]
 import argparse
 import json
 import pathlib
@@ -31,47 +31,47 @@ def end(process):
     return json.loads(out)
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--sessions", type=int, default=10000)
-    parser.add_argument("--watchers", type=int, default=10000)
-    parser.add_argument("--seconds", type=int, default=30)
-    parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
-    parser.add_argument("--write", action="store_true")
-    arguments = parser.parse_args()
-
+def measure(arguments):
     with idle_groups.Nodes("sessions", arguments.data) as nodes:
         nodes.settle()
         before = sum(node.memory() for node in nodes.nodes)
         load = begin(nodes, "sessions", arguments.sessions, arguments.seconds)
-        time.sleep(arguments.seconds / 2)  # a measurement over time, not a test; they are open by then
-        cpu, start = nodes.cpu(), time.monotonic()
-        time.sleep(arguments.seconds / 3)
-        share = (nodes.cpu() - cpu) / (time.monotonic() - start)
+        time.sleep(arguments.seconds / 4)  # a measurement over time, not a test; they are open by then
+        share = nodes.share_of_a_core(arguments.seconds * 2 / 3)
         # The difference is not the size of the sessions: they first use memory that the nodes have freed.
         after = sum(node.memory() for node in nodes.nodes)
         opened = end(load)
     with idle_groups.Nodes("watchers", arguments.data) as nodes:
         nodes.settle()
-        one = end(begin(nodes, "watch", 1, arguments.seconds / 3))
-        many = end(begin(nodes, "watch", arguments.watchers, arguments.seconds / 3))
+        one = end(begin(nodes, "watch", 1, arguments.seconds / 5))
+        many = end(begin(nodes, "watch", arguments.watchers, arguments.seconds / 5))
+    return {
+        f"time to open {arguments.sessions:,} sessions, all at once": ("{:.2f} s", opened["max_ms"] / 1000),
+        "sessions that were lost or suspended": ("{:.0f}", opened["errors"]),
+        "processor time of all three nodes for their heartbeats, in percent of a core": ("{:.1f}", 100 * share),
+        "memory of all three nodes before": ("{:.0f} MiB", before >> 20),
+        "the same with the sessions": ("{:.0f} MiB", after >> 20),
+        "median time from a write to its event, with one watch": ("{:.2f} ms", one["p50_ms"]),
+        f"median time to the last event, with {arguments.watchers:,} watches on the key": ("{:.1f} ms", many["p50_ms"]),
+    }
 
-    n = arguments.sessions
-    table = (f"{results.machine()}; three nodes and the client on one machine; "
-             "sessions of 10 s, each with a heartbeat every 3.3 s.\n\n"
-             "| what | measured |\n|---|---|\n"
-             f"| {n} sessions opened, all at once | {opened['max_ms'] / 1000:.2f} s |\n"
-             f"| lost or suspended sessions | {opened['errors']} |\n"
-             f"| CPU of all three nodes for them | {100 * share:.1f} % of a core, "
-             f"{1e6 * share / (n / 3.333):.1f} us for each heartbeat |\n"
-             f"| memory of all three nodes, without and with them | {before >> 20} MiB, {after >> 20} MiB |\n"
-             f"| from a write to the event of the only watch | p50 {one['p50_ms']:.2f} ms |\n"
-             f"| from a write to the last event of {arguments.watchers} watches | p50 {many['p50_ms']:.1f} ms, "
-             f"p99 {many['p99_ms']:.1f} ms |\n")
-    summary = (f"{1e6 * share / (n / 3.333):.1f} us a heartbeat, "
-               f"p99 of the last watch {many['p99_ms']:.1f} ms")
-    results.report(f"bench/sessions.py --sessions {n} --watchers {arguments.watchers}", summary, table,
-                   arguments.write)
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--sessions", type=int, default=10000)
+    parser.add_argument("--watchers", type=int, default=10000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=15)
+    parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
+    parser.add_argument("--write", action="store_true")
+    arguments = parser.parse_args()
+
+    rounds = [measure(arguments) for _ in range(arguments.rounds)]
+    rows = [[what, results.spread((one[what][1] for one in rounds), form)] for what, (form, _) in rounds[0].items()]
+    text = (f"{results.machine()}.\n{arguments.rounds} rounds.\n\nThree nodes keep sessions with a timeout of 10 s. "
+            f"Each session sends a heartbeat every 3.3 s.\n\n{results.table(['what', 'measured'], rows)}")
+    results.report(f"bench/sessions.py --sessions {arguments.sessions} --watchers {arguments.watchers}",
+                   ": ".join(rows[-1]), text, arguments.write)
 
 
 if __name__ == "__main__":

@@ -7,10 +7,10 @@
 #   writes: p99 of `zraft bench` alone, while snapshots are written, and while a fourth member fetches one.
 #   transfer: of this snapshot, compared with `cp` and a plain socket copy of the same files.
 #   restart: of all three nodes, until the first one answers a read.
-#   disk: size of the newest snapshot on one node, for each key.
-# Keys are chosen at random, so some of --keys are never written. Only written keys are counted.
+#   disk: size of the newest snapshot on one node.
+# Keys are chosen at random, so some of --keys are never written.
 #
-#   bench/snapshots.py [--keys N] [--seconds S] [--backends LIST] [--data DIR] [--write]
+#   bench/snapshots.py [--keys N] [--rounds N] [--seconds S] [--backends LIST] [--data DIR] [--write]
 import argparse
 import os
 import pathlib
@@ -27,6 +27,16 @@ from harness import wait
 
 CLIENTS = 64
 PIECE = 1 << 20
+ROWS = {
+    "alone": ("99th percentile of a put, ms", 1, "{:.1f}"),
+    "saving": ("the same while one snapshot after another is written", 1, "{:.1f}"),
+    "fetching": ("the same while a fourth member fetches a snapshot", 1, "{:.1f}"),
+    "transfer": ("speed of that transfer, MB/s", 1e6, "{:.0f}"),
+    "cp": ("speed of `cp` for the same files, without load, MB/s", 1e6, "{:.0f}"),
+    "socket": ("speed of a plain socket for them, without load, MB/s", 1e6, "{:.0f}"),
+    "restart": ("restart of all three members until the first answer, s", 1, "{:.1f}"),
+    "size": ("size of a snapshot, MB", 1e6, "{:.0f}"),
+}
 
 
 class Nodes(bench.Zraft):
@@ -145,7 +155,7 @@ def restart(nodes):
 
 def measure(arguments, backend):
     Nodes.backend = backend
-    row = {"backend": backend}
+    row = {}
     with Nodes(f"snapshots-{backend}", arguments.data) as nodes:
         nodes.fill(arguments.keys)
         row["alone"] = nodes.put(arguments.keys, arguments.seconds)["p99_ms"]
@@ -159,42 +169,38 @@ def measure(arguments, backend):
         row["saving"] = p99_during(nodes, arguments, take_all_the_time)
         files = nodes.files(0)
         if files:
-            row["per_key"] = size_of(files) / arguments.keys
+            row["size"] = size_of(files)
             row["cp"], row["socket"] = rate_of_cp(files, arguments.data), rate_of_socket(files, arguments.data)
             row["fetching"], row["transfer"] = transfer(nodes, arguments)
         row["restart"] = restart(nodes)
     return row
 
 
-def cell(row, name, scale=1.0):
-    return f"{row[name] / scale:.2f}" if row.get(name) is not None else "-"
-
-
-def table(rows):
-    lines = ["| backend | p99 ms alone / saving / fetching | transfer, cp, socket MB/s | restart s | bytes a key |",
-             "|---|---|---|---|---|"]
-    for row in rows:
-        p99 = " / ".join(cell(row, name) for name in ("alone", "saving", "fetching"))
-        rates = ", ".join(cell(row, name, 1e6) for name in ("transfer", "cp", "socket"))
-        lines.append(f"| {row['backend']} | {p99} | {rates} | {cell(row, 'restart')} | {cell(row, 'per_key')} |")
-    return "\n".join(lines)
+def cell(rounds, name):
+    _, scale, form = ROWS[name]
+    found = [one[name] / scale for one in rounds if one.get(name) is not None]
+    return results.spread(found, form) if found else "-"
 
 
 def main():
     parser = argparse.ArgumentParser(description="what snapshots cost on this machine")
     parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--seconds", type=float, default=10)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--backends", type=lambda text: text.split(","), default=["memory", "rocksdb"])
     parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     try:
-        rows = [measure(arguments, backend) for backend in arguments.backends]
+        rounds = [[measure(arguments, backend) for backend in arguments.backends] for _ in range(arguments.rounds)]
     finally:
         shutil.rmtree(arguments.data, ignore_errors=True)
-    text = f"{results.machine()}; {bench.VALUE_BYTES}-byte values, {CLIENTS} clients.\n\n{table(rows)}\n"
-    summary = "; ".join(f"{row['backend']}: restart {cell(row, 'restart')} s, {cell(row, 'per_key')} bytes a key"
-                        for row in rows)
+    backends = dict(zip(arguments.backends, zip(*rounds)))
+    table = results.table(["backend", *backends], [[what, *(cell(found, name) for found in backends.values())]
+                                                   for name, (what, _, _) in ROWS.items()])
+    text = (f"{results.machine()}.\n{arguments.rounds} rounds.\n\n{CLIENTS} clients write values of "
+            f"{bench.VALUE_BYTES} bytes to keys that they choose at random from {arguments.keys:,}.\n\n{table}\n")
+    summary = "; ".join(f"{backend}: restart {cell(found, 'restart')} s" for backend, found in backends.items())
     results.report(f"bench/snapshots.py --keys {arguments.keys}", summary, text, arguments.write)
 
 

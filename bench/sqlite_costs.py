@@ -116,6 +116,7 @@ def main() -> None:
     }
     table = results.table(["", "n0", "n1", "n2"], [[name, *(f"{n:,}" for n in row)] for name, row in rows.items()])
     page = f"""{results.machine()}.
+A single run.
 
 Three processes of [examples/sqlite](../examples/sqlite), with {WRITERS} commands in flight at n0. `strace` counts each
 `fsync` and `fdatasync` of the database, its WAL and their directory, and of the file `meta` that ends a snapshot.

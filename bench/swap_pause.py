@@ -2,9 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Measures how long a cluster takes no write when its three members, on one disk, are swapped from etcd to zraft, and
-# compares that with what the rehearsal expects.
+# compares that with what the dry run expects.
 #
-#   bench/swap_pause.py [--keys N ...] [--recipes NAME ...] [--binaries DIR] [--etcd PROGRAM] [--data DIR] [--write]
+#   bench/swap_pause.py [--keys N ...] [--recipes NAME ...] [--rounds N] [--binaries DIR] [--etcd PROGRAM] [--data DIR]
+#                       [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -67,7 +68,7 @@ class Members(clusters.Etcd):
         return True
 
 
-def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[str, float]:
+def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[float, float]:
     """Returns the expected and the measured seconds."""
     heading, ending, first = RECIPES[recipe]
     zraft = [arguments.binaries / "zraftd", "etcd"]
@@ -83,12 +84,13 @@ def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[str,
         members.wait_for_answer()
         pause = time.monotonic() - begun
         print(f"{keys} keys, {heading}: {pause:.2f}", file=sys.stderr, flush=True)
-        return re.findall(r"expect about (\d+) seconds", said)[0], pause
+        return float(re.findall(r"expect about (\d+) seconds", said)[0]), pause
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Measure the pause of a swap from etcd to zraft.")
-    parser.add_argument("--keys", type=int, nargs="+", default=[10_000, 200_000])
+    parser.add_argument("--keys", type=int, nargs="+", default=[100_000])
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--recipes", choices=RECIPES, nargs="+", default=list(RECIPES))
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
     parser.add_argument("--etcd", help="the program to swap; default: build it")
@@ -97,15 +99,22 @@ def main() -> None:
     arguments = parser.parse_args()
     clusters.build_go_load()
     arguments.etcd = arguments.etcd or str(clusters.etcd_program())
+    if arguments.write:
+        results.require_quiet()
     rows = []
     for keys in arguments.keys:
-        runs = [measure(arguments, keys, recipe) for recipe in arguments.recipes]
-        rows.append([f"{keys * VALUE_BYTES / 1e6:.0f} MB", f"{runs[-1][0]} s", *(f"{run[1]:.1f} s" for run in runs)])
+        rounds = [[measure(arguments, keys, recipe) for recipe in arguments.recipes] for _ in range(arguments.rounds)]
+        pauses = [results.spread((pause for _, pause in runs), "{:.1f} s") for runs in zip(*rounds, strict=True)]
+        expected = results.spread((runs[-1][0] for runs in rounds), "{:.0f} s")
+        rows.append([f"{keys * VALUE_BYTES / 1e6:.0f} MB", expected, *pauses])
     headings = [RECIPES[recipe][0] for recipe in arguments.recipes]
-    page = f"""{results.machine()}. Three members on one disk, values of 4 KiB. The time from the signal to the first
-write, one run each.
+    page = f"""{results.machine()}.
+{arguments.rounds} rounds.
 
-{results.table(["data", "the rehearsal expects", *headings], rows)}"""
+Three members of etcd share one disk, and hold values of 4 KiB. The pause lasts from the signal that stops etcd to the
+first write that zraft accepts.
+
+{results.table(["data", "the dry run expects", *headings], rows)}"""
     results.report("bench/swap_pause.py", f"{rows[-1][-1]} with {rows[-1][0]}", page, arguments.write)
 
 

@@ -11,23 +11,35 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "bench")
 sys.dont_write_bytecode = True
 import clusters
 import results
-import run_all
 
 
 class Results(unittest.TestCase):
     def test_the_first_run_of_a_benchmark_begins_a_section(self):
-        page = results.with_run("# Results\n", "make a", "| a |\n")
-        self.assertEqual(page, "# Results\n\n## `make a`\n\n| a |\n")
+        page = results.with_run("# Results\n", "make a", "Monday\n")
+        self.assertEqual(page, "# Results\n\n## `make a`\n\nMeasured with `make a` on Monday\n")
 
-    def test_a_later_run_replaces_the_one_before_and_keeps_other_sections(self):
-        page = "# Results\n"
-        for body in ("old", "new"):
-            page = results.with_run(results.with_run(page, "make a", body), "make b", "other")
-        self.assertEqual(page, "# Results\n\n## `make a`\n\nnew\n\n## `make b`\n\nother\n")
+    def test_a_later_run_replaces_the_one_before_and_keeps_the_headings_and_other_sections(self):
+        page = "### A\n\nMeasured with `a` on {}\n\n## Others\n\nText.\n\n### B\n\nMeasured with `a -b` on Monday\n"
+        self.assertEqual(results.with_run(page.format("Monday\n\n| old |"), "a", "Friday\n"), page.format("Friday"))
+
+    def test_a_figure_has_the_spread_of_its_rounds(self):
+        self.assertEqual(results.spread([1300, 900, 1000]), "1,000 ±20%")
+        self.assertEqual(results.spread([2.5], "{:.1f} s"), "2.5 s")
+        self.assertEqual(results.spread([0, 0, 3]), "0 to 3")
+
+    def test_a_main_result_compares_each_round_with_itself_and_reaches_the_chart(self):
+        start = results.Headline("Start", "etcd", [1, 2, 10], [4, 10, 20], is_more_better=False)
+        page = results.with_headline("| [Start](#a) | | | |\n| [Puts](#b) | | | |\n", start)
+        self.assertEqual(page, "| [Start](#a) | 2 | etcd: 10 | **4.0** (2.0 to 5.0) |\n| [Puts](#b) | | | |\n")
+        self.assertIn('aria-label="Start: 4.0 times better than etcd"', results.chart_of(page))
+
+    def test_the_chart_shows_the_first_table(self):
+        self.assertEqual(results.PAGE.with_suffix(".svg").read_text(), results.chart_of(results.PAGE.read_text()))
 
     def test_every_section_is_measured_again(self):
-        commands = run_all.commands_for(results.with_run(results.PAGE.read_text(), "bench/one_put.py --seconds 9", ""))
-        self.assertIn("bench/one_put.py --seconds 9 --write", commands)
+        page = results.PAGE.read_text()
+        commands = [f"{command} --write" for command in results.commands_of(page)]
+        self.assertEqual(len(commands), page.count("\n### "))
         for program, *words in map(str.split, commands):
             source = (clusters.ROOT / program).read_text()
             for flag in (word for word in words if word.startswith("--")):

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The limit for a durable write on three replicas: the same bytes as Raft, and no consensus. The leader collects all
+// The baseline for a durable write on three replicas: the same bytes as Raft, and no consensus. The leader collects all
 // requests that have arrived, sends them to both followers, writes them to its own disk, waits for one follower, and
 // answers. Each replica writes a batch with one system call. Only one batch is in progress at a time.
 //
