@@ -25,7 +25,7 @@ help:
 	@echo "make test-packages install and use them in a new Debian; needs root"
 	@echo "make test-library  build the counter of README.md in a new Debian with few packages; needs root"
 	@echo "make test-systems  build and test on each system of docs/versions.md, or on SYSTEMS=NAMES; needs root"
-	@echo "make test-upgrade  run the programs and scripts of 85c0f8c, upgrade nodes from another commit: FROM=COMMIT"
+	@echo "make test-upgrade  run the examples of earlier builds, and upgrade nodes from another commit: FROM=COMMIT"
 	@echo "make test-etcd     run the tests of etcd and its clients; LEADER_KILLS=10: kill the leader every 10 s"
 	@echo "                   SUITE=etcd-common: only this suite; RUN=TestKVPut: only these of its tests"
 	@echo "make test-aarch64  cross-compile the tests of the libraries, and run them under qemu-user; needs root"

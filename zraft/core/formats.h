@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The bytes of messages and writes. docs/core.md#formats has their layout. The decoders accept any input, and return
+// The bytes of messages and writes. docs/core_reference.md has their layout. The decoders accept any input, and return
 // only what the core can take: they are all that stands between a peer or a disk and its CHECKs.
 #pragma once
 
