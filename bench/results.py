@@ -17,6 +17,7 @@ import plot
 KNOWN_LOAD = "ZRAFT_BENCH_LOAD"  # a variable of the environment: the load before a series of benchmarks (run_all.py)
 LOAD = float(os.environ.get(KNOWN_LOAD, os.getloadavg()[0]))  # of other programs, before the benchmark starts
 LOAD_MAX = 1  # above it, figures are not published
+SPREAD_MAX = 0.25
 QUIET_WAIT = 300  # seconds. The average still contains a build that has just ended
 PAGE = pathlib.Path(__file__).resolve().parent / "results.md"
 RUN = "Measured with `{}` on "  # begins a run, which ends at the next heading
@@ -51,14 +52,16 @@ def table(head, rows):
 
 
 def spread(values, form="{:,.0f}"):
-    """The median of the rounds, and half the distance between the lowest and the highest as a share of it."""
+    """The median of the rounds, and half the distance between the lowest and the highest as a share of it. If that
+    share is large, the median would be noise, and the result is the range instead."""
     values = list(values)
-    median = statistics.median(values)
-    if len(values) == 1 or min(values) == max(values):
-        return form.format(median)
-    if median <= 0:
-        return f"{form.format(min(values))} to {form.format(max(values))}"
-    return f"{form.format(median)} ±{50 * (max(values) - min(values)) / median:.0f}%"
+    median, half = statistics.median(values), (max(values) - min(values)) / 2
+    lowest, highest = form.format(min(values)), form.format(max(values))
+    if lowest == highest:
+        return lowest
+    if half > SPREAD_MAX * median:
+        return f"{lowest} to {highest}"
+    return f"{form.format(median)} ±{max(1, round(100 * half / median))}%"
 
 
 def ratios(ours, theirs):

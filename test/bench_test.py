@@ -25,6 +25,10 @@ class Results(unittest.TestCase):
     def test_a_figure_has_the_spread_of_its_rounds(self):
         self.assertEqual(results.spread([1300, 900, 1000]), "1,000 ±20%")
         self.assertEqual(results.spread([2.5], "{:.1f} s"), "2.5 s")
+        self.assertEqual(results.spread([21.1, 21.2]), "21")
+
+    def test_unsteady_rounds_give_a_range(self):
+        self.assertEqual(results.spread([10, 12, 40]), "10 to 40")
         self.assertEqual(results.spread([0, 0, 3]), "0 to 3")
 
     def test_a_main_result_compares_each_round_with_itself_and_reaches_the_chart(self):
