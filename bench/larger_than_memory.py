@@ -300,7 +300,8 @@ def row_of(step: str, system: str, rounds: list[Figures]) -> list[str]:
         return [step, system, "failed", "", "", ""]
     details = [results.spread((one.get(name, 0) for one in rounds), form)
                for name, form in DETAILS.items() if any(one.get(name) for one in rounds)]
-    figures = [results.spread((one[name] for one in rounds), form) for name, (_, form) in COLUMNS.items()]
+    figures = [results.spread((one[name] for one in rounds), form) if rounds[0][name] else ""  # no member has run
+               for name, (_, form) in COLUMNS.items()]
     return [step, system, *figures, "; ".join(details)]
 
 

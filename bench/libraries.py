@@ -151,8 +151,8 @@ def page(arguments: argparse.Namespace, found: dict[str, Rounds]) -> str:
 
 Three members of a counter and their callers run in one process. They talk over TCP on loopback, and sync their logs
 before they answer. A command has {COMMAND_BYTES} bytes. zraft runs with its default options and the default allocator,
-and is the only one that applies a command exactly once. It is called through the handle `LocalMember`, or through a
-`Client`. [Each rival](rivals) is tuned for throughput, and proposes in its fastest way.
+and applies each command exactly once. It is called through the handle `LocalMember`, or through a `Client`. [Each
+rival](rivals) is tuned for throughput, and proposes in its fastest way, which does not filter out retries.
 """
     if "disk" in found:
         text += f"""

@@ -51,7 +51,7 @@ class Unit:
         return high > low * 1.1 + self.noise
 
 
-MS, RATE, SHARE = Unit("{:.0f}", noise=3), Unit("{:,.0f}", True), Unit("{:.2f}", True)
+MS, RATE, SHARE = Unit("{:.1f}", noise=3), Unit("{:,.0f}", True), Unit("{:.2f}", True)
 SECONDS, COUNT = Unit("{:.1f}", noise=0.2), Unit("{:.0f}")
 Figures = dict[str, tuple[Unit, float]]  # by row
 Measure = Callable[[str, Link, argparse.Namespace], Figures]
@@ -307,7 +307,7 @@ def main() -> None:
     parser.add_argument("--parts", type=lambda text: text.split(","), default=USUAL_PARTS,
                         help=f"of {','.join(PARTS)}; default: {USUAL_PARTS}")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=3, help="of each load")
+    parser.add_argument("--seconds", type=float, default=5, help="of each load")
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     parser.add_argument("--alone", action="store_true", help=argparse.SUPPRESS)

@@ -121,6 +121,13 @@ def page(arguments, runs):
     loads = LOADS | (SIZES if arguments.sizes else {})
     puts = [work for work, load in loads.items() if load.op == "put"]
     systems = arguments.systems
+    # With small values, this figure would only tell whether a new log file or a snapshot fell into the round.
+    large = [work for work in puts if loads[work].value_bytes > LARGE_BYTES]
+    written = f"""
+Bytes that all members write to the disk for each byte of a large value:
+
+{table(runs, systems, large, "disk_ratio", "{:.1f}")}
+""" if large else ""
     scales = f"""
 Puts a second with more groups, shards and members. Here all members and the clients run in one process. Each client
 writes to a random group at its leader, without a session. A group has three members unless the row says otherwise.
@@ -148,11 +155,7 @@ Values have {clusters.VALUE_BYTES} bytes unless the row says otherwise. Operatio
 Processor time of all members for each put, in µs:
 
 {table(runs, systems, puts, "cpu_us", "{:,.0f}")}
-
-Bytes that all members write to the disk for each byte of a value:
-
-{table(runs, systems, puts, "disk_ratio", "{:.1f}")}
-{scales}"""
+{written}{scales}"""
 
 
 def summary(runs):
