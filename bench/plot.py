@@ -4,9 +4,9 @@
 # opaque, so that the picture is readable on light and on dark pages.
 import html
 
-WIDTH, LEFT, RIGHT, BAR, GAP = 760, 120, 70, 18, 4
+WIDTH, LEFT, RIGHT, BAR, GAP = 760, 120, 150, 18, 4
 OURS, THEIRS = "#0969da", "#8c959f"
-TITLE = "How many times better than the rival; the line spans the rounds"
+TITLE = "Longer is better. The line spans the lowest and the highest round"
 STYLE = "text { font: 13px sans-serif; fill: #1f2328 } .title { font-weight: bold } .name { text-anchor: end }"
 
 
@@ -25,7 +25,8 @@ def bars(rows):
         parts += [*bar("zraft", median, OURS),
                   f'<path d="M{LEFT + lowest * scale:.0f} {y + BAR // 2}H{LEFT + highest * scale:.0f}" '
                   'stroke="#1f2328" stroke-width="2"/>',
-                  f'<text class="title" x="{LEFT + highest * scale + 8:.0f}" y="{y + 14}">{median:.1f}</text>']
+                  f'<text class="title" x="{LEFT + highest * scale + 8:.0f}" y="{y + 14}">'
+                  f'{median:.1f} times better</text>']
         y += BAR + GAP
         parts += [*bar(rival, 1, THEIRS), f'<text x="{LEFT + scale + 8:.0f}" y="{y + 14}">1</text>']
         y += BAR + GAP
