@@ -104,6 +104,8 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
     rows = {}
     for name, kind in (("zraftd", Store), ("sqlite", Sqlite)):
         with kind(name, arguments.data.resolve()) as cluster:
@@ -120,7 +122,7 @@ One of three members is killed, and starts again after the others have written a
     most = max(fetched / missed for _, missed, fetched, _ in rows.values())
     if most > 1.5:
         clusters.fail(f"a member has fetched far more than it has missed:\n{table}")
-    results.report("bench/catch_up.py", f"at most {most:.2f} times the missed bytes", page, arguments.write)
+    results.report(f"at most {most:.2f} times the missed bytes", page, arguments.write)
 
 
 if __name__ == "__main__":

@@ -103,14 +103,14 @@ def main() -> None:
     clusters.BUILT.mkdir(exist_ok=True)
     clusters.output_of(["g++", "-std=c++20", "-O2", "-o", FLOOR, clusters.DRIVERS / "etcd_floor.cc"])
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     rounds = measure(arguments)
     headlines = [results.Headline(f"Server: {work}s a second, 64 clients of etcd's library", "etcd",
                                   column(rounds, operation, "zraft", "per_second"),
                                   column(rounds, operation, "etcd", "per_second"))
                  for operation, work in OPERATIONS.items()]
     summary = "; ".join(f"{headline.what}: {headline.cells()[-1]}" for headline in headlines)
-    results.report("bench/etcd_client.py", summary, page(arguments, rounds), arguments.write, headlines)
+    results.report(summary, page(arguments, rounds), arguments.write, headlines)
 
 
 if __name__ == "__main__":

@@ -50,6 +50,8 @@ def main():
     parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
     parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
 
     with Nodes("alone", arguments.data) as others, Nodes("among", arguments.data) as nodes:
         nodes.settle()
@@ -74,7 +76,7 @@ def main():
             f"{arguments.seconds} s with 64 clients.\n\nThree nodes carry {arguments.groups:,} empty groups of three "
             f"members. Creating them took {created:.0f} s.\n\n{table}")
     summary = f"{idle} percent of a core, {memory} a group and node, {ratio} of the speed"
-    results.report(f"bench/idle_groups.py --groups {arguments.groups}", summary, text, arguments.write)
+    results.report(summary, text, arguments.write)
 
 
 if __name__ == "__main__":

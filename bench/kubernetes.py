@@ -113,7 +113,7 @@ def main() -> None:
     Zraft.binaries = arguments.binaries
     clusters.build_go_load()
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     measured: dict[str, list[Figures]] = {name: [] for name in arguments.systems}
     for _ in range(arguments.rounds):
         for name, rounds in measured.items():
@@ -123,7 +123,7 @@ def main() -> None:
     summary = "; ".join(f"{name}: {results.spread(rounds, '{:.2f} cores')}" for name, rounds in cores.items())
     headlines = [results.Headline("Server: processor cores under the load of Kubernetes", "etcd", cores["zraft"],
                                   cores["etcd"], "{:.2f}", is_more_better=False)] if len(cores) == len(SYSTEMS) else []
-    results.report("bench/kubernetes.py", summary, page(arguments, measured), arguments.write, headlines)
+    results.report(summary, page(arguments, measured), arguments.write, headlines)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@
 # Runs zraft and etcd with the same flags on more data than they have memory. For each step it
 # reports the time, the peak of the anonymous memory, the size on the disk and the elections. Caps need root.
 #
-#   memory    one node: fill, overwrite a quarter, and start after SIGKILL with a warm and a cold page cache
+#   memory    one node: fill, overwrite a quarter, and start after SIGKILL with a cold page cache
 #   steps     one node: fill, overwrite, list, get, watch, compact, restart, save a snapshot and restore it.
 #             Needs 2.5 times the data on the disk
 #   reads     one node with ten times its memory: fill, list and get
@@ -48,6 +48,7 @@ DETAILS = {  # shown if they are not zero
     "errors": "{:.0f} failed writes",
 }
 COLD_START = "start after SIGKILL, cold page cache"
+GETS, IDLE = "random gets", "idle after the compaction"  # their times are parameters
 
 Figures = dict[str, float]
 Steps = dict[str, Figures]  # a step that has failed has no figures
@@ -119,12 +120,11 @@ class Members(clusters.Cluster):
                                          "disk": self.disk_bytes() / 1e9}
         print(f"{self.name}, {what}: {self.measured[what]}", file=sys.stderr, flush=True)
 
-    def restart(self, is_cold: bool) -> None:
+    def restart(self) -> None:
         for node in self.nodes:
             node.kill()
-        if is_cold:
-            drop_from_page_cache(self.place)
-        self.step(COLD_START if is_cold else "start after SIGKILL, warm page cache", self.launch, is_start=True)
+        drop_from_page_cache(self.place)
+        self.step(COLD_START, self.launch, is_start=True)
 
     def launch(self) -> None:
         for node in self.nodes:
@@ -143,13 +143,12 @@ def fill_and_overwrite(members: Members, clients: Clients) -> None:
 
 def memory(members: Members, clients: Clients) -> None:
     fill_and_overwrite(members, clients)
-    members.restart(is_cold=False)
-    members.restart(is_cold=True)
+    members.restart()
 
 
 def list_and_get(members: Members, clients: Clients) -> None:
     members.step("list", lambda: clients.step("list"))
-    members.step("random gets", lambda: clients.step("get", round(members.arguments.seconds * 1000)))
+    members.step(GETS, lambda: clients.step("get", round(members.arguments.seconds * 1000)))
 
 
 def reads(members: Members, clients: Clients) -> None:
@@ -165,8 +164,8 @@ def steps(members: Members, clients: Clients) -> None:
     events = arguments.events or round(watched_bytes / arguments.value_bytes) or members.keys
     members.step("watch the last overwrites", lambda: clients.step("watch", max(events, 100)))
     members.step("compact", lambda: clients.step("compact"))
-    members.step("idle after the compaction", lambda: time.sleep(arguments.idle))
-    members.restart(is_cold=True)
+    members.step(IDLE, lambda: time.sleep(arguments.idle))
+    members.restart()
     file = members.place / "snapshot.db"
     save = ["--endpoints", members.endpoints[0], f"--command-timeout={PATIENCE}s", "snapshot", "save", file]
     members.step("snapshot save", lambda: members.tool("etcdctl", *save))
@@ -279,17 +278,11 @@ def parsed_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - {"zraft", "etcd"}:
         parser.error(f"there is no system {', '.join(unknown)}: use zraft, etcd")
-    arguments.command = f"bench/larger_than_memory.py {arguments.work}"
     for name in ("gigabytes", "cap", "members", "value_bytes", "rounds"):
         if getattr(arguments, name) is None:
             setattr(arguments, name, getattr(WORKS[arguments.work], name))
-        else:
-            arguments.command += f" --{name.replace('_', '-')} {getattr(arguments, name):g}"
-    if len(arguments.systems) == 1:
-        arguments.command += f" --systems {arguments.systems[0]}"
     if arguments.tenth:
         arguments.gigabytes, arguments.cap = arguments.gigabytes / 10, arguments.cap // 10
-        arguments.command += " --tenth"
     if arguments.work == "catch_up" and arguments.members < 3:
         parser.error("catch_up needs at least 3 members")
     return arguments
@@ -302,6 +295,7 @@ def row_of(step: str, system: str, rounds: list[Figures]) -> list[str]:
                for name, form in DETAILS.items() if any(one.get(name) for one in rounds)]
     figures = [results.spread((one[name] for one in rounds), form) if rounds[0][name] else ""  # no member has run
                for name, (_, form) in COLUMNS.items()]
+    figures[0] = "" if step in (GETS, IDLE) else figures[0]
     return [step, system, *figures, "; ".join(details)]
 
 
@@ -325,7 +319,7 @@ def main() -> None:
     arguments = parsed_arguments()
     clusters.build_go_load()
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     measured: dict[str, list[Steps]] = {system: [] for system in arguments.systems}
     failed: set[str] = set()
     for _ in range(arguments.rounds):
@@ -334,12 +328,12 @@ def main() -> None:
             if not all(measured[system][-1].values()):
                 failed.add(system)
     headlines = []
-    if arguments.command == "bench/larger_than_memory.py memory" and not failed:
+    if arguments.work == "memory" and len(measured) == 2 and not failed:
         ours, theirs = ([found[COLD_START]["seconds"] for found in measured[system]] for system in ("zraft", "etcd"))
         headlines.append(results.Headline("Server: seconds to start with 4 GB, after a crash", "etcd", ours, theirs,
                                           "{:.1f}", is_more_better=False))
     summary = f"failed: {', '.join(sorted(failed))}" if failed else "all steps work"
-    results.report(arguments.command, summary, page(arguments, measured), arguments.write, headlines)
+    results.report(summary, page(arguments, measured), arguments.write, headlines)
     sys.exit("zraft" in failed)
 
 

@@ -210,12 +210,12 @@ def main() -> None:
         clusters.fail("the rivals are written in Go: add the directory that tools/install_go.sh prints to PATH")
     build(arguments.parts)
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     try:
         found = measure(arguments)
     finally:
         shutil.rmtree(arguments.data, ignore_errors=True)
-    results.report("bench/libraries.py", "Raft libraries", page(arguments, found), arguments.write, headlines(found))
+    results.report("Raft libraries", page(arguments, found), arguments.write, headlines(found))
 
 
 if __name__ == "__main__":

@@ -318,12 +318,12 @@ def main() -> None:
         build(arguments.parts)
         os.execvp(programs.ALONE[0], [*programs.ALONE, sys.executable, *sys.argv, "--alone"])
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     try:
         text = page(arguments)
     finally:
         shutil.rmtree(arguments.data, ignore_errors=True)
-    results.report("bench/networks.py", "Slow links", text, arguments.write)
+    results.report("Slow links", text, arguments.write)
 
 
 if __name__ == "__main__":

@@ -98,6 +98,8 @@ def main():
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
     columns = {name: [] for name in LOADS}
     with Nodes("one_put", arguments.data) as nodes:
         nodes.run(Load(), arguments.seconds)  # warms up
@@ -109,7 +111,7 @@ def main():
             for field in columns["1 client"][0]]
     text = (f"{results.machine()}.\n{arguments.rounds} rounds of {arguments.seconds:g} s.\n\nThe figures are means for "
             f"one put of {clusters.VALUE_BYTES} bytes, in a group of three members.\n\n")
-    results.report("bench/one_put.py", "; ".join(rows[0]), text + results.table(["", *columns], rows), arguments.write)
+    results.report("; ".join(rows[0]), text + results.table(["", *columns], rows), arguments.write)
 
 
 if __name__ == "__main__":

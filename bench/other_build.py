@@ -156,7 +156,7 @@ def main() -> None:
 
 {results.table([*head, f"zraft / {arguments.commit}"], rows)}"""
     command = f"bench/other_build.py {arguments.work} --commit {arguments.commit}"
-    results.report(command, "ratios " + ", ".join(row[-1] for row in rows), page, write=False)
+    results.report("ratios " + ", ".join(row[-1] for row in rows), page, write=False)
 
 
 if __name__ == "__main__":

@@ -64,7 +64,10 @@ class Runs:
 
     def cell(self, system, work, field, form):
         rounds = self.found.get((system, work))
-        return results.spread((one[field] for one in rounds), form) if rounds else ""
+        if not rounds:
+            return ""
+        errors = sum(one.get("errors", 0) for one in rounds) if field == "per_second" else 0
+        return results.spread((one[field] for one in rounds), form) + (f"; {errors} errors" if errors else "")
 
 
 def measure_scales(arguments, runs):
@@ -181,13 +184,12 @@ def main():
         clusters.fail(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")
     clusters.build_drivers()
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     try:
         runs = measure(arguments)
     finally:
         shutil.rmtree(arguments.data, ignore_errors=True)
-    command = "bench/peers.py" + " --sizes" * arguments.sizes + " --scale" * arguments.scale
-    results.report(command, summary(runs), page(arguments, runs), arguments.write)
+    results.report(summary(runs), page(arguments, runs), arguments.write)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Keeps bench/results.md: for each benchmark a section with its newest run, and before them a table and a chart of the
-# main results. The headings of the page, their order and the rows of that table are written by hand.
+# main results. Headings, the text before a run, and the first column of that table are written by hand.
 import datetime
 import os
 import pathlib
@@ -36,8 +36,16 @@ def wait_until_quiet():
     return LOAD <= LOAD_MAX
 
 
-def require_quiet():
-    """For a run whose figures are published."""
+def command_of(argv):
+    """Returns the command as the page would name it, without the flags that do not change what is measured."""
+    words = re.sub(r" (--write|--alone|--data[ =]\S+)", "", " ".join([pathlib.Path(argv[0]).name, *argv[1:]]))
+    return f"bench/{words}"
+
+
+def prepare_to_write():
+    """Ends the program unless its figures may be published: it runs a command of the page, on a quiet machine."""
+    if (command := command_of(sys.argv)) not in commands_of(PAGE.read_text()):
+        sys.exit(f"bench: no section of {PAGE} names `{command}`: measure without --write, or add a section")
     if not wait_until_quiet():
         sys.exit(f"bench: the load average is {LOAD:.1f}: stop the other programs, or measure without --write")
 
@@ -82,9 +90,10 @@ class Headline:
 
     def cells(self):
         lead = ratios(self.ours, self.theirs) if self.is_more_better else ratios(self.theirs, self.ours)
-        ours, theirs = (self.form.format(statistics.median(rounds)) for rounds in (self.ours, self.theirs))
-        return [ours, f"{self.rival}: {theirs}",
-                f"**{statistics.median(lead):.1f}** ({min(lead):.1f} to {max(lead):.1f})"]
+        ours, theirs = statistics.median(self.ours), statistics.median(self.theirs)
+        ratio = ours / theirs if self.is_more_better else theirs / ours
+        return [self.form.format(ours), f"{self.rival}: {self.form.format(theirs)}",
+                f"**{ratio:.1f}** ({min(lead):.1f} to {max(lead):.1f})"]
 
 
 def with_headline(page, headline):
@@ -104,15 +113,16 @@ def commands_of(page):
 
 
 def with_run(page, command, body):
-    """Returns the page with a new run, which replaces the one before. A new command gets a section at the end."""
+    """Returns the page with a new run, which replaces the one before."""
     before, found, rest = page.partition(RUN.format(command))
+    assert found, command
     _, found_next, following = rest.partition("\n#")
-    heading = "" if found else f"\n## `{command}`\n\n"
-    return f"{before}{heading}{RUN.format(command)}{body.strip()}\n{found_next}{following}"
+    return f"{before}{found}{body.strip()}\n{found_next}{following}"
 
 
-def report(command, summary, body, write, headlines=()):
+def report(summary, body, write, headlines=()):
     """Prints a run and, with `write`, updates bench/results.md and its chart. The body begins with machine()."""
+    command = command_of(sys.argv)
     if LOAD > LOAD_MAX:
         summary += f" (other programs were running: load average {LOAD:.1f})"
     print(f"{command}: {summary}\n\n{body}")

@@ -65,13 +65,14 @@ def main():
     parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
     parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
 
     rounds = [measure(arguments) for _ in range(arguments.rounds)]
     rows = [[what, results.spread((one[what][1] for one in rounds), form)] for what, (form, _) in rounds[0].items()]
     text = (f"{results.machine()}.\n{arguments.rounds} rounds.\n\nThree nodes keep sessions with a timeout of 10 s. "
             f"Each session sends a heartbeat every 3.3 s.\n\n{results.table(['what', 'measured'], rows)}")
-    results.report(f"bench/sessions.py --sessions {arguments.sessions} --watchers {arguments.watchers}",
-                   ": ".join(rows[-1]), text, arguments.write)
+    results.report(": ".join(rows[-1]), text, arguments.write)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,6 @@
 #   writes: p99 of `zraft bench` alone, while snapshots are written, and while a fourth member fetches one.
 #   transfer: of this snapshot, compared with `cp` and a plain socket copy of the same files.
 #   restart: of all three nodes, until the first one answers a read.
-#   disk: size of the newest snapshot on one node.
 # Keys are chosen at random, so some of --keys are never written.
 #
 #   bench/snapshots.py [--keys N] [--rounds N] [--seconds S] [--backends LIST] [--data DIR] [--write]
@@ -35,7 +34,6 @@ ROWS = {
     "cp": ("speed of `cp` for the same files, without load, MB/s", 1e6, "{:.0f}"),
     "socket": ("speed of a plain socket for them, without load, MB/s", 1e6, "{:.0f}"),
     "restart": ("restart of all three members until the first answer, s", 1, "{:.1f}"),
-    "size": ("size of a snapshot, MB", 1e6, "{:.0f}"),
 }
 
 
@@ -169,7 +167,6 @@ def measure(arguments, backend):
         row["saving"] = p99_during(nodes, arguments, take_all_the_time)
         files = nodes.files(0)
         if files:
-            row["size"] = size_of(files)
             row["cp"], row["socket"] = rate_of_cp(files, arguments.data), rate_of_socket(files, arguments.data)
             row["fetching"], row["transfer"] = transfer(nodes, arguments)
         row["restart"] = restart(nodes)
@@ -191,6 +188,8 @@ def main():
     parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
     try:
         rounds = [[measure(arguments, backend) for backend in arguments.backends] for _ in range(arguments.rounds)]
     finally:
@@ -201,7 +200,7 @@ def main():
     text = (f"{results.machine()}.\n{arguments.rounds} rounds.\n\n{CLIENTS} clients write values of "
             f"{bench.VALUE_BYTES} bytes to keys that they choose at random from {arguments.keys:,}.\n\n{table}\n")
     summary = "; ".join(f"{backend}: restart {cell(found, 'restart')} s" for backend, found in backends.items())
-    results.report(f"bench/snapshots.py --keys {arguments.keys}", summary, text, arguments.write)
+    results.report(summary, text, arguments.write)
 
 
 if __name__ == "__main__":

@@ -95,6 +95,8 @@ def main() -> None:
     parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
     large = arguments.megabytes * 10**6 // LARGE_ROW
     with Members(arguments.bin, arguments.data.resolve()) as members:
         members.write("CREATE TABLE items(id INTEGER PRIMARY KEY, value)", 1)
@@ -127,7 +129,7 @@ Three processes of [examples/sqlite](../examples/sqlite), with {WRITERS} command
     if min(syncs) == 0 or min(taken) == 0:
         clusters.fail(f"strace has missed a sync or a snapshot:\n{table}")
     summary = f"a sync for {arguments.commands // max(syncs):,} commands, and no snapshot"
-    results.report("bench/sqlite_costs.py", summary, page, arguments.write)
+    results.report(summary, page, arguments.write)
 
 
 if __name__ == "__main__":

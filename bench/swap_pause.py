@@ -100,7 +100,7 @@ def main() -> None:
     clusters.build_go_load()
     arguments.etcd = arguments.etcd or str(clusters.etcd_program())
     if arguments.write:
-        results.require_quiet()
+        results.prepare_to_write()
     rows = []
     for keys in arguments.keys:
         rounds = [[measure(arguments, keys, recipe) for recipe in arguments.recipes] for _ in range(arguments.rounds)]
@@ -115,7 +115,7 @@ Three members of etcd share one disk, and hold values of 4 KiB. The pause lasts 
 first write that zraft accepts.
 
 {results.table(["data", "the dry run expects", *headings], rows)}"""
-    results.report("bench/swap_pause.py", f"{rows[-1][-1]} with {rows[-1][0]}", page, arguments.write)
+    results.report(f"{rows[-1][-1]} with {rows[-1][0]}", page, arguments.write)
 
 
 if __name__ == "__main__":

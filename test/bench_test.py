@@ -6,6 +6,7 @@ import pathlib
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "bench"))
 sys.dont_write_bytecode = True
@@ -14,9 +15,11 @@ import results
 
 
 class Results(unittest.TestCase):
-    def test_the_first_run_of_a_benchmark_begins_a_section(self):
-        page = results.with_run("# Results\n", "make a", "Monday\n")
-        self.assertEqual(page, "# Results\n\n## `make a`\n\nMeasured with `make a` on Monday\n")
+    def test_only_the_command_of_a_section_may_replace_its_run(self):
+        argv = ["/src/bench/libraries.py", "--data", "/disk", "--write"]
+        self.assertIn(results.command_of(argv), results.commands_of(results.PAGE.read_text()))
+        with unittest.mock.patch("sys.argv", [*argv, "--parts", "core"]), self.assertRaisesRegex(SystemExit, "no sect"):
+            results.prepare_to_write()
 
     def test_a_later_run_replaces_the_one_before_and_keeps_the_headings_and_other_sections(self):
         page = "### A\n\nMeasured with `a` on {}\n\n## Others\n\nText.\n\n### B\n\nMeasured with `a -b` on Monday\n"
@@ -31,11 +34,11 @@ class Results(unittest.TestCase):
         self.assertEqual(results.spread([10, 12, 40]), "10 to 40")
         self.assertEqual(results.spread([0, 0, 3]), "0 to 3")
 
-    def test_a_main_result_compares_each_round_with_itself_and_reaches_the_chart(self):
+    def test_a_main_result_has_the_ratio_of_the_medians_and_reaches_the_chart(self):
         start = results.Headline("Start", "etcd", [1, 2, 10], [4, 10, 20], is_more_better=False)
         page = results.with_headline("| [Start](#a) | | | |\n| [Puts](#b) | | | |\n", start)
-        self.assertEqual(page, "| [Start](#a) | 2 | etcd: 10 | **4.0** (2.0 to 5.0) |\n| [Puts](#b) | | | |\n")
-        self.assertIn('aria-label="Start: 4.0 times better than etcd"', results.chart_of(page))
+        self.assertEqual(page, "| [Start](#a) | 2 | etcd: 10 | **5.0** (2.0 to 5.0) |\n| [Puts](#b) | | | |\n")
+        self.assertIn('aria-label="Start: 5.0 times better than etcd"', results.chart_of(page))
 
     def test_the_chart_shows_the_first_table(self):
         self.assertEqual(results.PAGE.with_suffix(".svg").read_text(), results.chart_of(results.PAGE.read_text()))
