@@ -155,7 +155,6 @@ def main() -> None:
     page = f"""{results.machine()}. Medians of {arguments.rounds} rounds. The ratio is the median of the rounds' ratios.
 
 {results.table([*head, f"zraft / {arguments.commit}"], rows)}"""
-    command = f"bench/other_build.py {arguments.work} --commit {arguments.commit}"
     results.report("ratios " + ", ".join(row[-1] for row in rows), page, write=False)
 
 
