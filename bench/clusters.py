@@ -18,6 +18,7 @@ from dataclasses import dataclass
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tools"))
 from harness import cluster, programs, wait
+from harness.clients import Clients
 from harness.nodes import EtcdNode, Node, Server
 from harness.ports import free_address, free_port, free_ports, port_of
 
@@ -145,6 +146,11 @@ class Etcd(Cluster):
 
     def await_leader(self):
         self.run(Load("put", 1, 1), 0.1)
+
+    def fill(self, keys, size):
+        with Clients("large", *self.nodes) as clients:
+            for step in (f"keys {keys}", f"size {size}", "fill"):
+                clients.step(step)
 
     def load_command(self, load, seconds):
         return [BUILT / "etcd_load", self.etcd_hosts(), load.clients, load.connections, load.value_bytes, KEYS, seconds,

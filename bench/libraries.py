@@ -134,7 +134,7 @@ def column(rounds: list[Figures], field: str) -> list[float]:
 
 def table(rounds: Rounds, field: str, form: str = "{:,.0f}") -> str:
     """The rates also show the elections and errors of all rounds, if there were any."""
-    systems = list(dict.fromkeys(system for row in rounds.values() for system in row if field in row[system][0]))
+    systems = list(dict.fromkeys(system for row in rounds.values() for system in row))
 
     def cell(found: list[Figures]) -> str:
         sums = {name: sum(one.get(name, 0) for one in found) for name in ("elections", "errors")}

@@ -24,7 +24,6 @@ import clusters
 import results
 from clusters import Load
 from harness import wait
-from harness.clients import Clients
 from harness.etcd_json import call, encoded
 
 SYSTEMS = ["zraft", "other", "etcd"]
@@ -48,11 +47,6 @@ class Zraft(clusters.Zraft):
 class Etcd(clusters.Etcd):
     def await_leader(self) -> None:
         wait.until("etcd answers", self.answers, START_MAX)
-
-    def fill(self, keys: int, size: int) -> None:
-        with Clients("large", *self.nodes) as clients:
-            for step in (f"keys {keys}", f"size {size}", "fill"):
-                clients.step(step)
 
     def answers(self) -> bool:
         with contextlib.suppress(OSError):

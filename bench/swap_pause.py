@@ -18,7 +18,6 @@ import time
 import clusters
 import results
 from harness import wait
-from harness.clients import Clients
 from harness.etcd_json import call, encoded
 
 VALUE_BYTES = 4096
@@ -44,11 +43,6 @@ class Members(clusters.Etcd):
     def await_leader(self) -> None:
         self.wait_for_answer()
 
-    def fill(self, keys: int) -> None:
-        with Clients("large", *self.nodes) as clients:
-            for step in (f"keys {keys}", f"size {VALUE_BYTES}", "fill"):
-                clients.step(step)
-
     def keep_logs(self) -> None:
         for node in self.nodes:
             (self.place.parent / f"swap-{node.name}.log").write_text(node.log())
@@ -73,7 +67,7 @@ def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[floa
     heading, ending, first = RECIPES[recipe]
     zraft = [arguments.binaries / "zraftd", "etcd"]
     with Members(arguments.data, arguments.etcd) as members:
-        members.fill(keys)
+        members.fill(keys, VALUE_BYTES)
         said = clusters.output_of([zraft[0], "rehearse", members.pids()[0]])
         members.swap(range(3 - first, 3), zraft)
         for number in range(3 - first, 3):
