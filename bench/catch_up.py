@@ -4,10 +4,9 @@
 # What a member fetches that was away from a group with a large state: of zraftd, and of examples/sqlite. The bytes are
 # those of the loopback device, so nothing else should use it. Fails if a member gets over 1.5 times what it has missed.
 #
-#   bench/catch_up.py [--state MB] [--missed MB] [--data DIR] [--write]
+#   bench/catch_up.py [--state MB] [--missed MB] [--rounds N] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
-import argparse
 import json
 import pathlib
 import subprocess
@@ -15,6 +14,7 @@ import time
 from typing import Any
 
 import clusters
+import flags
 import results
 from harness import wait
 from harness.nodes import Server
@@ -22,6 +22,7 @@ from harness.ports import free_port
 
 VALUE_BYTES = 100_000
 PATIENCE = 600  # seconds
+COLUMNS = {"state, MB": "{:,.0f}", "missed, MB": "{:,.0f}", "fetched, MB": "{:,.0f}", "seconds": "{:.1f}"}
 
 
 class Store(clusters.Zraft):
@@ -71,6 +72,9 @@ class Sqlite(clusters.Cluster):
         return megabytes
 
 
+SYSTEMS: dict[str, type[Store | Sqlite]] = {"zraftd": Store, "sqlite": Sqlite}
+
+
 def loopback_bytes() -> int:
     lines = pathlib.Path("/proc/net/dev").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.split()[0] == "lo:")
@@ -98,28 +102,28 @@ def measure(cluster: Store | Sqlite, state: int, missed: int) -> tuple[int, int,
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Count what a member fetches that was away.")
+    parser = flags.new_parser("Count what a member fetches that was away.")
     parser.add_argument("--state", type=int, default=2000, help="megabytes before the member is killed")
     parser.add_argument("--missed", type=int, default=200, help="megabytes while it is away")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if arguments.write:
         results.prepare_to_write()
-    rows = {}
-    for name, kind in (("zraftd", Store), ("sqlite", Sqlite)):
-        with kind(name, arguments.data.resolve()) as cluster:
-            rows[name] = measure(cluster, arguments.state, arguments.missed)
-    table = results.table(["", "state, MB", "missed, MB", "fetched, MB", "seconds"],
-                          [[name, *(f"{figure:,.0f}" for figure in row)] for name, row in rows.items()])
+    measured: dict[str, list[tuple[int, int, int, float]]] = {name: [] for name in SYSTEMS}
+    for _ in range(arguments.rounds):
+        for name, kind in SYSTEMS.items():
+            with kind(name, arguments.data) as cluster:
+                measured[name].append(measure(cluster, arguments.state, arguments.missed))
+    rows = [[name, *map(results.spread, zip(*rounds, strict=True), COLUMNS.values())]
+            for name, rounds in measured.items()]
+    table = results.table(["", *COLUMNS], rows)
     page = f"""{results.machine()}.
-A single run.
+{arguments.rounds} rounds.
 
 One of three members is killed, and starts again after the others have written a snapshot. The values have
 {VALUE_BYTES // 1000} KB. `sqlite` is [examples/sqlite](../examples/sqlite).
 
 {table}"""
-    most = max(fetched / missed for _, missed, fetched, _ in rows.values())
+    most = max(fetched / missed for rounds in measured.values() for _, missed, fetched, _ in rounds)
     if most > 1.5:
         clusters.fail(f"a member has fetched far more than it has missed:\n{table}")
     results.report(f"at most {most:.2f} times the missed bytes", page, arguments.write)

@@ -9,10 +9,10 @@
 #
 # mypy: allow-untyped-calls
 import argparse
-import pathlib
 from collections import defaultdict
 
 import clusters
+import flags
 import results
 from harness.clients import Clients
 from harness.nodes import Server
@@ -93,11 +93,8 @@ message.
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare zraft with etcd through etcd's client for Go.")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser = flags.new_parser("Compare zraft with etcd through etcd's client for Go.", rounds=5)
     parser.add_argument("--seconds", type=float, default=4, help="of each measurement")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     clusters.build_go_load()
     clusters.BUILT.mkdir(exist_ok=True)

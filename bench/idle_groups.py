@@ -8,12 +8,11 @@
 #   busy: `zraft bench` on one group, in turns among the idle groups and alone on three other nodes.
 #
 #   bench/idle_groups.py [--groups N] [--rounds N] [--idle SECONDS] [--seconds S] [--data DIR] [--write]
-import argparse
 import concurrent.futures
-import pathlib
 import time
 
 import clusters as bench
+import flags
 import results
 
 
@@ -42,13 +41,10 @@ class Nodes(bench.Zraft):
 
 
 def main():
-    parser = argparse.ArgumentParser()
+    parser = flags.new_parser("Measure what idle groups cost.", rounds=5)
     parser.add_argument("--groups", type=int, default=10000)
     parser.add_argument("--idle", type=int, default=10)
     parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
-    parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
     if arguments.write:
         results.prepare_to_write()

@@ -15,6 +15,7 @@ import time
 from typing import Any
 
 import clusters
+import flags
 import results
 from harness.clients import Clients
 
@@ -96,15 +97,12 @@ No watch had a gap. A latency counts from the time at which its request was due,
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare zraft with etcd under the load of a Kubernetes cluster.")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser = flags.new_parser("Compare zraft with etcd under the load of a Kubernetes cluster.")
     parser.add_argument("--seconds", type=int, default=95, help="of load for each system")
     # Each update is 50 events. With 100 a second, three members of etcd fall behind on two cores.
     parser.add_argument("--updates", type=int, default=20, help="of objects, in each second")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=list(SYSTEMS), help="default: both")
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - set(SYSTEMS):
         parser.error(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")

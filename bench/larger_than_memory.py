@@ -26,6 +26,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import clusters
+import flags
 import results
 from harness import programs, wait
 from harness.clients import Clients
@@ -234,12 +235,11 @@ class Work(NamedTuple):
     cap: int  # MiB
     members: int
     value_bytes: int = 4096
-    rounds: int = 3
 
 
 WORKS = {
     "memory": Work(memory, 4.096, 0, 1),
-    "steps": Work(steps, 16, 2048, 1, rounds=1),
+    "steps": Work(steps, 16, 2048, 1),
     "reads": Work(reads, 2.7, 256, 1, 8192),  # values of 4 KiB would have too many keys for the quota
     "catch_up": Work(catch_up, 2, 512, 3),
 }
@@ -260,25 +260,22 @@ def measure(system: str, arguments: argparse.Namespace) -> Steps:
 
 
 def parsed_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description="Compare zraft with etcd on more data than they have memory.")
+    parser = flags.new_parser("Compare zraft with etcd on more data than they have memory.")
     parser.add_argument("work", choices=WORKS)
     parser.add_argument("--gigabytes", type=float, help="of values; default: 4.096, 16, 2.7 or 2, by the work")
     parser.add_argument("--cap", type=int, help="MiB for each member, 0 for no cap; default: 0, 2048, 256 or 512")
     parser.add_argument("--tenth", action="store_true", help="use a tenth of the data and of the cap")
     parser.add_argument("--members", type=int, help="default: 1, or 3 for catch_up")
     parser.add_argument("--value-bytes", type=int, help="default: 4096, or 8192 for reads")
-    parser.add_argument("--rounds", type=int, help="default: 3, or 1 for steps")
     parser.add_argument("--seconds", type=float, default=20, help="of random gets")
     parser.add_argument("--idle", type=float, default=60, help="seconds after the compaction")
     parser.add_argument("--events", type=int, help="that the watch reads; default: a sixteenth of the cap")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=["zraft", "etcd"])
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - {"zraft", "etcd"}:
         parser.error(f"there is no system {', '.join(unknown)}: use zraft, etcd")
-    for name in ("gigabytes", "cap", "members", "value_bytes", "rounds"):
+    for name in ("gigabytes", "cap", "members", "value_bytes"):
         if getattr(arguments, name) is None:
             setattr(arguments, name, getattr(WORKS[arguments.work], name))
     if arguments.tenth:
@@ -306,9 +303,8 @@ def page(arguments: argparse.Namespace, measured: dict[str, list[Steps]]) -> str
     members = "One member" if arguments.members == 1 else f"Each of {arguments.members} members"
     cap = f"under a memory cap of {arguments.cap:,} MiB" if arguments.cap else "without a memory cap"
     version = clusters.output_of([clusters.etcd_program(), "--version"]).split()[2]
-    rounds = "A single run" if arguments.rounds == 1 else f"{arguments.rounds} rounds"
     return f"""{results.machine()}.
-{rounds}{f", against etcd {version}" if "etcd" in measured else ""}.
+{arguments.rounds} rounds{f", against etcd {version}" if "etcd" in measured else ""}.
 
 {members} holds {arguments.gigabytes:.2g} GB in values of {arguments.value_bytes:,} bytes, {cap}.
 

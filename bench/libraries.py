@@ -18,6 +18,7 @@ from collections import defaultdict
 from typing import Any
 
 import clusters
+import flags
 import results
 from harness.etcd_json import call
 from slow_disk import slow_disk
@@ -197,12 +198,9 @@ def headlines(found: dict[str, Rounds]) -> list[results.Headline]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare the library with other Raft libraries on this machine.")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser = flags.new_parser("Compare the library with other Raft libraries on this machine.")
     parser.add_argument("--seconds", type=float, default=6, help="of the longest measurements")
     parser.add_argument("--parts", type=lambda text: text.split(","), default=PARTS, help=f"default: {','.join(PARTS)}")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(PARTS):
         clusters.fail(f"there is no part {', '.join(unknown)}: use {', '.join(PARTS)}")

@@ -23,6 +23,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import clusters
+import flags
 import libraries
 import results
 from harness import programs, wait
@@ -302,14 +303,11 @@ def main() -> None:
     def links(text: str) -> list[Link]:
         return [Link.parse(word) for word in text.split(",")]
 
-    parser = argparse.ArgumentParser(description="Compare zraft with etcd and dragonboat on slow links.")
+    parser = flags.new_parser("Compare zraft with etcd and dragonboat on slow links.")
     parser.add_argument("--links", type=links, default=LINKS, help=f"ms/Mbit/loss in %%; default: {LINKS}")
     parser.add_argument("--parts", type=lambda text: text.split(","), default=USUAL_PARTS,
                         help=f"of {','.join(PARTS)}; default: {USUAL_PARTS}")
-    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=5, help="of each load")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     parser.add_argument("--alone", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(PARTS):

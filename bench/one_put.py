@@ -6,7 +6,6 @@
 # metrics of the leader, the system calls from a second run with strace, which is slower.
 #
 #   bench/one_put.py [--rounds N] [--seconds S] [--data DIR] [--write]
-import argparse
 import pathlib
 import re
 import signal
@@ -14,6 +13,7 @@ import subprocess
 import urllib.request
 
 import clusters
+import flags
 import results
 from clusters import Load
 from harness.ports import free_address
@@ -92,11 +92,8 @@ def cell(rounds):
 
 
 def main():
-    parser = argparse.ArgumentParser(description="Show where the time of a put goes.")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser = flags.new_parser("Show where the time of a put goes.")
     parser.add_argument("--seconds", type=float, default=3)
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if arguments.write:
         results.prepare_to_write()

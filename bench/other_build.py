@@ -21,6 +21,7 @@ from collections import defaultdict
 from typing import Any
 
 import clusters
+import flags
 import results
 from clusters import Load
 from harness import wait
@@ -125,16 +126,14 @@ def cells_of(found: dict[str, list[float]], systems: list[str]) -> list[str]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare this build with another one and with etcd.")
+    parser = flags.new_parser("Compare this build with another one and with etcd.", rounds=5, has_section=False)
     parser.add_argument("work", choices=["rates", "start"])
     parser.add_argument("--commit", default="f89d40df", help="of the other build")
     parser.add_argument("--binaries", type=pathlib.Path, help="the directory of its zraftd; default: build it")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=SYSTEMS)
     parser.add_argument("--keys", type=int, help="default: 10,000 for rates, a million for start")
     parser.add_argument("--sizes", type=int, nargs="+", help="bytes of a value")
-    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=2, help="of a rate; more for puts of large values")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - set(SYSTEMS):
         parser.error(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")

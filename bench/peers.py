@@ -9,15 +9,14 @@
 #
 # --sizes also measures values of 16 B, 4 KiB and 64 KiB. --scale also measures clients inside the process of the
 # leader, with 1 to 1,000 groups, 1 to 4 shards and 1 to 7 members (embedded.cc). --write updates bench/results.md.
-import argparse
 import json
-import pathlib
 import re
 import shutil
 import statistics
 import sys
 
 import clusters
+import flags
 import results
 from clusters import Load
 
@@ -171,14 +170,11 @@ def summary(runs):
 
 
 def main():
-    parser = argparse.ArgumentParser(description="Compare zraft with its peers on this machine.")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser = flags.new_parser("Compare zraft with its peers on this machine.")
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement")
     parser.add_argument("--systems", type=lambda text: text.split(","), default=list(SYSTEMS), help="default: all")
     parser.add_argument("--sizes", action="store_true", help="also measure other sizes of values")
     parser.add_argument("--scale", action="store_true", help="also measure other numbers of groups and members")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if unknown := set(arguments.systems) - set(SYSTEMS):
         clusters.fail(f"there is no system {', '.join(unknown)}: use {', '.join(SYSTEMS)}")

@@ -7,13 +7,12 @@
 #   watch: time from the write to the last event, and the same with only one watch.
 #
 #   bench/sessions.py [--sessions N] [--watchers N] [--rounds N] [--seconds S] [--data DIR] [--write]
-import argparse
 import json
-import pathlib
 import subprocess
 import time
 
 import clusters as bench
+import flags
 import idle_groups
 import results
 
@@ -57,13 +56,10 @@ def measure(arguments):
 
 
 def main():
-    parser = argparse.ArgumentParser()
+    parser = flags.new_parser("Measure what idle sessions and many watches cost.")
     parser.add_argument("--sessions", type=int, default=10000)
     parser.add_argument("--watchers", type=int, default=10000)
-    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=15)
-    parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "build/bench/data")
-    parser.add_argument("--write", action="store_true")
     arguments = parser.parse_args()
     if arguments.write:
         results.prepare_to_write()

@@ -10,9 +10,7 @@
 # Keys are chosen at random, so some of --keys are never written.
 #
 #   bench/snapshots.py [--keys N] [--rounds N] [--seconds S] [--backends LIST] [--data DIR] [--write]
-import argparse
 import os
-import pathlib
 import shutil
 import socket
 import subprocess
@@ -21,6 +19,7 @@ import threading
 import time
 
 import clusters as bench
+import flags
 import results
 from harness import wait
 
@@ -180,13 +179,10 @@ def cell(rounds, name):
 
 
 def main():
-    parser = argparse.ArgumentParser(description="what snapshots cost on this machine")
+    parser = flags.new_parser("what snapshots cost on this machine")
     parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--backends", type=lambda text: text.split(","), default=["memory", "rocksdb"])
-    parser.add_argument("--data", type=pathlib.Path, default=bench.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     if arguments.write:
         results.prepare_to_write()

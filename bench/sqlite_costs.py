@@ -5,7 +5,7 @@
 # they write while their data grows and their logs are dropped. strace records each sync with its file. Fails if a
 # member needs more than one sync for ten commands, writes a snapshot, or drops no log.
 #
-#   bench/sqlite_costs.py [--commands N] [--megabytes N] [--bin DIR] [--data DIR] [--write]
+#   bench/sqlite_costs.py [--commands N] [--megabytes N] [--rounds N] [--bin DIR] [--data DIR] [--write]
 #
 # mypy: allow-untyped-calls
 import argparse
@@ -18,6 +18,7 @@ import subprocess
 from typing import Any
 
 import clusters
+import flags
 import results
 from harness import wait
 from harness.nodes import Server
@@ -87,18 +88,10 @@ class Members(clusters.Cluster):
         return [sum(file.stat().st_size for file in node.data.glob(pattern)) // 10**6 for node in self.nodes]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description="Count the syncs and snapshots of examples/sqlite.")
-    parser.add_argument("--commands", type=int, default=50_000, help="number of small inserts")
-    parser.add_argument("--megabytes", type=int, default=1000, help="size of the large inserts together")
-    parser.add_argument("--bin", type=pathlib.Path, default=clusters.BIN, help="directory of example_sqlite and zraft")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
-    arguments = parser.parse_args()
-    if arguments.write:
-        results.prepare_to_write()
+def measure(arguments: argparse.Namespace) -> dict[str, list[int]]:
+    """Returns the rows of one round, each with a figure for each member."""
     large = arguments.megabytes * 10**6 // LARGE_ROW
-    with Members(arguments.bin, arguments.data.resolve()) as members:
+    with Members(arguments.bin, arguments.data) as members:
         members.write("CREATE TABLE items(id INTEGER PRIMARY KEY, value)", 1)
         members.write(f"INSERT INTO items(value) VALUES ('{'x' * 100}')", arguments.commands)
         syncs = members.counts(DATABASE_SYNC)
@@ -116,20 +109,31 @@ def main() -> None:
         "snapshots written": snapshots,
         "the same after `zraft snapshot take`": taken,
     }
-    table = results.table(["", "n0", "n1", "n2"], [[name, *(f"{n:,}" for n in row)] for name, row in rows.items()])
+    if max(syncs) * 10 > arguments.commands or max(snapshots) > 0 or min(row["first"] for row in status) <= 1:
+        clusters.fail(f"too many syncs, a snapshot, or a log that was not dropped: {rows}")
+    if min(syncs) == 0 or min(taken) == 0:
+        clusters.fail(f"strace has missed a sync or a snapshot: {rows}")
+    return rows
+
+
+def main() -> None:
+    parser = flags.new_parser("Count the syncs and snapshots of examples/sqlite.")
+    parser.add_argument("--commands", type=int, default=50_000, help="number of small inserts")
+    parser.add_argument("--megabytes", type=int, default=1000, help="size of the large inserts together")
+    parser.add_argument("--bin", type=pathlib.Path, default=clusters.BIN, help="directory of example_sqlite and zraft")
+    arguments = parser.parse_args()
+    if arguments.write:
+        results.prepare_to_write()
+    rounds = [measure(arguments) for _ in range(arguments.rounds)]
+    rows = [[name, *map(results.spread, zip(*(one[name] for one in rounds), strict=True))] for name in rounds[0]]
     page = f"""{results.machine()}.
-A single run.
+{arguments.rounds} rounds.
 
 Three processes of [examples/sqlite](../examples/sqlite), with {WRITERS} commands in flight at n0. `strace` counts each
 `fsync` and `fdatasync` of the database, its WAL and their directory, and of the file `meta` that ends a snapshot.
 
-{table}"""
-    if max(syncs) * 10 > arguments.commands or max(snapshots) > 0 or min(row["first"] for row in status) <= 1:
-        clusters.fail(f"too many syncs, a snapshot, or a log that was not dropped:\n{table}")
-    if min(syncs) == 0 or min(taken) == 0:
-        clusters.fail(f"strace has missed a sync or a snapshot:\n{table}")
-    summary = f"a sync for {arguments.commands // max(syncs):,} commands, and no snapshot"
-    results.report(summary, page, arguments.write)
+{results.table(["", "n0", "n1", "n2"], rows)}"""
+    results.report("few syncs, and no snapshot", page, arguments.write)
 
 
 if __name__ == "__main__":

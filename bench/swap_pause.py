@@ -16,6 +16,7 @@ import sys
 import time
 
 import clusters
+import flags
 import results
 from harness import wait
 from harness.etcd_json import call, encoded
@@ -82,14 +83,11 @@ def measure(arguments: argparse.Namespace, keys: int, recipe: str) -> tuple[floa
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Measure the pause of a swap from etcd to zraft.")
+    parser = flags.new_parser("Measure the pause of a swap from etcd to zraft.")
     parser.add_argument("--keys", type=int, nargs="+", default=[100_000])
-    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--recipes", choices=RECIPES, nargs="+", default=list(RECIPES))
     parser.add_argument("--binaries", type=pathlib.Path, default=clusters.BIN, help="the directory of zraftd")
     parser.add_argument("--etcd", help="the program to swap; default: build it")
-    parser.add_argument("--data", type=pathlib.Path, default=clusters.ROOT / "bench-data")
-    parser.add_argument("--write", action="store_true", help="update bench/results.md")
     arguments = parser.parse_args()
     clusters.build_go_load()
     arguments.etcd = arguments.etcd or str(clusters.etcd_program())

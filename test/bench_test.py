@@ -11,6 +11,7 @@ import unittest.mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "bench"))
 sys.dont_write_bytecode = True
 import clusters
+import peers
 import results
 
 
@@ -45,12 +46,25 @@ class Results(unittest.TestCase):
 
     def test_every_section_is_measured_again(self):
         page = results.PAGE.read_text()
-        commands = [f"{command} --write" for command in results.commands_of(page)]
+        commands = results.commands_of(page)
         self.assertEqual(len(commands), page.count("\n### "))
         for program, *words in map(str.split, commands):
             source = (clusters.ROOT / program).read_text()
+            self.assertIn("flags.new_parser(", source, program)
             for flag in (word for word in words if word.startswith("--")):
                 self.assertIn(f'add_argument("{flag}"', source, program)
+
+    def test_a_benchmark_deletes_nothing_else_in_the_directory_that_the_user_names(self):
+        with tempfile.TemporaryDirectory() as disk:
+            kept = [pathlib.Path(disk, "notes"), pathlib.Path(disk, "etcd", "member")]
+            for path in kept:
+                path.mkdir(parents=True)
+            with (unittest.mock.patch("sys.argv", ["peers.py", "--data", disk]),
+                  unittest.mock.patch("clusters.build_drivers"),
+                  unittest.mock.patch("peers.measure", side_effect=KeyboardInterrupt),
+                  self.assertRaises(KeyboardInterrupt)):
+                peers.main()
+            self.assertEqual([path for path in kept if path.exists()], kept)
 
     def test_any_build_is_measured_with_sessions(self):
         class Older(clusters.Zraft):
