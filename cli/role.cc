@@ -130,7 +130,7 @@ void add_role(CLI::App& app, ChangeRole& change) {
     return command;
   };
   add("list", "Print the roles of all clients.", What::list);
-  auto* set = add("set", "Set the roles of a client. Clients without roles can then do nothing.", What::set);
+  auto* set = add("set", "Set the roles of a client. Clients without roles can then only read the status.", What::set);
   set->add_option("CLIENT", change.client, "DNS name in its certificate; '*': all clients without roles of their own.")
       ->required();
   set->add_option("ROLE", change.rules, "admin, none, or read or write, with :GROUP or :GROUP/PREFIX.")->required();

@@ -145,7 +145,7 @@ std::vector<Setting> settings_for_etcd() {
       quota({"quota", "BYTES", "Quota of the group kv. Above it, the alarm NOSPACE of etcd is raised.",
              "It needs initial_cluster. 0: the quota stays as it is. \"off\": only the memory limits the store."}),
       retention({"retention", "AMOUNT", "History that the group kv keeps: a number of revisions, or an age such as 8h.",
-                 "It needs initial_cluster. Empty: the retention stays as it is. \"off\": all that fits the memory."}),
+                 "It needs initial_cluster. Empty: unchanged (off with a quota). \"off\": all that fits the memory."}),
       boolean({"etcd_log_headers", "", "Write the header fields of HTTP/2 on the etcd port to stderr, without secrets.",
                ""},
               [](Settings& s) -> auto& { return s.logs_etcd_headers; }),
