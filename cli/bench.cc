@@ -166,15 +166,15 @@ class Load {
   void next(std::size_t client) {
     const Instant sent = loop_.now();
     const std::uint64_t key = random_.below(bench_.keys);
-    client::Done done = [this, client, sent](const client::Outcome& outcome) {
-      if (outcome.error.code == Code::ok) {
+    const bool is_put = bench_.op == Bench::Op::put || (bench_.op == Bench::Op::mixed && random_.chance(mixed_put_ppm));
+    client::Done done = [this, client, sent, is_put](client::Outcome outcome) {
+      if (is_put ? is_good(outcome) : outcome.error.code == Code::ok) {
         measured_.latencies.add(loop_.now() - sent);
       } else {
         ++measured_.errors;
       }
       next(client);
     };
-    const bool is_put = bench_.op == Bench::Op::put || (bench_.op == Bench::Op::mixed && random_.chance(mixed_put_ppm));
     if (is_put) return propose(client, key, deadline(), std::move(done));
     sessions_[client % sessions_.size()]->query(kv::encode(kv::Query(kv::Get{key_of(key)})),
                                                 net::Consistency::linearizable, deadline(), std::move(done));
