@@ -133,20 +133,8 @@ class Load {
       if (outcome.error.code == Code::timeout_unknown_outcome && loop_.now() < deadline) {
         return prepare(client, key, deadline, then);
       }
-      is_good(outcome) ? then() : give_up(std::move(outcome.error));
+      is_put_done(outcome) ? then() : give_up(std::move(outcome.error));
     });
-  }
-
-  // Returns false and sets the error if the state machine refused the write, for example because of its size.
-  static bool is_good(client::Outcome& outcome) {
-    if (outcome.error.code != Code::ok) return false;
-    const auto answer = kv::decode_outcome(outcome.data);
-    if (!answer) {
-      outcome.error = kv::not_a_store();
-    } else if (const auto* refused = std::get_if<kv::Refused>(&*answer)) {
-      outcome.error = refused->error;
-    }
-    return outcome.error.code == Code::ok;
   }
 
   void give_up(Error why) {
@@ -168,7 +156,7 @@ class Load {
     const std::uint64_t key = random_.below(bench_.keys);
     const bool is_put = bench_.op == Bench::Op::put || (bench_.op == Bench::Op::mixed && random_.chance(mixed_put_ppm));
     client::Done done = [this, client, sent, is_put](client::Outcome outcome) {
-      if (is_put ? is_good(outcome) : outcome.error.code == Code::ok) {
+      if (is_put ? is_put_done(outcome) : outcome.error.code == Code::ok) {
         measured_.latencies.add(loop_.now() - sent);
       } else {
         ++measured_.errors;
@@ -203,6 +191,17 @@ class Load {
 };
 
 }  // namespace
+
+bool is_put_done(client::Outcome& outcome) {
+  if (outcome.error.code != Code::ok) return false;
+  const auto answer = kv::decode_outcome(outcome.data);
+  if (!answer) {
+    outcome.error = kv::not_a_store();
+  } else if (const auto* refused = std::get_if<kv::Refused>(&*answer)) {
+    outcome.error = refused->error;
+  }
+  return outcome.error.code == Code::ok;
+}
 
 void add_bench(CLI::App& app, Bench& bench) {
   using Op = Bench::Op;

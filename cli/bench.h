@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cli/commands.h"
+#include "zraft/client/outcome.h"
 
 namespace CLI {
 class App;
@@ -16,5 +17,7 @@ void add_bench(CLI::App& app, Bench& bench);
 [[nodiscard]] Outcome run_bench(const Command& command, const Bench& bench);
 // For the operations `sessions` and `watch`; see bench_sessions.cc.
 [[nodiscard]] Outcome run_bench_sessions(const Command& command, const Bench& bench);
+// False if the put has failed or the store has refused it, for example at its quota. Then `outcome.error` says why.
+[[nodiscard]] bool is_put_done(client::Outcome& outcome);
 
 }  // namespace zraft::cli

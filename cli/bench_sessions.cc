@@ -114,7 +114,7 @@ class Many {
     written_ = now;
     link(0).propose(kv::encode(kv::Command(kv::Put{watched_key, Bytes(bench_.value_bytes, 'v')})),
                     now + command_.timeout, [this](client::Outcome outcome) {
-                      if (outcome.error.code != Code::ok) give_up(std::move(outcome.error));
+                      if (!is_put_done(outcome)) give_up(std::move(outcome.error));
                     });
   }
 

@@ -75,12 +75,13 @@ class Store(AdminTest):
         for words in ((), ("--quota", "1G")):
             self.assertIn("needs the backend memory", self.expect("", 5, "store", "disk", *words).stderr)
 
-    def test_a_benchmark_counts_the_puts_that_a_full_store_refuses_as_errors(self):
+    def test_a_benchmark_notices_the_puts_that_a_full_store_refuses(self):
         self.in_json("store", "--quota", "1M")
         # The put before the measurement fits, and then there is no room for a second key.
         measured = self.in_json("bench", "--keys", "1000000", "--value-bytes", "600000", "--clients", "1",
                                 "--seconds", "2")
         self.assertGreater(measured["errors"], measured["operations"])
+        self.assertIn("quota", self.expect("", 5, "bench", "--op", "watch", "--value-bytes", "600000").stderr)
 
     def test_a_full_store_refuses_each_protocol_until_a_key_is_deleted(self):
         self.in_json("store", "--quota", "1M")
