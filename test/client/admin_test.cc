@@ -273,7 +273,8 @@ TEST_F(AdminTest, SaysWhetherTheGroupCanBeDestroyedLater) {
   peer.peer = "x@a:1";
   for (const auto& [why, text] :
        {std::pair(Error{Code::denied, "alice may not"}, "x@a:1: alice may not"),
-        {Error{Code::io, "no disk"}, "x@a:1: no disk; destroy the group again when this node is back"}}) {
+        {Error{Code::io, "no disk"},
+         "x@a:1: no disk; destroy the group again when this node is back, unless a new group has its name"}}) {
     destroy_group(loop_, *session_, "kv", "x@a:1", loop_.now() + Duration::seconds(1),
                   [this](Result<> result) { results_.push_back(std::move(result)); });
     loop_.run_posted();

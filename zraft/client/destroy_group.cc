@@ -58,7 +58,9 @@ class Destroying : public std::enable_shared_from_this<Destroying> {
   void finish() {
     if (first_error_) {
       const bool has_refused = first_error_->code == Code::denied;
-      first_error_->text += has_refused ? "" : "; destroy the group again when this node is back";
+      if (!has_refused) {
+        first_error_->text += "; destroy the group again when this node is back, unless a new group has its name";
+      }
       return std::exchange(done_, nullptr)(std::unexpected(*first_error_));
     }
     if (!is_found_) {
