@@ -34,7 +34,7 @@ help:
 	@echo "make chaos         run real nodes under faults for MINUTES=$(MINUTES); needs root"
 	@echo "make mutants       reintroduce known bugs one at a time, and show which test finds each (40 minutes)"
 	@echo "make fuzz          run each fuzzer for SECONDS_EACH=$(SECONDS_EACH)"
-	@echo "make bench-all     measure all of bench/results.md again (110 minutes)"
+	@echo "make bench-all     measure all of bench/results.md again (140 minutes)"
 	@echo "make bench-peers   compare the speed with other Raft libraries, etcd, ZooKeeper and redis (25 minutes)"
 	@echo "make bench-micro   measure the processor time of the steps of a write"
 	@echo "make profile       draw a flame graph of the leader under load: build/bench/leader.svg"

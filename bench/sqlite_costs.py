@@ -88,6 +88,10 @@ class Members(clusters.Cluster):
         return [sum(file.stat().st_size for file in node.data.glob(pattern)) // 10**6 for node in self.nodes]
 
 
+def small_row(arguments: argparse.Namespace) -> str:
+    return f"syncs of the database for {arguments.commands:,} inserts of 100 bytes"
+
+
 def measure(arguments: argparse.Namespace) -> dict[str, list[int]]:
     """Returns the rows of one round, each with a figure for each member."""
     large = arguments.megabytes * 10**6 // LARGE_ROW
@@ -101,7 +105,7 @@ def measure(arguments: argparse.Namespace) -> dict[str, list[int]]:
         members.zraft("snapshot", "take", "sql")
         taken = members.counts(SNAPSHOT_SYNC)
     rows = {
-        f"syncs of the database for {arguments.commands:,} inserts of 100 bytes": syncs,
+        small_row(arguments): syncs,
         f"for {large:,} more of {LARGE_ROW // 1000} KB": [total - first for total, first in zip(all_syncs, syncs)],
         "size of the database, MB": sizes,
         "entries dropped from the log": [row["first"] - 1 for row in status],
@@ -133,7 +137,8 @@ Three processes of [examples/sqlite](../examples/sqlite), with {WRITERS} command
 `fsync` and `fdatasync` of the database, its WAL and their directory, and of the file `meta` that ends a snapshot.
 
 {results.table(["", "n0", "n1", "n2"], rows)}"""
-    results.report("few syncs, and no snapshot", page, arguments.write)
+    syncs = max(max(one[small_row(arguments)]) for one in rounds)
+    results.report(f"a sync for {arguments.commands // syncs:,} commands, and no snapshot", page, arguments.write)
 
 
 if __name__ == "__main__":
