@@ -60,14 +60,16 @@ Result<> Disk::begin_value_read(Process process, const std::string& what) {
 
 Result<> Disk::begin_open(Process process, std::uint64_t fail_ppm, const std::string& what) {
   if (Result<> begun = begin_call(process, fail_ppm, what); !begun) return begun;
-  if (is_out_of_descriptors_) return fail(Code::busy, what + ": too many open files");
-  return {};
+  if (!is_out_of_descriptors_) return {};
+  ++counts_.refused_opens;
+  return fail(Code::busy, what + ": too many open files");
 }
 
 void Disk::wipe() {
   if (mirror_ != nullptr) mirror_->forget("");
   names_.clear();
   durable_names_.clear();
+  foreign_.clear();
   changes_.clear();
   locks_.clear();
 }
@@ -221,6 +223,30 @@ std::vector<std::string> Disk::paths() const {
   std::vector<std::string> all;
   for (const auto& [path, inode] : names_) all.push_back(path);
   return all;
+}
+
+// Syncs nothing, because that would make other names durable too.
+void Disk::add_foreign(const std::string& path) {
+  for (std::size_t end = 0; end < path.size();) {
+    end = std::min(path.find('/', end + 1), path.size());
+    const std::string name = path.substr(0, end);
+    if (names_.contains(name)) continue;
+    const auto inode = std::make_shared<Inode>();
+    inode->is_directory = end < path.size();
+    names_[name] = durable_names_[name] = inode;
+    if (!inode->is_directory) foreign_.emplace(name, inode);
+  }
+}
+
+bool Disk::holds_foreign(const std::string& path) const {
+  return std::ranges::any_of(foreign_, [&](const auto& one) { return one.first == path || is_below(one.first, path); });
+}
+
+std::string Disk::harmed_foreign() const {
+  for (const auto& [path, inode] : foreign_) {
+    if (find(path) != inode || !inode->seen.empty()) return path;
+  }
+  return {};
 }
 
 void Disk::perform(const NameChange& change, Names& names) {

@@ -55,6 +55,7 @@ struct DiskCounts {
   std::uint64_t value_reads = 0;
   std::uint64_t stalls = 0;
   std::uint64_t failures = 0;
+  std::uint64_t refused_opens = 0;  // for lack of a descriptor
   std::uint64_t torn = 0;  // power failures that found unsynced sectors
   std::uint64_t lost_sectors = 0;
   std::uint64_t kept_sectors = 0;
@@ -65,6 +66,7 @@ class Disk {
  public:
   struct Inode {
     bool is_directory = false;
+    bool is_link = false;                               // a symbolic link in a Mirror; it is never followed
     Bytes seen;                                         // as read by processes
     Bytes durable;                                      // certain to survive a power failure
     std::vector<std::uint64_t> dirty;                   // the sectors that were written since the last sync, sorted
@@ -107,6 +109,12 @@ class Disk {
   // Overwrites everything from `offset` with zeros, permanently. Requires: the file exists.
   void forget_from(const std::string& path, std::uint64_t offset);
   [[nodiscard]] std::vector<std::string> paths() const;
+  // Adds an empty file of somebody else, and its folders, durably. Does nothing if the path exists.
+  void add_foreign(const std::string& path);
+  // Whether this is such a file, or a folder that contains one.
+  [[nodiscard]] bool holds_foreign(const std::string& path) const;
+  // The path of such a file that was removed, replaced or written. Empty: there is none. wipe() forgets them all.
+  [[nodiscard]] std::string harmed_foreign() const;
 
   // --- for SimFiles ---
   [[nodiscard]] World& world() { return world_; }
@@ -174,6 +182,7 @@ class Disk {
   Mirror* mirror_ = nullptr;
   Names names_;  // as processes see them
   Names durable_names_;
+  Names foreign_;
   std::vector<NameChange> changes_;  // from durable_names_ to names_
   std::map<std::uint64_t, UnderWay> under_way_;
   std::uint64_t last_write_ = 0;
@@ -192,6 +201,7 @@ class SimFiles : public storage::Files {
   Result<std::unique_ptr<storage::File>> open(const std::string& path, storage::OpenMode mode) override;
   Result<std::vector<std::string>> list(const std::string& directory) override;
   [[nodiscard]] Result<bool> exists(const std::string& path) override;
+  [[nodiscard]] Result<storage::FileType> type_of(const std::string& path) override;
   Result<> rename(const std::string& from, const std::string& to) override;
   Result<> remove(const std::string& path) override;
   Result<> make_directory(const std::string& path) override;

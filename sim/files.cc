@@ -187,6 +187,16 @@ Result<bool> SimFiles::exists(const std::string& given) {
   return disk_.find(path) != nullptr;
 }
 
+Result<storage::FileType> SimFiles::type_of(const std::string& given) {
+  using Kind = storage::FileType::Kind;
+  const std::string path = full(given);
+  if (const Result<> begun = disk_.begin_call(process_, 0, "look at " + path); !begun) return fail(begun);
+  const Disk::InodePtr inode = disk_.find(path);
+  if (!inode) return storage::FileType{};
+  if (inode->is_link) return storage::FileType{.kind = Kind::other, .is_link = true};
+  return storage::FileType{.kind = inode->is_directory ? Kind::directory : Kind::file};
+}
+
 Result<> SimFiles::rename(const std::string& given_from, const std::string& given_to) {
   const std::string from = full(given_from);
   const std::string to = full(given_to);

@@ -48,8 +48,11 @@ Result<> Mirror::take_back(Disk& disk, const std::string& directory) {
     if (disk.find(path) != nullptr) continue;
     auto inode = std::make_shared<Disk::Inode>();
     std::error_code error;
-    inode->is_directory = std::filesystem::is_directory(entry, error);
-    if (!inode->is_directory && !is_of_machine(directory)) {
+    // A snapshot takes a link to a file as a copy of the file.
+    inode->is_link = std::filesystem::is_symlink(entry, error) &&
+                     (is_of_machine(directory) || !std::filesystem::is_regular_file(entry, error));
+    inode->is_directory = !inode->is_link && std::filesystem::is_directory(entry, error);
+    if (!inode->is_directory && !inode->is_link && !is_of_machine(directory)) {
       std::ifstream file(entry, std::ios::binary);
       if (!file) return fail(Code::io, "cannot read " + entry.string());
       disk.write(*inode, 0, Bytes(std::istreambuf_iterator<char>(file), {}));

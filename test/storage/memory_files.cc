@@ -280,6 +280,13 @@ Result<bool> MemoryFiles::exists(const std::string& path) {
   return disk_.names.contains(path) || disk_.directories.contains(path);
 }
 
+Result<storage::FileType> MemoryFiles::type_of(const std::string& path) {
+  using Kind = storage::FileType::Kind;
+  if (auto ok = disk_.call(path + ": type"); !ok) return fail(ok);
+  if (disk_.directories.contains(path)) return storage::FileType{.kind = Kind::directory};
+  return storage::FileType{.kind = disk_.names.contains(path) ? Kind::file : Kind::missing};
+}
+
 Result<> MemoryFiles::rename(const std::string& from, const std::string& to) {
   if (auto ok = disk_.call(from + ": rename"); !ok) return ok;
   const auto at = disk_.names.find(from);

@@ -91,6 +91,7 @@ class MemoryFiles : public storage::Files {
   Result<std::unique_ptr<storage::File>> open(const std::string& path, storage::OpenMode mode) override;
   Result<std::vector<std::string>> list(const std::string& directory) override;
   Result<bool> exists(const std::string& path) override;
+  Result<storage::FileType> type_of(const std::string& path) override;
   Result<> rename(const std::string& from, const std::string& to) override;
   Result<> remove(const std::string& path) override;
   Result<> make_directory(const std::string& path) override;

@@ -12,9 +12,9 @@ std::string directory_of(const std::string& path) {
 }
 
 Result<> write_whole(Files& files, const std::string& path, BytesView content) {
-  if (auto left_over = files.exists(path); !left_over) {
+  if (auto left_over = files.type_of(path); !left_over) {
     return fail(left_over);
-  } else if (*left_over) {
+  } else if (left_over->is_taken()) {
     if (auto removed = files.remove(path); !removed) return removed;
   }
   auto file = files.open(path, OpenMode::create);

@@ -58,6 +58,17 @@ struct Space {
   std::uint64_t free = 0;
 };
 
+// What has a name. For a symbolic link, `kind` describes its target, which is `missing` if it cannot be reached.
+struct FileType {
+  enum class Kind : std::uint8_t { missing, file, directory, other };
+  Kind kind = Kind::missing;
+  bool is_link = false;
+
+  [[nodiscard]] bool is_taken() const { return is_link || kind != Kind::missing; }
+  [[nodiscard]] bool is_real_directory() const { return !is_link && kind == Kind::directory; }
+};
+
+// Paths follow symbolic links. But rename(), remove() and link() act on the link itself if it is the last part.
 class Files {
  public:
   virtual ~Files() = default;
@@ -65,6 +76,7 @@ class Files {
   virtual Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) = 0;
   virtual Result<std::vector<std::string>> list(const std::string& directory) = 0;  // names, sorted
   [[nodiscard]] virtual Result<bool> exists(const std::string& path) = 0;
+  [[nodiscard]] virtual Result<FileType> type_of(const std::string& path) = 0;
   // The size of a file. A file of a state machine must not be opened: closing it would end the locks of this process.
   [[nodiscard]] virtual Result<std::uint64_t> size_of(const std::string& /*path*/) { return 0; }
   // Renames a file or directory. Atomically replaces a file `to`. A directory can only replace an empty directory.

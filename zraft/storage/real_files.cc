@@ -442,6 +442,19 @@ Result<bool> RealFiles::exists(const std::string& path) {
   return failed(full(path) + ": stat");
 }
 
+Result<FileType> RealFiles::type_of(const std::string& path) {
+  using Kind = FileType::Kind;
+  struct stat about {};
+  if (::lstat(full(path).c_str(), &about) != 0) {
+    if (errno == ENOENT || errno == ENOTDIR) return FileType{};
+    return failed(full(path) + ": stat");
+  }
+  const bool is_link = S_ISLNK(about.st_mode);
+  if (is_link && ::stat(full(path).c_str(), &about) != 0) return FileType{.kind = Kind::missing, .is_link = true};
+  const Kind kind = S_ISDIR(about.st_mode) ? Kind::directory : S_ISREG(about.st_mode) ? Kind::file : Kind::other;
+  return FileType{.kind = kind, .is_link = is_link};
+}
+
 Result<std::uint64_t> RealFiles::size_of(const std::string& path) {
   struct stat about {};
   if (::stat(full(path).c_str(), &about) != 0) return failed(full(path) + ": stat");
@@ -465,7 +478,12 @@ Result<> RealFiles::sync_directory(const std::string& directory) { return sync_n
 Result<> RealFiles::link(const std::string& from, const std::string& to) {
   if (::link(full(from).c_str(), full(to).c_str()) == 0) return {};
   if (errno == EEXIST) return fail(Code::already_present, full(to) + " already exists");
-  return failed(full(from) + ": link to " + full(to));
+  const int number = errno;
+  // Linux refuses a second name for a symbolic link that another user has made. A copy of the link is as good.
+  std::error_code not_copied;
+  if (number == EPERM) std::filesystem::copy_symlink(full(from), full(to), not_copied);
+  if (number == EPERM && !not_copied) return {};
+  return std::unexpected(system_error(full(from) + ": link to " + full(to), number));
 }
 
 Result<std::shared_ptr<node::SendableFile>> RealFiles::open_to_send(const std::string& path) {

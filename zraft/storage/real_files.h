@@ -38,6 +38,7 @@ class RealFiles final : public Files {
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override;
   Result<std::vector<std::string>> list(const std::string& directory) override;
   Result<bool> exists(const std::string& path) override;
+  [[nodiscard]] Result<FileType> type_of(const std::string& path) override;
   [[nodiscard]] Result<std::uint64_t> size_of(const std::string& path) override;
   Result<> rename(const std::string& from, const std::string& to) override;
   Result<> remove(const std::string& path) override;
