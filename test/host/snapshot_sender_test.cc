@@ -61,6 +61,20 @@ class Sender : public ::testing::Test {
                                     }};
 };
 
+TEST_F(Sender, OpensAClosedFileOnlyForALargeChunk) {
+  sim::World world(1);
+  const sim::HostId host = world.add_host("n1");
+  sim::Disk disk(world, host, {});
+  const auto files = std::make_shared<sim::SimFiles>(disk, world.start(host, 0));
+  const std::uint64_t size = snapshot_->files[4]->size();
+  ASSERT_TRUE(storage::replace_file(*files, "file", snapshot_->files[4]->read(0, size).value()));
+  snapshot_->files[4] = std::make_shared<storage::ClosedFile>(files, "file", size);
+  ASSERT_TRUE(ask() && want(4, 0) && want(4, 2));
+  EXPECT_NE(link_.parts.at(0).file, snapshot_->files[4]) << "it is sent without a copy";
+  EXPECT_EQ(link_.parts.at(1).file, snapshot_->files[4]) << "many small chunks fit into the queue of the link";
+  link_.parts.clear();
+}
+
 TEST_F(Sender, SendsChunksInTheOrderOfTheRequestsWithTheChecksumsOfTheManifest) {
   EXPECT_FALSE(sender_.progress().has_value());
   ASSERT_TRUE(ask());

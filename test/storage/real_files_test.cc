@@ -297,7 +297,7 @@ TEST_P(RealFiles, MoveTheFilesOfALibraryIntoASnapshot) {
   ASSERT_TRUE(reader);
   const std::filesystem::path directory = (*reader)->directory().value();
   EXPECT_EQ(std::filesystem::file_size(directory / "000001.sst"), linked.size());
-  EXPECT_EQ(std::filesystem::hard_link_count(outside), 2U);
+  EXPECT_EQ(std::filesystem::hard_link_count(outside), 3U) << "the library, the snapshot and the reader";
   EXPECT_EQ((*reader)->read("000001.sst", 0, linked.size()).value(), linked);
   std::fstream(outside, std::ios::in | std::ios::out | std::ios::binary) << "damage";
   EXPECT_EQ((*reader)->directory().error().code, Code::corrupt) << "the whole file is verified first";

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "zraft/base/check.h"
+#include "zraft/storage/snapshot_store.h"
 
 namespace zraft::snapshots {
 
@@ -49,7 +50,7 @@ void SnapshotSender::offer(Result<std::shared_ptr<SharedSnapshot>> found) {
   if (found) {
     snapshot_ = *std::move(found);
     const auto& files = snapshot_->parsed.files;
-    CHECK(snapshot_->files.size() == files.size(), "each file of the manifest is open");
+    CHECK(snapshot_->files.size() == files.size(), "each file of the manifest can be read");
     for (std::size_t i = 0; i < files.size(); ++i) {
       if (snapshot_->files[i]->size() == files[i].size) continue;
       answer.error = {Code::corrupt, "the size of the snapshot file " + files[i].name + " has changed"};
@@ -111,9 +112,14 @@ void SnapshotSender::send_one(const net::WantChunk& want, std::size_t length) {
   active_at_ = loop_.now();
   bytes_ += length;
   speed_.add(active_at_, length);
+  // The link reads a small chunk of a closed file at once, and sends a large one from a descriptor that it keeps until
+  // then. So the limit of its queue also limits the descriptors. If the file cannot be opened, the link's read fails.
+  std::shared_ptr<node::SendableFile> file = snapshot_->files[want.file];
+  const auto* closed = dynamic_cast<const storage::ClosedFile*>(file.get());
+  if (closed != nullptr && length >= storage::snapshot_chunk_size / 4) file = closed->open().value_or(file);
   link_.send_file(node::FrameKind::bulk,
                   net::encode(net::SnapshotChunk{.file = want.file, .chunk = want.chunk, .data = {}}),
-                  {.file = snapshot_->files[want.file],
+                  {.file = std::move(file),
                    .offset = want.chunk * storage::snapshot_chunk_size,
                    .length = length,
                    .checksum = snapshot_->parsed.files[want.file].chunks[want.chunk]});

@@ -11,19 +11,6 @@
 namespace zraft::storage {
 namespace {
 
-Result<> copy_bytes(Files& files, const std::string& from, const std::string& to, const SnapshotFile& about) {
-  auto source = open_file_of_snapshot(files, from, about.size);
-  if (!source) return fail(source);
-  auto copy = files.open(to, OpenMode::create);
-  if (!copy) return fail(copy);
-  for (std::uint64_t chunk = 0; chunk < about.chunks.size(); ++chunk) {
-    auto bytes = read_chunk(**source, from, about, chunk);
-    if (!bytes) return fail(bytes);
-    if (auto done = write_chunk_now(**copy, chunk * snapshot_chunk_size, *bytes); !done) return done;
-  }
-  return (*copy)->sync();
-}
-
 // Creates the copy under a temporary name.
 Result<> fill(Files& files, const std::string& from, const std::string& to, const SnapshotManifest& manifest) {
   if (auto made = files.make_directory(to); !made) return made;
@@ -32,7 +19,7 @@ Result<> fill(Files& files, const std::string& from, const std::string& to, cons
     const std::string new_name = join(to, file.name);
     // Not every file system supports links. If the link failed for another reason, the copy fails too and reports it.
     if (files.link(old_name, new_name)) continue;
-    if (auto copied = copy_bytes(files, old_name, new_name, file); !copied) return copied;
+    if (auto copied = copy_file_of_snapshot(files, old_name, new_name, file); !copied) return copied;
   }
   if (auto written = write_manifest(files, to, manifest); !written) return written;
   if (auto synced = files.sync_directory(to); !synced) return synced;

@@ -3,6 +3,7 @@
 // See snapshot_files.h.
 #include "zraft/storage/snapshot_files.h"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -22,19 +23,6 @@ std::optional<std::uint64_t> number(std::string_view digits) {
 
 std::string text_of(raft::Position position) {
   return std::to_string(position.term.value) + "^" + std::to_string(position.index.value);
-}
-
-// The Files interface cannot tell files from directories. But a directory that is not empty can be listed, and not
-// removed.
-Result<> remove_with_content(Files& files, const std::string& path) {
-  auto removed = files.remove(path);
-  if (removed) return {};
-  auto names = files.list(path);
-  if (!names) return removed;
-  for (const std::string& name : *names) {
-    if (auto gone = remove_with_content(files, join(path, name)); !gone) return gone;
-  }
-  return files.remove(path);
 }
 
 class PartInFile final : public node::OpenPart {
@@ -67,6 +55,25 @@ std::optional<raft::Position> parse_snapshot_name(const std::string& prefix, con
   const raft::Position position{{*term}, {*index}};
   if (snapshot_name(prefix, position) != name) return std::nullopt;
   return position;
+}
+
+bool is_temporary_name(const std::string& name) {
+  // remove_snapshot() moves a part out of its folder, and names it "<folder>-<part>".
+  const std::string folder = name.substr(0, name.find("-" + std::string(node::snapshot_part_prefix)));
+  return parse_snapshot_name(temporary_prefix, folder) || parse_snapshot_name(tree_prefix, name) ||
+         parse_snapshot_name(damaged_prefix, name);
+}
+
+bool is_partial_name(const std::string& name) {
+  const std::size_t suffix = name.ends_with(replaced_suffix) ? name.rfind('-') : name.size();
+  return parse_snapshot_name(partial_prefix, name.substr(0, suffix)).has_value();
+}
+
+bool is_hidden_name(const std::string& name) { return name.starts_with(".nfs") || name.starts_with(".fuse_hidden"); }
+
+bool is_name_of_snapshots(const std::string& name) {
+  return parse_snapshot_name(complete_prefix, name) || is_partial_name(name) || is_temporary_name(name) ||
+         is_hidden_name(name);
 }
 
 bool is_shareable(const SnapshotFile& file) { return file.name.starts_with(node::snapshot_part_prefix); }
@@ -168,16 +175,52 @@ Result<> verify_files(Files& files, const std::string& path, const SnapshotManif
   return {};
 }
 
+Result<> copy_file_of_snapshot(Files& files, const std::string& from, const std::string& to,
+                               const SnapshotFile& about) {
+  auto source = open_file_of_snapshot(files, from, about.size);
+  if (!source) return fail(source);
+  auto copy = files.open(to, OpenMode::create);
+  if (!copy) return fail(copy);
+  for (std::uint64_t chunk = 0; chunk < about.chunks.size(); ++chunk) {
+    auto bytes = read_chunk(**source, from, about, chunk);
+    if (!bytes) return fail(bytes);
+    if (auto done = write_chunk_now(**copy, chunk * snapshot_chunk_size, *bytes); !done) return done;
+  }
+  return (*copy)->sync();
+}
+
 Result<> remove_tree(Files& files, const std::string& path) {
-  auto present = files.exists(path);
-  if (!present) return fail(present);
-  return *present ? remove_with_content(files, path) : Result<>();
+  const auto type = files.type_of(path);
+  if (!type) return fail(type);
+  if (!type->is_taken()) return {};
+  if (type->is_real_directory()) {
+    const auto names = files.list(path);
+    if (!names) return fail(names);
+    for (const std::string& name : *names) {
+      if (auto removed = remove_tree(files, join(path, name)); !removed) return removed;
+    }
+  }
+  return files.remove(path);
+}
+
+Result<> remove_own(Files& files, const std::string& directory, bool (*is_own)(const std::string& name)) {
+  const auto type = files.type_of(directory);
+  if (!type) return fail(type);
+  if (type->is_link) return files.remove(directory);
+  if (!type->is_real_directory()) return {};
+  const auto names = files.list(directory);
+  if (!names) return fail(names);
+  for (const std::string& name : *names) {
+    if (!is_own(name)) continue;
+    if (auto removed = remove_tree(files, join(directory, name)); !removed) return removed;
+  }
+  return std::ranges::all_of(*names, is_own) ? files.remove(directory) : Result<>();
 }
 
 Result<> give_name(Files& files, const std::string& directory, const std::string& from, raft::Position position,
                    std::optional<SnapshotManifest>* stayed) {
   const std::string to = join(directory, snapshot_name(complete_prefix, position));
-  const std::string aside = join(directory, snapshot_name(std::string(temporary_prefix) + "damaged-", position));
+  const std::string aside = join(directory, snapshot_name(damaged_prefix, position));
   auto present = files.exists(to);
   if (!present) return fail(present);
   if (*present) {

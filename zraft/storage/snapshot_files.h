@@ -24,6 +24,15 @@ constexpr const char* temporary_prefix = "tmp-";
 // Returns nothing for names that snapshot_name() does not produce.
 [[nodiscard]] std::optional<raft::Position> parse_snapshot_name(const std::string& prefix, const std::string& name);
 
+// Variants of these names. `tree_prefix`: the files for SnapshotReader::directory(). `damaged_prefix`: a snapshot that
+// a new one replaces. `replaced_suffix`: a partial snapshot whose parts another one takes over.
+constexpr const char* tree_prefix = "tmp-tree-";
+constexpr const char* damaged_prefix = "tmp-damaged-";
+constexpr const char* replaced_suffix = "-replaced";
+// These are true only for the exact names that zraft gives. Similar names, as of an operator's copy, are not ours.
+[[nodiscard]] bool is_temporary_name(const std::string& name);
+[[nodiscard]] bool is_partial_name(const std::string& name);
+
 // Whether later snapshots may share the file (node::snapshot_part_prefix).
 [[nodiscard]] bool is_shareable(const SnapshotFile& file);
 
@@ -56,8 +65,19 @@ enum class Reading : std::uint8_t { again, once };
 [[nodiscard]] Result<> verify_files(Files& files, const std::string& path, const SnapshotManifest& manifest,
                                     const std::function<bool(std::size_t)>& go_on, Reading reading = Reading::again);
 
-// Removes a file, or a directory with its content. Succeeds if it does not exist.
+// Copies a file of a snapshot, and verifies what it reads. The copy is durable, except for its name.
+[[nodiscard]] Result<> copy_file_of_snapshot(Files& files, const std::string& from, const std::string& to,
+                                             const SnapshotFile& about);
+
+// Removes a file, or a directory with its content. Of a symbolic link, removes only the link. Succeeds if the path does
+// not exist.
 [[nodiscard]] Result<> remove_tree(Files& files, const std::string& path);
+// Removes the entries of `directory` that `is_own` accepts, and then the directory, unless it has others. If
+// `directory` is a symbolic link, removes only the link. Does nothing if it is a file, or does not exist.
+[[nodiscard]] Result<> remove_own(Files& files, const std::string& directory, bool (*is_own)(const std::string& name));
+// Whether the name is that of a complete, partial or temporary snapshot, or of a removed file on NFS or FUSE.
+[[nodiscard]] bool is_name_of_snapshots(const std::string& name);
+[[nodiscard]] bool is_hidden_name(const std::string& name);  // only the latter
 
 // Renames the durable and verified directory `from` to the name of a complete snapshot, durably. If an intact snapshot
 // with this name exists, it stays and `from` is removed; a damaged one is replaced. After an error, the directory is

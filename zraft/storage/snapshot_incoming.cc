@@ -25,6 +25,7 @@ struct IncomingSnapshot::State {
   Result<> remove_others();
   [[nodiscard]] bool is_same() const;
   Result<std::map<std::string, std::string>> find_parts();
+  [[nodiscard]] bool take_part(const std::string& from, const std::string& to);
   Result<> start();
   Result<> go_on();
   Result<> look_at(std::size_t which);
@@ -52,7 +53,7 @@ Result<> IncomingSnapshot::State::remove_others() {
   if (!names) return fail(names);
   const std::string own = snapshot_name(partial_prefix, manifest.meta.last);
   for (const std::string& name : *names) {
-    if (name == own || !name.starts_with(partial_prefix)) continue;
+    if (name == own || !is_partial_name(name)) continue;
     if (auto removed = remove_tree(files, join(directory, name)); !removed) return removed;
   }
   return {};
@@ -76,7 +77,7 @@ Result<std::map<std::string, std::string>> IncomingSnapshot::State::find_parts()
     const auto there = read_manifest(files, other, *position);
     if (!there || there->group != manifest.group || std::ranges::none_of(there->files, is_shareable)) continue;
     if (other == path) {
-      other += "-replaced";  // remove_others() removes it
+      other += replaced_suffix;  // remove_others() removes it
       if (!remove_tree(files, other) || !files.rename(path, other)) continue;
     }
     for (const SnapshotFile& part : there->files) {
@@ -90,6 +91,14 @@ Result<std::map<std::string, std::string>> IncomingSnapshot::State::find_parts()
   return parts;
 }
 
+// Without hard links, a part can still be moved out of a partial snapshot, which is about to be removed.
+bool IncomingSnapshot::State::take_part(const std::string& from, const std::string& to) {
+  if (files.link(from, to)) return true;
+  if (!from.starts_with(join(directory, partial_prefix))) return false;
+  return files.type_of(from.substr(0, from.rfind('/'))).value_or(FileType{}).is_real_directory() &&
+         files.rename(from, to);
+}
+
 Result<> IncomingSnapshot::State::start() {
   const auto parts = find_parts();
   if (!parts) return fail(parts);
@@ -98,7 +107,7 @@ Result<> IncomingSnapshot::State::start() {
   trusted.clear();
   for (std::size_t which = 0; which < manifest.files.size(); ++which) {
     const auto part = parts->find(manifest.files[which].name);
-    if (part != parts->end() && files.link(part->second, path_of(which))) {
+    if (part != parts->end() && take_part(part->second, path_of(which))) {
       if (part->second == join(trusted_path, part->first)) trusted.insert(which);
       // A part that is whole after its sync is durable and verified, so finish() need not read it again.
       const std::size_t missing_before = missing.size();

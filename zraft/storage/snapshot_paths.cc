@@ -41,4 +41,27 @@ Result<std::vector<std::string>> decode_paths(BytesView bytes) {
   return fail(Code::corrupt, std::string("the file ") + paths_file + " of the snapshot is invalid");
 }
 
+SnapshotPaths stored_paths(const SnapshotManifest& manifest) {
+  SnapshotPaths stored;
+  for (std::size_t at = 0; at < manifest.files.size(); ++at) stored.emplace(manifest.files[at].name, at);
+  return stored;
+}
+
+Result<SnapshotPaths> original_paths(SnapshotPaths stored, BytesView listed) {
+  const auto paths = decode_paths(listed);
+  if (!paths) return fail(paths);
+  SnapshotPaths original;
+  stored.erase(paths_file);
+  for (std::size_t number = 0; number < paths->size(); ++number) {
+    const std::string& path = (*paths)[number];
+    const auto file = stored.extract(renamed_file(number));
+    if (file.empty() != path.ends_with('/')) {
+      return fail(Code::corrupt, "no file of the snapshot matches `" + path + "`");
+    }
+    original.emplace(path, file.empty() ? std::nullopt : file.mapped());
+  }
+  original.merge(stored);
+  return original;
+}
+
 }  // namespace zraft::storage

@@ -6,11 +6,14 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "zraft/base/bytes.h"
 #include "zraft/base/result.h"
+#include "zraft/storage/snapshot_format.h"
 
 namespace zraft::storage {
 
@@ -29,5 +32,12 @@ constexpr BytesView renamed_prefix = "zraft.file-";
 [[nodiscard]] Bytes encode_paths(const std::vector<std::string>& paths);
 // Accepts any input. Errors: corrupt.
 [[nodiscard]] Result<std::vector<std::string>> decode_paths(BytesView bytes);
+
+// By the path that the state machine has used: the position of the file in the manifest. Empty: it is an empty folder.
+using SnapshotPaths = std::map<std::string, std::optional<std::size_t>>;
+// The files under the names that they have in the manifest.
+[[nodiscard]] SnapshotPaths stored_paths(const SnapshotManifest& manifest);
+// Gives the files their paths back. `listed`: the content of `paths_file`. Errors: corrupt.
+[[nodiscard]] Result<SnapshotPaths> original_paths(SnapshotPaths stored, BytesView listed);
 
 }  // namespace zraft::storage

@@ -2,7 +2,6 @@
 //
 // Reads the files of a snapshot for a state machine. Returns only data whose checksum was verified (I41).
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "zraft/node/snapshots.h"
@@ -14,12 +13,12 @@
 namespace zraft::storage {
 namespace {
 
-// By the path that the state machine has used: the position of the file in the manifest. Empty: it is an empty folder.
-using Paths = std::map<std::string, std::optional<std::size_t>>;
+// The files that the session layer adds to those of the state machine.
+bool is_of_zraft(const std::string& path) { return path == "zraft.sessions" || path == node::bookmark_file; }
 
 class Reader final : public node::SnapshotReader {
  public:
-  Reader(Files& files, std::string path, SnapshotManifest manifest, Cancelled is_cancelled, Paths paths)
+  Reader(Files& files, std::string path, SnapshotManifest manifest, Cancelled is_cancelled, SnapshotPaths paths)
       : files_(files),
         path_(std::move(path)),
         manifest_(std::move(manifest)),
@@ -34,20 +33,12 @@ class Reader final : public node::SnapshotReader {
 
   // Errors: corrupt, io.
   Result<> read_paths() {
-    for (std::size_t at = 0; at < manifest_.files.size(); ++at) paths_.emplace(manifest_.files[at].name, at);
     if (!paths_.contains(paths_file)) return {};
     const auto bytes = read(paths_file, 0, SIZE_MAX);
-    const auto paths = bytes ? decode_paths(*bytes) : fail(bytes);
-    if (!paths) return fail(paths);
-    Paths stored = std::exchange(paths_, {});
-    stored.erase(paths_file);
-    for (std::size_t number = 0; number < paths->size(); ++number) {
-      const std::string& path = (*paths)[number];
-      const auto file = stored.extract(renamed_file(number));
-      if (file.empty() != path.ends_with('/')) return fail(Code::corrupt, path_ + ": no file matches `" + path + "`");
-      paths_.emplace(path, file.empty() ? std::nullopt : file.mapped());
-    }
-    paths_.merge(stored);
+    if (!bytes) return fail(bytes);
+    auto paths = original_paths(std::move(paths_), *bytes);
+    if (!paths) return fail(paths.error().code, path_ + ": " + paths.error().text);
+    paths_ = std::move(*paths);
     return {};
   }
 
@@ -82,12 +73,9 @@ class Reader final : public node::SnapshotReader {
   }
 
   Result<std::string> directory() override {
-    auto known = files_.system_path(path_);
-    if (!known) return known;
+    if (auto known = files_.system_path(path_); !known) return known;
     const auto go_on = [this](std::size_t) { return !is_cancelled_ || !is_cancelled_(); };
     if (auto right = verify_files(files_, path_, manifest_, go_on); !right) return fail(right);
-    const bool has_paths = std::ranges::count(manifest_.files, paths_file, &SnapshotFile::name) > 0;
-    if (!has_paths && !paths_.contains(node::bookmark_file)) return known;
     if (auto linked = link_tree(); !linked) return fail(linked);
     return files_.system_path(tree_);
   }
@@ -109,16 +97,18 @@ class Reader final : public node::SnapshotReader {
   // Makes a directory beside the snapshot that has only the files of the state machine, with their paths.
   Result<> link_tree() {
     const std::string beside = path_.substr(0, path_.rfind('/') + 1);
-    tree_ = beside + snapshot_name(std::string(temporary_prefix) + "tree-", manifest_.meta.last);
+    tree_ = beside + snapshot_name(tree_prefix, manifest_.meta.last);
     if (auto removed = remove_tree(files_, tree_); !removed) return removed;
     if (auto made = files_.make_directory(tree_); !made) return made;
     for (const auto& [path, file] : paths_) {
-      if (path.starts_with("zraft.") && !path.starts_with(node::snapshot_part_prefix)) continue;
+      if (is_of_zraft(path)) continue;
       const std::string to = join(tree_, path);
       if (auto made = files_.make_directory(to.substr(0, to.rfind('/'))); !made) return made;
-      if (auto linked = file ? files_.link(join(path_, manifest_.files[*file].name), to) : Result<>(); !linked) {
-        return linked;
-      }
+      if (!file) continue;
+      const SnapshotFile& about = manifest_.files[*file];
+      const std::string from = join(path_, about.name);
+      if (files_.link(from, to)) continue;  // not every file system has hard links
+      if (auto copied = copy_file_of_snapshot(files_, from, to, about); !copied) return copied;
     }
     return {};
   }
@@ -152,7 +142,7 @@ class Reader final : public node::SnapshotReader {
   const std::string path_;
   const SnapshotManifest manifest_;
   const Cancelled is_cancelled_;
-  Paths paths_;
+  SnapshotPaths paths_;
   std::string tree_;  // empty: there is none
   std::unique_ptr<File> file_;
   const SnapshotFile* opened_ = nullptr;  // the file that file_ refers to
@@ -170,7 +160,8 @@ Result<std::unique_ptr<node::SnapshotReader>> open_snapshot(Files& files, const 
   if (!*present) return fail(Code::not_found, path + ": the snapshot does not exist");
   auto manifest = read_complete(files, path, position);
   if (!manifest) return fail(manifest);
-  auto reader = std::make_unique<Reader>(files, path, std::move(*manifest), std::move(is_cancelled), Paths{});
+  SnapshotPaths paths = stored_paths(*manifest);
+  auto reader = std::make_unique<Reader>(files, path, std::move(*manifest), std::move(is_cancelled), std::move(paths));
   if (auto read = reader->read_paths(); !read) return fail(read);
   return reader;
 }

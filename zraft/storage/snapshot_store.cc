@@ -69,6 +69,9 @@ Result<> take_name(Files& files, const std::string& directory, raft::Position po
 // NFS and FUSE only rename a removed file while it is open, and its folder then cannot be removed. A part may stay open
 // for ever, so it leaves its folder first.
 Result<> remove_parts(Files& files, const std::string& directory, const std::string& folder) {
+  const auto type = files.type_of(join(directory, folder));
+  if (!type) return fail(type);
+  if (!type->is_real_directory()) return {};
   const auto names = files.list(join(directory, folder));
   if (!names) return fail(names);
   for (const std::string& name : *names) {
@@ -83,7 +86,7 @@ Result<> remove_parts(Files& files, const std::string& directory, const std::str
 // After a crash, such a renamed file stays. While it is open, its removal fails.
 void remove_hidden(Files& files, const std::string& directory) {
   for (const std::string& name : files.list(directory).value_or(std::vector<std::string>())) {
-    if (name.starts_with(".nfs") || name.starts_with(".fuse_hidden")) (void)files.remove(join(directory, name));
+    if (is_hidden_name(name)) (void)files.remove(join(directory, name));
   }
 }
 
@@ -98,8 +101,8 @@ Result<FoundSnapshots> look_for_snapshots(Files& files, const std::string& direc
   if (!names) return fail(names);
   for (const std::string& name : *names) {
     Result<> done;
-    if (name.starts_with(temporary_prefix)) found.worthless.push_back(name);
-    if (name.starts_with(partial_prefix)) done = find_partial(files, directory, name, found);
+    if (is_temporary_name(name)) found.worthless.push_back(name);
+    if (is_partial_name(name)) done = find_partial(files, directory, name, found);
     if (name.starts_with(complete_prefix)) done = find_complete(files, directory, name, found);
     if (!done) return fail(done);
   }
@@ -145,19 +148,44 @@ Result<> verify_chunk(Files& files, const std::string& directory, const Snapshot
   return bytes ? Result<>() : fail(bytes);
 }
 
+Result<std::shared_ptr<node::SendableFile>> ClosedFile::open() const {
+  auto file = files_->open_to_send(path_);
+  if (file && (*file)->size() != size_) return fail(Code::corrupt, path_ + ": its size has changed");
+  return file;
+}
+
+Result<Bytes> ClosedFile::read(std::uint64_t offset, std::size_t length) {
+  const auto file = open();
+  return file ? (*file)->read(offset, length) : fail(file);
+}
+
+Result<std::vector<std::shared_ptr<node::SendableFile>>> open_folder_to_send(const std::shared_ptr<Files>& files,
+                                                                             const std::string& path,
+                                                                             const SnapshotManifest& manifest) {
+  std::vector<std::shared_ptr<node::SendableFile>> all(manifest.files.size());
+  std::size_t count = 0;
+  for (const bool is_part : {false, true}) {
+    for (std::size_t at = 0; at < all.size(); ++at) {
+      const SnapshotFile& file = manifest.files[at];
+      if (is_shareable(file) != is_part) continue;
+      const std::string name = join(path, file.name);
+      if (auto looked = open_file_of_snapshot(*files, name, file.size); !looked) return fail(looked);
+      const auto closed = std::make_shared<ClosedFile>(files, name, file.size);
+      all[at] = closed;
+      if (++count > files_kept_open_max) continue;
+      auto opened = closed->open();
+      if (!opened) return fail(opened);
+      all[at] = std::move(*opened);
+    }
+  }
+  return all;
+}
+
 Result<std::vector<std::shared_ptr<node::SendableFile>>> open_snapshot_to_send(Files& files,
                                                                                const std::string& directory,
                                                                                const SnapshotManifest& manifest) {
-  const std::string path = join(directory, snapshot_name(complete_prefix, manifest.meta.last));
-  std::vector<std::shared_ptr<node::SendableFile>> opened;
-  for (const SnapshotFile& file : manifest.files) {
-    const std::string name = join(path, file.name);
-    if (auto looked = open_file_of_snapshot(files, name, file.size); !looked) return fail(looked);
-    auto sendable = files.open_to_send(name);
-    if (!sendable) return fail(sendable);
-    opened.push_back(std::move(*sendable));
-  }
-  return opened;
+  const std::shared_ptr<Files> borrowed(&files, [](Files*) {});
+  return open_folder_to_send(borrowed, join(directory, snapshot_name(complete_prefix, manifest.meta.last)), manifest);
 }
 
 Result<> remove_snapshot(Files& files, const std::string& directory, raft::Position position) {
@@ -183,7 +211,7 @@ Result<> remove_all_snapshots(Files& files, const std::string& directory) {
     if (auto taken = take_name(files, directory, *position); !taken) return taken;
   }
   if (auto synced = files.sync_directory(directory); !synced) return synced;
-  return remove_tree(files, directory);
+  return remove_own(files, directory, is_name_of_snapshots);
 }
 
 }  // namespace zraft::storage

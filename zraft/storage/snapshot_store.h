@@ -7,6 +7,8 @@
 //   <directory>/part-<index>-<term>/     being fetched: `meta`, and the received parts of the files; can be resumed
 //   <directory>/tmp-<index>-<term>/      being written or removed; useless after a crash
 //
+// Entries with other names are never removed, and no removal follows a symbolic link.
+//
 // A snapshot gets its final name with one rename, after all its files were synced, read again and verified. To remove
 // a snapshot, it is renamed first, durably, and then its files are deleted. So after a crash a snapshot is complete or
 // does not exist, and an incomplete `snap-*` directory means that the disk damaged it.
@@ -81,7 +83,31 @@ struct PartChecks {
                                                                           raft::Position position,
                                                                           Cancelled is_cancelled = nullptr);
 
-// Opens the files of a snapshot for sending, in the order of the manifest.
+// A file to send that holds no descriptor. Each call opens it, and fails if it was moved or removed.
+class ClosedFile final : public node::SendableFile {
+ public:
+  ClosedFile(std::shared_ptr<Files> files, std::string path, std::uint64_t size)
+      : files_(std::move(files)), path_(std::move(path)), size_(size) {}
+
+  [[nodiscard]] std::uint64_t size() const override { return size_; }
+  Result<Bytes> read(std::uint64_t offset, std::size_t length) override;
+  [[nodiscard]] Result<std::shared_ptr<node::SendableFile>> open() const;
+
+ private:
+  const std::shared_ptr<Files> files_;
+  const std::string path_;
+  const std::uint64_t size_;
+};
+
+// A snapshot can have more files than a process may open.
+constexpr std::size_t files_kept_open_max = 16;
+
+// Returns the files of the snapshot in the folder `path` for sending, in the order of the manifest. Up to
+// `files_kept_open_max` are open, and stay readable when they are moved or removed; parts are the last to get such a
+// place. Each other file is a ClosedFile. Errors: corrupt (a file is missing or has another size), io.
+[[nodiscard]] Result<std::vector<std::shared_ptr<node::SendableFile>>> open_folder_to_send(
+    const std::shared_ptr<Files>& files, const std::string& path, const SnapshotManifest& manifest);
+// The same for a complete snapshot. Requires: `files` exists as long as the result is read.
 [[nodiscard]] Result<std::vector<std::shared_ptr<node::SendableFile>>> open_snapshot_to_send(
     Files& files, const std::string& directory, const SnapshotManifest& manifest);
 
@@ -94,7 +120,7 @@ struct PartChecks {
 
 // Succeeds if the snapshot does not exist. Files that are open stay readable.
 [[nodiscard]] Result<> remove_snapshot(Files& files, const std::string& directory, raft::Position position);
-// Removes all snapshots and the directory.
+// Removes all snapshots, and the directory unless it has other entries.
 [[nodiscard]] Result<> remove_all_snapshots(Files& files, const std::string& directory);
 
 // A snapshot that is being fetched. Chunks can arrive in any order. Each directory has at most one: begin() removes

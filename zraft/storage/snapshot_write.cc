@@ -112,6 +112,7 @@ class Writer final : public node::SnapshotWriter {
   // Returns all files, sorted. They are durable, except for their names.
   Result<std::vector<SnapshotFile>> finish() {
     auto ended = keep([&] { return end_file(); });
+    if (ended && has_library_) ended = keep([&] { return resolve_links(join(path_, library_directory)); });
     if (ended && has_library_) ended = keep([&] { return adopt_folder(""); });
     if (ended && !paths_.empty()) ended = keep([&] { return write_paths(); });
     if (!ended) return fail(ended);
@@ -204,22 +205,54 @@ class Writer final : public node::SnapshotWriter {
     return {};
   }
 
+  // Leaves only files and folders at `path` and below. A link to a file becomes a copy, because its target may change.
+  // The files of a linked folder are not ours to move, and opening a pipe would block for ever.
+  Result<> resolve_links(const std::string& path) {
+    const auto type = files_.type_of(path);
+    if (!type) return fail(type);
+    if (type->kind == FileType::Kind::file) return type->is_link ? replace_by_copy(path) : Result<>();
+    if (!type->is_real_directory()) {
+      return fail(Code::bad_request, path + (type->is_link ? " is a symbolic link, but not to a file"
+                                                           : " is neither a file nor a folder") +
+                                         ": a snapshot may contain only files and folders; copy or omit it");
+    }
+    const auto names = files_.list(path);
+    if (!names) return fail(names);
+    for (const std::string& name : *names) {
+      if (auto resolved = resolve_links(join(path, name)); !resolved) return resolved;
+    }
+    return {};
+  }
+
+  Result<> replace_by_copy(const std::string& link) {
+    const std::string temporary = join(path_, ".copy");
+    const auto from = files_.open(link, OpenMode::read);
+    if (!from) return fail(from);
+    const auto to = files_.open(temporary, OpenMode::create);
+    if (!to) return fail(to);
+    for (std::uint64_t offset = 0;; offset += snapshot_chunk_size) {
+      if (is_cancelled_ && is_cancelled_()) return stopped();
+      const auto bytes = (*from)->read(offset, snapshot_chunk_size);
+      if (!bytes) return fail(bytes);
+      if (auto written = write_chunk_now(**to, offset, *bytes); !written) return written;
+      if (bytes->size() < snapshot_chunk_size) return files_.rename(temporary, link);
+    }
+  }
+
   // Moves the files of a folder of the library into the snapshot. `folder` is empty, or ends with "/".
   Result<> adopt_folder(const std::string& folder) {
     const std::string from = join(path_, library_directory) + (folder.empty() ? "" : "/" + folder);
     const std::string itself = from.ends_with('/') ? from.substr(0, from.size() - 1) : from;
     auto names = files_.list(itself);
     if (!names) return fail(names);
-    // A folder with files can be removed only if it is a link. Its files are not ours to move.
-    if (!names->empty() && files_.remove(itself)) {
-      return fail(Code::bad_request, itself + " is a symbolic link: a snapshot may contain only files and folders");
-    }
     if (names->empty() && !folder.empty()) {
       if (auto listed = name_for(folder); !listed) return fail(listed);
     }
     for (const std::string& name : *names) {
       const std::string path = join(itself, name);
-      auto adopted = files_.list(path) ? adopt_folder(folder + name + "/") : adopt_file(path, folder + name);
+      const auto type = files_.type_of(path);
+      if (!type) return fail(type);
+      auto adopted = type->is_real_directory() ? adopt_folder(folder + name + "/") : adopt_file(path, folder + name);
       if (!adopted) return adopted;
     }
     return files_.remove(itself);
