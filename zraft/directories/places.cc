@@ -7,10 +7,15 @@
 #include <optional>
 #include <utility>
 
+#include "zraft/directories/lease_file.h"
 #include "zraft/directories/log_check.h"
+#include "zraft/snapshots/machine_files.h"
+#include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/recovery.h"
+#include "zraft/storage/segment.h"
+#include "zraft/storage/synced_mark.h"
 #include "zraft/storage/wal.h"
 
 namespace zraft::directories {
@@ -89,13 +94,71 @@ Result<> check_place(const std::string& name, const Found& found, std::uint64_t 
   return {};
 }
 
+std::unexpected<Error> in_the_way(const char* place, const std::string& path) {
+  return fail(Code::conflict, std::string(place) + " contains `" + path +
+                                  "`, but zraft has not started there yet, and needs this name. Nothing was changed. "
+                                  "Move it away, or choose another directory");
+}
+
+// For a first start: no file has the name of one of zraft's folders.
+Result<> check_folder_names(const Places& places) {
+  struct Folder {
+    const char* place;
+    storage::Files& files;
+    const char* name;
+  };
+  for (const Folder& folder : {Folder{"data", places.data, snapshots::machines_directory},
+                               Folder{"data", places.data, snapshots::journals_directory},
+                               Folder{"log_dir", places.log, storage::log_directory},
+                               Folder{"snapshot_dir", places.snapshots, snapshots::snapshots_directory}}) {
+    const auto type = folder.files.type_of(folder.name);
+    if (!type) return fail(type);
+    if (type->is_taken() && type->kind != storage::FileType::Kind::directory) {
+      return in_the_way(folder.place, folder.name);
+    }
+  }
+  return {};
+}
+
+// The files of the data directory that zraft replaces without asking, and writes only after its identity.
+bool is_replaced_later(std::string_view name) {
+  if (name.ends_with(".tmp")) name.remove_suffix(4);
+  const std::string_view stem = name.substr(0, name.find_last_not_of("0123456789") + 1);
+  return name == "lease" || name == "departures" || (stem == "catalogue-" && stem != name);
+}
+
+// For a first start: zraft will not overwrite a file of somebody else.
+Result<> check_file_names(const Places& places) {
+  const auto names = places.data.list(root);
+  if (!names) return fail(names);
+  for (const std::string& name : *names) {
+    if (name == "lease" && read_lease_file(places.data)) continue;
+    if (is_replaced_later(name)) return in_the_way("data", name);
+    if (name != std::string(catalogue_path) + ".tmp") continue;
+    // A first start that has crashed may have left a part of an empty catalogue.
+    const auto left = storage::read_file(places.data, name, encode(Catalogue()).size());
+    if (!left) return left.error().code == Code::too_large ? in_the_way("data", name) : fail(left);
+  }
+  const auto has_folder = places.log.exists(storage::log_directory);
+  if (!has_folder) return fail(has_folder);
+  if (!*has_folder) return {};
+  const auto of_log = places.log.list(storage::log_directory);
+  if (!of_log) return fail(of_log);
+  for (const std::string& name : *of_log) {
+    if (name == storage::synced_mark_name || storage::parse_spare_name(name)) {
+      return in_the_way("log_dir", storage::join(storage::log_directory, name));
+    }
+  }
+  return {};
+}
+
 Result<> check_new(const Places& places, const Identities& found, const Catalogue& catalogue) {
   const auto has_log = storage::Wal::is_there(places.log, storage::log_directory);
   if (!has_log) return fail(has_log);
   if (*has_log) return refuse("data is empty, but log_dir has a log: data is not mounted, or log_dir is wrong");
   if (found.snapshots) return refuse("data is empty, but snapshot_dir is in use: data is not mounted");
   if (!catalogue.empty()) return refuse("data contains groups, but its file zraft.id is missing");
-  return {};
+  return check_file_names(places);
 }
 
 // In this order, the next start accepts what a crash leaves. The data directory says whether the others must have an
@@ -121,10 +184,11 @@ struct Checked {
 };
 
 Result<Checked> read_and_check(const Places& places, const std::string& owner, std::uint64_t new_id) {
-  const auto found = read_identities(places, owner);
-  if (!found) return fail(found);
   const auto has_catalogue = places.data.exists(catalogue_path);
   if (!has_catalogue) return fail(has_catalogue);
+  if (Result<> free = *has_catalogue ? Result<>() : check_folder_names(places); !free) return fail(free);
+  const auto found = read_identities(places, owner);
+  if (!found) return fail(found);
   auto catalogue = read_catalogue(places.data);
   if (!catalogue) return fail(catalogue);
 

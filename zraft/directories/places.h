@@ -34,7 +34,8 @@ struct Claimed {
 
 // Reads the catalogue. For a new shard, creates everything except the log. `new_id`: a random id for a new shard.
 // Blocking. Errors that leave everything unchanged: corrupt (a directory is missing, damaged, or belongs to other
-// data), wrong_owner, unsupported. Other errors: io, no_space.
+// data), conflict (a new shard would overwrite a file of somebody else), wrong_owner, unsupported. Other errors: io,
+// no_space.
 [[nodiscard]] Result<Claimed> claim(const Places& places, const std::string& owner, std::uint64_t new_id);
 // Only reads, and fails where claim() would before it writes.
 [[nodiscard]] Result<> check_claim(const Places& places, const std::string& owner);

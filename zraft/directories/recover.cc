@@ -11,6 +11,7 @@
 
 #include "zraft/base/random.h"
 #include "zraft/directories/log_check.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/directories/places.h"
 #include "zraft/node/new_life.h"
 #include "zraft/raft/lineage.h"
@@ -61,10 +62,13 @@ Result<bool> has_machine(const StoppedHost& host, raft::GroupId log) {
   return *mark == snapshots::MachineMark::whole ? host.files.exists(snapshots::machine_directory_of(log)) : false;
 }
 
-// Gives each file below `from` a second name below `to`, durably.
+// Gives each file below `from` a second name below `to`, durably. A symbolic link stays a link, also if it is `from`.
 Result<> link_tree(storage::Files& files, const std::string& from, const std::string& to) {
+  const auto type = files.type_of(from);
+  if (!type) return fail(type);
+  if (!type->is_real_directory()) return files.link(from, to);
   const auto names = files.list(from);
-  if (!names) return files.link(from, to);
+  if (!names) return fail(names);
   if (Result<> made = files.make_directory(to); !made) return made;
   for (const std::string& name : *names) {
     if (Result<> linked = link_tree(files, storage::join(from, name), storage::join(to, name)); !linked) return linked;
@@ -192,7 +196,7 @@ class Recovering {
     wal_ = std::move(log->wal);
     made_.id = {draw()};
     do {
-      new_log_ = {draw()};
+      new_log_ = draw_log(random_, identity->id, survey_.catalogues.at(chosen_.host));
     } while (wal_->has(new_log_));
     Result<> copied = copy_snapshot();
     if (copied) copied = copy_machine();
@@ -221,22 +225,20 @@ class Recovering {
 
   Result<> copy_machine() {
     if (!chosen_.has_machine) return {};
-    for (const auto directory_of : {snapshots::machine_directory_of, snapshots::journal_directory_of}) {
+    for (const char* folder : {snapshots::machines_directory, snapshots::journals_directory}) {
+      const auto directory_of = [folder](raft::GroupId log) { return storage::join(folder, storage::hex(log.value)); };
       const Result<bool> is_there = host().files.exists(directory_of(chosen_.entry.log));
       if (!is_there) return fail(is_there);
       if (!*is_there) continue;
       Result<> linked = link_tree(host().files, directory_of(chosen_.entry.log), directory_of(new_log_));
+      if (linked) linked = host().files.sync_directory(folder);
       if (!linked) return linked;
     }
     return snapshots::write_machine_mark(host().snapshot_files, new_log_, snapshots::MachineMark::whole);
   }
 
   // Errors are ignored: the next start of the host removes the rest.
-  void forget_snapshot() {
-    if (chosen_.has_machine)
-      static_cast<void>(storage::remove_tree(host().files, snapshots::machine_directory_of(new_log_)));
-    static_cast<void>(storage::remove_all_snapshots(host().snapshot_files, snapshots::snapshot_directory_of(new_log_)));
-  }
+  void forget_snapshot() { static_cast<void>(remove_member_files(host().files, host().snapshot_files, new_log_)); }
 
   // The entries are written after the start record and not together with it: the start is written as one batch, and
   // there may be gigabytes of entries. A crash in between is harmless, because no catalogue names the log yet.

@@ -11,7 +11,7 @@
 namespace zraft::snapshots {
 namespace {
 
-constexpr int measured_depth = 4;  // symbolic links may form a circle
+constexpr int measured_depth = 4;
 
 std::string journal_path_of(raft::GroupId log, std::uint8_t file) {
   return storage::join(journal_directory_of(log), std::to_string(file));
@@ -19,8 +19,11 @@ std::string journal_path_of(raft::GroupId log, std::uint8_t file) {
 
 // NOLINTNEXTLINE(misc-no-recursion): measured_depth
 std::uint64_t bytes_below(storage::Files& files, const std::string& path, int depth) {
+  const storage::FileType type = files.type_of(path).value_or(storage::FileType{});
+  if (type.is_link && depth > 0) return 0;
+  if (type.kind == storage::FileType::Kind::file) return files.size_of(path).value_or(0);
   const auto names = files.list(path);
-  if (!names) return files.size_of(path).value_or(0);
+  if (!names) return 0;
   std::uint64_t bytes = 0;
   for (const std::string& name : *names) {
     if (depth < measured_depth) bytes += bytes_below(files, storage::join(path, name), depth + 1);
@@ -32,6 +35,11 @@ std::uint64_t bytes_below(storage::Files& files, const std::string& path, int de
 
 std::string journal_directory_of(raft::GroupId log) {
   return storage::join(journals_directory, storage::hex(log.value));
+}
+
+bool is_name_of_journal(const std::string& name) {
+  const std::size_t digits = std::min(name.find_first_not_of("0123456789"), name.size());
+  return digits > 0 && digits <= 3 && (digits == name.size() || name.substr(digits) == ".tmp");
 }
 
 Result<Bytes> read_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file, std::uint64_t size) {

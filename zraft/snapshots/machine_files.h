@@ -15,6 +15,8 @@ namespace zraft::snapshots {
 // Each member has one directory in it, named after its log, once it needs one.
 constexpr const char* journals_directory = "sessions";
 [[nodiscard]] std::string journal_directory_of(raft::GroupId log);
+// Whether the name is that of a file of the journal, or of its temporary file.
+[[nodiscard]] bool is_name_of_journal(const std::string& name);
 
 // See session::JournalFiles.
 [[nodiscard]] Result<Bytes> read_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
@@ -22,7 +24,7 @@ constexpr const char* journals_directory = "sessions";
 [[nodiscard]] Result<> write_journal_file(storage::Files& files, raft::GroupId log, std::uint8_t file,
                                           std::uint64_t offset, BytesView bytes);
 
-// The size of the files of the machine, as far as they can be seen.
+// The size of the files of the machine, as far as they can be seen. Symbolic links in its directory do not count.
 [[nodiscard]] std::uint64_t machine_bytes(storage::Files& files, raft::GroupId log);
 
 }  // namespace zraft::snapshots

@@ -23,6 +23,9 @@ enum class MachineMark : std::uint8_t {
   restoring,  // a restore has begun, and may have replaced a part of the state
 };
 
+// Whether the name is that of the mark, or of its temporary file.
+[[nodiscard]] bool is_name_of_mark(const std::string& name);
+
 // `files`: those of the snapshots. A damaged file counts as `restoring`. Errors: io.
 [[nodiscard]] Result<MachineMark> read_machine_mark(storage::Files& files, raft::GroupId log);
 // The mark is durable when this returns. Errors: io, no_space.

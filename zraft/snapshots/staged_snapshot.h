@@ -9,6 +9,7 @@
 // durable (storage::IncomingSnapshot). A start of the host removes a staged snapshot. All functions block.
 #pragma once
 
+#include <algorithm>
 #include <string>
 
 #include "zraft/snapshots/peer_snapshots.h"
@@ -19,6 +20,22 @@ namespace zraft::snapshots {
 
 [[nodiscard]] inline std::string staged_directory_of(const std::string& group) {
   return storage::join(snapshots_directory, "staged-" + group);
+}
+
+[[nodiscard]] inline bool is_staged_directory(const std::string& path) {
+  return path.starts_with(staged_directory_of(""));
+}
+
+// Does nothing unless `directory` is a real one with a staged snapshot. Other entries stay, and so does the directory
+// then. Errors: io.
+[[nodiscard]] inline Result<> remove_staged(storage::Files& files, const std::string& directory) {
+  const auto type = files.type_of(directory);
+  if (!type) return fail(type);
+  if (!type->is_real_directory()) return {};
+  const auto names = files.list(directory);
+  if (!names) return fail(names);
+  if (std::ranges::none_of(*names, storage::is_partial_name)) return {};
+  return storage::remove_own(files, directory, storage::is_partial_name);
 }
 
 // The folder for the files and the manifest.
