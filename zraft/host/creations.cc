@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "zraft/base/codec.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/snapshots/staged_snapshot.h"
 
 namespace zraft::host {
@@ -160,12 +161,13 @@ Result<std::optional<directories::CatalogueEntry>> Shard::Creations::entry_of(co
   if (std::ranges::find(undone_, key_of(body)) != undone_.end()) {
     return fail(Code::conflict, "the creation of the group " + body.group + " was undone; create it again");
   }
+  const raft::GroupId log = directories::draw_log(shard_.random_, shard_.directory_id_, shard_.catalogue_);
   directories::CatalogueEntry entry{.group = body.group,
                                     .group_id = body.group_id,
                                     .backend = body.backend,
                                     .self = body.self,
                                     .peer = body.peer,
-                                    .log = {shard_.random_.next()},
+                                    .log = log,
                                     .file = directories::file_for_new_entry(shard_.catalogue_)};
   if (Result<> good = check_new(entry); !good) return fail(good);
   return entry;

@@ -9,6 +9,7 @@
 
 #include "zraft/directories/lease_file.h"
 #include "zraft/directories/log_check.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/directories/places.h"
 #include "zraft/host/creations.h"
 #include "zraft/net/peer_mesh.h"
@@ -204,19 +205,22 @@ Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
   }
   // The remaining groups are from creations that did not finish or were undone.
   for (const auto& [log, recovered] : logs) wal_->end_group(log, [](const Result<>&) {});
+  std::vector<raft::GroupId> ended;
+  for (const auto& [log, recovered] : logs) ended.push_back(log);
   std::ranges::reverse(to_start_);
-  clear_up();
+  clear_up(std::move(ended));
   return {};
 }
 
 // Called after the catalogue and the log were found to match, and before new members can be created.
-void Shard::clear_up() {
-  auto removed = std::make_shared<Result<>>();
-  const PeerFiles files{.data = seams_.files, .snapshots = seams_.snapshot_files};
-  seams_.worker.run([files, catalogue = catalogue_, removed] { *removed = remove_left_over(files, catalogue); },
-                    [this, life = lifetime_.watch(), removed] {
+void Shard::clear_up(std::vector<raft::GroupId> ended) {
+  auto problems = std::make_shared<std::vector<std::string>>();
+  const directories::KnownLogs known{.directory_id = directory_id_, .listed = catalogue_, .ended = std::move(ended)};
+  seams_.worker.run([&data = seams_.files, &snapshot_files = seams_.snapshot_files, known,
+                     problems] { *problems = directories::remove_left_over(data, snapshot_files, known); },
+                    [this, life = lifetime_.watch(), problems] {
                       if (life.is_over()) return;
-                      if (!*removed) return end_loading(*removed);
+                      for (const std::string& problem : *problems) say(LogLevel::warning, problem);
                       prepare_some();
                     });
 }

@@ -174,7 +174,7 @@ class Shard {
   [[nodiscard]] Result<> begin(Result<storage::Wal::Contents> contents);
   [[nodiscard]] Result<> run_catalogue(std::map<raft::GroupId, raft::Recovered> logs);
   [[nodiscard]] Result<> note_leases();
-  void clear_up();
+  void clear_up(std::vector<raft::GroupId> ended);
   void prepare_some();
   using Prepared = MoveOnlyFunction<void(PreparedPeer)>;
   void prepare(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then);
