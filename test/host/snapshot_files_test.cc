@@ -7,6 +7,8 @@
 #include <algorithm>
 
 #include "test/host/snapshot_world.h"
+#include "zraft/directories/member_files.h"
+#include "zraft/storage/directory.h"
 
 namespace zraft::host::test {
 namespace {
@@ -182,18 +184,22 @@ TEST_F(SnapshotFiles, ARefusedStartRemovesNoUnknownFiles) {
   begin(0);
   host().end();
   const sim::Process other = host().world.start(host().id, 0);
+  std::string folder;
   {
     sim::SimFiles files(host().disk, other);
-    ASSERT_TRUE(files.make_directory("snapshots/00000000000000ff").has_value());
+    Random random(1);
+    const std::uint64_t id = storage::read_identity(files, "").value().value().id;
+    folder = snapshots::snapshot_directory_of(directories::draw_log(random, id, {}));
+    ASSERT_TRUE(files.make_directory(folder).has_value());
   }
   host().world.kill(other);
   host().disk.on_end(Ending::killed);
   host().mounted.log = &host().disk;
   ASSERT_FALSE(host().start().has_value()) << "the log does not belong to this data";
-  EXPECT_FALSE(host().paths("00000000000000ff").empty());
+  EXPECT_FALSE(host().paths(folder).empty());
   host().mounted.log = &host().log_disk;
   host().must_start();
-  EXPECT_TRUE(host().paths("00000000000000ff").empty()) << "files of a destroyed peer";
+  EXPECT_TRUE(host().paths(folder).empty()) << "files of a destroyed peer";
 }
 
 TEST_F(SnapshotFiles, P62_W56_AFullDiskKeepsTheOldSnapshotAndTheLogAndIsRetried) {

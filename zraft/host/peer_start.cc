@@ -10,6 +10,7 @@
 
 #include "zraft/base/digest.h"
 #include "zraft/base/versions.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/node/guarded.h"
 #include "zraft/session/records_check.h"
 #include "zraft/snapshots/machine_files.h"
@@ -243,36 +244,6 @@ class MachineStart {
   std::optional<std::string> doubt_;  // why that state must be replaced
 };
 
-Result<> remove_tree(storage::Files& files, const std::string& path) {
-  if (const auto names = files.list(path)) {
-    for (const std::string& name : *names) {
-      if (Result<> removed = remove_tree(files, storage::join(path, name)); !removed) return removed;
-    }
-  }
-  return files.remove(path);
-}
-
-Result<> remove_if_there(storage::Files& files, const std::string& path) {
-  const auto is_there = files.exists(path);
-  if (!is_there) return fail(is_there);
-  return *is_there ? remove_tree(files, path) : Result<>();
-}
-
-Result<> remove_others(storage::Files& files, const std::string& directory, const directories::Catalogue& catalogue) {
-  const auto is_there = files.exists(directory);
-  if (!is_there) return fail(is_there);
-  if (!*is_there) return {};
-  const auto names = files.list(directory);
-  if (!names) return fail(names);
-  for (const std::string& name : *names) {
-    const bool is_known = std::ranges::any_of(
-        catalogue, [&](const directories::CatalogueEntry& entry) { return storage::hex(entry.log.value) == name; });
-    if (is_known) continue;
-    if (Result<> removed = remove_tree(files, storage::join(directory, name)); !removed) return removed;
-  }
-  return {};
-}
-
 Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, const Factory& factory,
                     const Options& options, const storage::Cancelled& is_cancelled, bool doubts_values,
                     PreparedPeer& peer) {
@@ -313,16 +284,7 @@ PreparedPeer prepare_peer(PeerFiles files, const directories::CatalogueEntry& en
 }
 
 void remove_peer(PeerFiles files, const directories::CatalogueEntry& entry) {
-  static_cast<void>(remove_if_there(files.snapshots, snapshots::snapshot_directory_of(entry.log)));
-  static_cast<void>(remove_if_there(files.data, snapshots::machine_directory_of(entry.log)));
-  static_cast<void>(remove_if_there(files.data, snapshots::journal_directory_of(entry.log)));
-}
-
-Result<> remove_left_over(PeerFiles files, const directories::Catalogue& catalogue) {
-  if (Result<> removed = remove_others(files.snapshots, snapshots::snapshots_directory, catalogue); !removed)
-    return removed;
-  if (Result<> removed = remove_others(files.data, snapshots::journals_directory, catalogue); !removed) return removed;
-  return remove_others(files.data, snapshots::machines_directory, catalogue);
+  static_cast<void>(directories::remove_member_files(files.data, files.snapshots, entry.log));
 }
 
 }  // namespace zraft::host

@@ -44,9 +44,7 @@ struct PeerFiles {
                                         const Factory& factory, const Options& options, raft::Recovered recovered,
                                         const storage::Cancelled& is_cancelled, bool doubts_values = false);
 
-// Removes the files of this member. Ignores errors. Blocks.
+// Removes the files of this member. After an error, the next start of the host removes the rest. Blocks.
 void remove_peer(PeerFiles files, const directories::CatalogueEntry& entry);
-// Removes the files of members that are not in the catalogue, because they were destroyed. Blocks.
-[[nodiscard]] Result<> remove_left_over(PeerFiles files, const directories::Catalogue& catalogue);
 
 }  // namespace zraft::host
