@@ -85,10 +85,10 @@ void BackupWriter::discard() {
 }
 
 Result<> check_absent(storage::Files& files, const std::string& path) {
-  const auto exists = files.exists(path);
-  if (!exists) return fail(exists);
-  if (*exists) return fail(Code::already_present, path + " exists already; choose another name, or remove it first");
-  return {};
+  const auto type = files.type_of(path);
+  if (!type) return fail(type);
+  if (!type->is_taken()) return {};
+  return fail(Code::already_present, path + " exists already; choose another name, or remove it first");
 }
 
 Result<std::shared_ptr<const BackupReader>> open_backup(storage::Files& files, const std::string& path) {

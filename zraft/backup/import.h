@@ -27,8 +27,9 @@ struct ImportedState {
 [[nodiscard]] Result<RestoreSource> source_of(ImportedState state);
 
 // Writes the state as the staged snapshot of a group (snapshots/staged_snapshot.h), and replaces an earlier one. Needs
-// only `write`. `directory`: the host's snapshot_dir. The files of the result stay readable when they are moved.
-// After an error nothing remains. Errors: those of the task; no_space, io.
+// only `write`. `directory`: the host's snapshot_dir. When a member takes the snapshot over, the files of the result
+// stay readable, except for parts, which the member does not fetch. After an error nothing remains.
+// Errors: those of the task; no_space, io.
 [[nodiscard]] Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group);
 // Does nothing if the group has no staged snapshot, for example because a member has taken it over.
 void remove_staged(const std::string& directory, const std::string& group);

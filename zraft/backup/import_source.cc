@@ -3,7 +3,6 @@
 // Implements stage() and source_of() of import.h. A snapshot task pushes its bytes, but a SnapshotSender pulls them. So
 // for source_of() the task runs on its own thread, and blocks until the sender has taken the previous chunk.
 #include <condition_variable>
-#include <filesystem>
 #include <functional>
 #include <future>
 #include <mutex>
@@ -192,7 +191,23 @@ class FolderWriter {
   std::future<Result<>> sync_;  // of the previous file
 };
 
-Result<RestoreSource> write_staged(ImportedState state, storage::Files& files, const std::string& folder) {
+// The result owns its loop.
+Result<std::shared_ptr<storage::Files>> files_in(const std::string& directory) {
+  struct Owner {
+    std::unique_ptr<net::EventLoop> loop;
+    std::unique_ptr<storage::RealFiles> files;
+  };
+  auto loop = net::EventLoop::open();
+  if (!loop) return fail(loop);
+  auto files = storage::RealFiles::look_at(**loop, directory);
+  if (!files) return fail(files);
+  const auto owner = std::make_shared<Owner>(Owner{.loop = std::move(*loop), .files = std::move(*files)});
+  return std::shared_ptr<storage::Files>(owner, owner->files.get());
+}
+
+Result<RestoreSource> write_staged(ImportedState state, const std::shared_ptr<storage::Files>& shared,
+                                   const std::string& folder) {
+  storage::Files& files = *shared;
   if (const Result<> made = files.make_directory(folder); !made) return fail(made);
   FolderWriter writer(files, folder);
   Result<RestoreSource> source =
@@ -201,11 +216,9 @@ Result<RestoreSource> write_staged(ImportedState state, storage::Files& files, c
   if (!source) return source;
   if (const Result<> ended = writer.end(); !ended) return fail(ended);
   if (const Result<> written = storage::write_manifest(files, folder, source->manifest); !written) return fail(written);
-  for (const storage::SnapshotFile& one : source->manifest.files) {
-    auto opened = files.open_to_send(storage::join(folder, one.name));
-    if (!opened) return fail(opened);
-    source->files.push_back(std::move(*opened));
-  }
+  auto opened = storage::open_folder_to_send(shared, folder, source->manifest);
+  if (!opened) return fail(opened);
+  source->files = std::move(*opened);
   return source;
 }
 
@@ -213,21 +226,19 @@ Result<RestoreSource> write_staged(ImportedState state, storage::Files& files, c
 
 Result<RestoreSource> stage(ImportedState state, const std::string& directory, const std::string& group) {
   remove_staged(directory, group);
-  const auto loop = net::EventLoop::open();
-  if (!loop) return fail(loop);
-  const auto files = storage::RealFiles::make(**loop, directory, storage::RealFiles::Method::thread);
+  const auto files = files_in(directory);
   if (!files) return fail(files);
   state.write_again = nullptr;
   const std::string folder = snapshots::staged_folder_of(group, {state.term, state.index});
-  Result<RestoreSource> source = write_staged(std::move(state), **files, folder);
+  Result<RestoreSource> source = write_staged(std::move(state), *files, folder);
   if (!source) remove_staged(directory, group);
   return source;
 }
 
 // After an error, the next start of the host removes the rest.
 void remove_staged(const std::string& directory, const std::string& group) {
-  std::error_code ignored;
-  std::filesystem::remove_all(storage::join(directory, snapshots::staged_directory_of(group)), ignored);
+  const auto files = files_in(directory);
+  if (files) static_cast<void>(snapshots::remove_staged(**files, snapshots::staged_directory_of(group)));
 }
 
 Result<RestoreSource> source_of(ImportedState state) {
