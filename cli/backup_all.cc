@@ -42,7 +42,7 @@ bool is_of_same_group(const std::string& name, const std::string& newest, std::s
 }
 
 // Removes the oldest backups of the group, and the incomplete files of earlier commands that were interrupted. Never
-// removes a backup that is newer than `newest`.
+// removes a backup that is newer than `newest`. Links and folders are the user's, and do not count as backups.
 void remove_old(const BackupAll& all, const std::string& group, const std::string& newest) {
   std::error_code error;
   std::set<std::filesystem::path> older;
@@ -50,9 +50,11 @@ void remove_old(const BackupAll& all, const std::string& group, const std::strin
   for (const auto& entry : std::filesystem::directory_iterator(all.directory, error)) {
     const std::string name = entry.path().filename().string();
     if (name >= newest || !is_of_same_group(name, newest, group.size())) continue;
+    if (!std::filesystem::is_regular_file(entry.symlink_status(error))) continue;
+    const std::size_t stem = name.find_last_not_of("0123456789") + 1;
     if (name.size() == newest.size()) {
       older.insert(entry.path());
-    } else if (name.compare(newest.size(), 5, ".tmp-") == 0) {
+    } else if (stem == newest.size() + 5 && stem < name.size() && name.compare(newest.size(), 5, ".tmp-") == 0) {
       excess.insert(entry.path());
     }
   }

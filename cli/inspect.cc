@@ -114,6 +114,12 @@ class Looking {
     auto names = files_.list(snapshots_directory);
     if (!names) return fail(names);
     for (const std::string& name : *names) {
+      const std::string path = storage::join(snapshots_directory, name);
+      const bool is_of_member = name.size() == 16 && name.find_first_not_of("0123456789abcdef") == std::string::npos;
+      if (!is_of_member && !name.starts_with("staged-")) continue;
+      const auto type = files_.type_of(path);
+      if (!type) return fail(type);
+      if (type->kind != storage::FileType::Kind::directory) continue;
       const auto entry = std::ranges::find_if(
           catalogue, [&](const directories::CatalogueEntry& any) { return storage::hex(any.log.value) == name; });
       if (auto done = look_at_peer(name, entry == catalogue.end() ? nullptr : &*entry); !done) return done;

@@ -17,11 +17,15 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A prefix that ends in a dash matches only if digits follow, because other files may belong to the user.
-bool has_prefix(const std::string& name, const std::string& prefix) {
+// A prefix that ends in a dash matches only a file, and only if digits follow, because others may belong to the user.
+bool has_prefix(const fs::directory_entry& entry, const std::string& prefix) {
+  const std::string name = entry.path().filename().string();
   if (!name.starts_with(prefix)) return false;
+  if (!prefix.ends_with('-')) return true;
   const std::string_view rest = std::string_view(name).substr(prefix.size());
-  return !prefix.ends_with('-') || rest.find_first_not_of("0123456789") == std::string_view::npos;
+  std::error_code ignored;
+  return !rest.empty() && rest.find_first_not_of("0123456789") == std::string_view::npos &&
+         fs::is_regular_file(entry.symlink_status(ignored));
 }
 
 void remove_all(const std::string& prefix) {
@@ -29,9 +33,7 @@ void remove_all(const std::string& prefix) {
   std::error_code ignored;
   const fs::path folder = begin.has_parent_path() ? begin.parent_path() : fs::path(".");
   for (const auto& entry : fs::directory_iterator(folder, ignored)) {
-    if (has_prefix(entry.path().filename().string(), begin.filename().string())) {
-      fs::remove_all(entry.path(), ignored);
-    }
+    if (has_prefix(entry, begin.filename().string())) fs::remove_all(entry.path(), ignored);
   }
 }
 

@@ -227,6 +227,12 @@ TEST_F(InspectTest, ShowsPartialSnapshotsAndRemovesNothing) {
   EXPECT_EQ(everything(), before);
 }
 
+TEST_F(InspectTest, SkipsForeignNamesAmongTheSnapshots) {
+  for (const char* name : {"notes.txt", "0123456789abcdef"}) std::ofstream(place_ / "data/snapshots" / name) << "text";
+  const Outcome verified = ask(What::snapshot_verify);
+  EXPECT_EQ(verified.status, Exit::done) << verified.problem;
+}
+
 TEST_F(InspectTest, ReadsShardsAndSeparateDirectories) {
   write(place_ / "data" / "shard-1", place_ / "big" / "shard-1");
   std::filesystem::create_directories(place_ / "big");

@@ -245,7 +245,10 @@ TEST(RocksKv, RemovesCheckpointsAfterACrash) {
     copy_as_after_a_crash(directory.path(), crashed.path());
   }
   EXPECT_EQ(plain_files(directory.path()).size(), 1U) << "an abandoned task removes its checkpoint";
+  fs::create_directory(crashed.path() / "checkpoint-2.tmp");
+  fs::create_directory(crashed.path() / "checkpoint-of-an-operator");
   EXPECT_EQ(open(crashed.path())->durable(), raft::Index{10});
+  EXPECT_TRUE(fs::remove(crashed.path() / "checkpoint-of-an-operator"));
   EXPECT_EQ(plain_files(crashed.path()).size(), 1U);
 }
 

@@ -93,9 +93,15 @@ class Backup(SystemTest):
         self.expect(None, 5, "backup", str(directory))
         directory.mkdir()
         interrupted, foreign = f"{GROUP}-20200101T000000Z.bak.tmp-7", f"{GROUP}-other-20200101T000000Z.bak"
-        for name in (interrupted, foreign):
+        note = directory / f"{interrupted}-notes"
+        links = [directory / f"{GROUP}-2020010{n}T000000Z.bak" for n in (2, 3)]
+        for name in (interrupted, foreign, note.name):
             (directory / name).touch()
+        for link in links:
+            link.symlink_to(foreign)
         printed = self.expect(None, 0, "backup", str(directory), "--keep", "2").stdout
+        for kept in (note, *links):
+            kept.unlink()
         self.assertEqual(printed.count("; verified by a trial restore\n"), 2, printed)
 
         def backups():

@@ -529,7 +529,9 @@ TEST_F(EtcdDirectory, OldFilesAreSetAsideAndNeverOverwritten) {
   write("member/snap/db", test::DatabaseSample().bytes());
   EXPECT_EQ(set_old_files_aside(directory_), false) << "an empty database is not worth keeping";
   EXPECT_FALSE(has("member/snap/db"));
+  write("member/snap/copy.db", "of an operator");
   EXPECT_EQ(set_old_files_aside(saved()), true);
+  EXPECT_TRUE(has("member/snap/copy.db"));
   EXPECT_TRUE(has("member/snap/before-zraft/db") && has("member/snap/before-zraft-2/db"));
   EXPECT_EQ(admit_etcd(directory_), Result<>());
   EXPECT_FALSE(has("member/.touch") || has("member/snap/.touch"));

@@ -55,6 +55,10 @@ Result<bool> move_aside(const std::string& folder, std::initializer_list<const c
     if (!found) return fail(found);
     names.insert(names.end(), found->begin(), found->end());
   }
+  // A name such as "backup.db" is not of etcd.
+  std::erase_if(names, [](const std::string& name) {
+    return name.ends_with("db") && name != "db" && !name.ends_with(".snap.db");
+  });
   if (names.empty()) return false;
   std::error_code error;
   fs::path aside = folder + "/before-zraft";

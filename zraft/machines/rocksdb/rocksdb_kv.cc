@@ -331,6 +331,13 @@ Result<> Database::checkpoint(const std::string& path) {
 
 Result<> Database::verify() { return checked(db_->VerifyChecksum(), path_); }
 
+// "checkpoint-<number>". RocksDB appends ".tmp" while it fills the directory.
+bool is_checkpoint_name(std::string_view name) {
+  if (name.ends_with(".tmp")) name.remove_suffix(4);
+  const std::string_view stem = name.substr(0, name.find_last_not_of("0123456789") + 1);
+  return stem == "checkpoint-" && stem != name;
+}
+
 // A directory that is removed with the task that uses it, whether the task runs or not.
 class Temporary {
  public:
@@ -392,7 +399,7 @@ Result<> RocksKv::State::remove_leftovers() {
   std::vector<fs::path> leftovers;
   for (fs::directory_iterator at(directory, error); !error && at != fs::directory_iterator(); at.increment(error)) {
     const std::string name = at->path().filename().string();
-    if (name.starts_with("checkpoint-") || name == "restoring" || name == "replaced") leftovers.push_back(at->path());
+    if (is_checkpoint_name(name) || name == "restoring" || name == "replaced") leftovers.push_back(at->path());
   }
   if (auto ok = checked(error, directory); !ok) return ok;
   for (const fs::path& leftover : leftovers) {
