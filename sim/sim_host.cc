@@ -11,6 +11,7 @@
 #include "zraft/base/check.h"
 #include "zraft/host/host_memory.h"
 #include "zraft/raft/describe.h"
+#include "zraft/storage/directory.h"
 
 namespace zraft::sim {
 
@@ -31,7 +32,11 @@ SimHost::SimHost(World& world, Fabric& fabric, RaftCheckers& checkers, Machines&
 
 SimHost::~SimHost() { end(Ending::killed); }
 
-Result<> SimHost::start() { return start(disk_); }
+Result<> SimHost::start() {
+  add_foreign_files();
+  refused_opens_at_start_ = disk_.counts().refused_opens;
+  return start(disk_);
+}
 
 std::optional<Result<>> SimHost::start_without_data(SimHost* other) {
   if (disk_.find("log/zraft.id") == nullptr) return std::nullopt;
@@ -111,6 +116,48 @@ Result<> SimHost::start(Disk& data) {
   host_ = std::move(*opened);
   world_.narrate(id_, "is up");
   look();
+  return {};
+}
+
+// Every second host shares its directories with a program, and has an operator who leaves copies and notes there.
+void SimHost::add_foreign_files() {
+  if (id_.value % 2 != 0) return;
+  for (std::size_t number = 0; number < options_.shards; ++number) {
+    const std::string shard = directories::directory_of_shard(number);
+    for (const char* path : {"sessions/user-17.json", "sessions/0123456789abcdef/0", "machines/0123456789abcdef/db",
+                             "snapshots/lost+found/#1", "snapshots/staged-release/notes", "log/wal-1.copy"}) {
+      disk_.add_foreign(storage::join(shard, path));
+    }
+    const std::string folders = storage::join(shard, "snapshots");
+    for (const std::string& name : disk_.names_in(folders)) {
+      if (name.size() != storage::hex(0).size()) continue;
+      for (const char* rest : {".before-repair/machine", "/tmp-notes", "/part-1-1.copy/notes"}) {
+        disk_.add_foreign(storage::join(folders, name) + rest);
+      }
+    }
+  }
+}
+
+std::string SimHost::needless_file() const {
+  // Without a descriptor, a removal fails and is left to the next start.
+  if (!is_loaded() || disk_.counts().refused_opens != refused_opens_at_start_) return {};
+  for (std::size_t number = 0; number < host_->shards().size(); ++number) {
+    const directories::Catalogue& catalogue = host_->shards()[number]->catalogue();
+    for (const char* kind : {"snapshots", "machines", "sessions"}) {
+      const std::string folders = storage::join(directories::directory_of_shard(number), kind);
+      for (const std::string& member : disk_.names_in(folders)) {
+        std::string folder = storage::join(folders, member);
+        const bool is_listed =
+            std::ranges::any_of(catalogue, [&](const auto& entry) { return storage::hex(entry.log.value) == member; });
+        if (!is_listed && !disk_.holds_foreign(folder)) return folder;
+        for (const std::string& name : disk_.names_in(folder)) {
+          std::string path = storage::join(folder, name);
+          const bool is_needed = is_listed && !name.starts_with("part-") && !name.starts_with("tmp-");
+          if (!is_needed && !disk_.holds_foreign(path)) return path;
+        }
+      }
+    }
+  }
   return {};
 }
 

@@ -115,6 +115,9 @@ class SimHost : private host::Watcher {
   void set_program_version(std::uint32_t version) { options_.host.program_version = version; }  // from the next start
   // The reason why the host last stopped by itself.
   [[nodiscard]] const std::string& last_words() const { return last_words_; }
+  // The path of a file or folder of zraft that nobody needs: of a member that no catalogue lists, or of a snapshot that
+  // is half fetched or temporary. Empty: there is none, or the host is not loaded.
+  [[nodiscard]] std::string needless_file() const;
 
  private:
   // Everything that exists only as long as the process.
@@ -129,6 +132,7 @@ class SimHost : private host::Watcher {
   };
 
   Result<> start(Disk& data);
+  void add_foreign_files();
   [[nodiscard]] host::Options with_drawn_timers();
   void on_event(const directories::CatalogueEntry& peer, const raft::Event& event) override;
   void on_applied(const directories::CatalogueEntry& peer, const raft::Record& record,
@@ -152,6 +156,7 @@ class SimHost : private host::Watcher {
   std::map<directories::PeerKey, raft::Index> snapshots_;
   std::string last_words_;
   std::optional<Error> refusal_;
+  std::uint64_t refused_opens_at_start_ = 0;
   std::uint64_t quiesced_ = 0;
   std::uint64_t old_log_uses_ = 0;
   Duration command_time_;
