@@ -85,6 +85,17 @@ void Cluster::live() {
     await_end_of_sessions();
   }
   if (broken_.empty()) end_calm(healed);
+  for (const auto& host : hosts_) {
+    // A snapshot may be in progress. run_until() checks after each event, which is too often for a walk of the disk.
+    for (int round = 0; round < 60 && broken_.empty() && !host->needless_file().empty(); ++round) {
+      run_for(Duration::seconds(1));
+    }
+    const std::string name = world_.name_of(host->id());
+    const std::string harmed = host->disk().harmed_foreign();
+    const std::string needless = host->needless_file();
+    if (broken_.empty()) expect(harmed.empty(), "I76", name + " has removed or changed the foreign file " + harmed);
+    if (broken_.empty()) expect(needless.empty(), "I77", name + " keeps " + needless + ", which nobody needs");
+  }
 }
 
 // The hosts that live are a quorum, and some of them may need a snapshot first.
