@@ -53,6 +53,7 @@ Result<> LogIndex::truncate(raft::GroupId id, raft::Index from) {
   }
   if ((*group)->last < from) return {};
   (*group)->last = from - 1;
+  if (from <= std::max((*group)->held_from, next((*group)->base.last.index))) (*group)->held.clear();
   for (auto& [segment, index] : (*group)->held) index = std::min(index, from - 1);
   return {};
 }
@@ -63,9 +64,10 @@ Result<> LogIndex::append(raft::GroupId id, std::uint64_t segment, raft::Index i
   if (index != next((*group)->last)) {
     return fail(Code::corrupt, name_of(id) + ": index " + text(index) + " follows " + text((*group)->last));
   }
+  auto& held = (*group)->held;
+  if (held.empty()) (*group)->held_from = index;
   index = index + (count - 1);
   (*group)->last = index;
-  auto& held = (*group)->held;
   if (held.empty() || held.back().first != segment) held.emplace_back(segment, index);
   held.back().second = index;
   return {};
@@ -99,9 +101,16 @@ Result<> LogIndex::adopt(raft::GroupId group, const CarryItem& item) {
   return {};
 }
 
+void LogIndex::keep_damaged(raft::GroupId id, std::uint64_t oldest, raft::Index lost_to) {
+  Group& group = groups_.at(id);
+  group.kept_from = oldest;
+  group.lost_to = lost_to;
+}
+
 std::uint64_t LogIndex::first_needed(std::uint64_t newest) const {
   std::uint64_t first = newest;
   for (const auto& [id, group] : groups_) {
+    if (group.keeps_damaged()) first = std::min(first, group.kept_from);
     for (const auto& [segment, index] : group.held) {
       if (index > group.base.last.index) {
         first = std::min(first, segment);

@@ -30,6 +30,12 @@ class LogIndex {
     raft::Index last;
     // For each segment with entries of this group, the last index in it. Oldest first.
     std::vector<std::pair<std::uint64_t, raft::Index>> held;
+    raft::Index held_from = {};  // `held` has no entry before this one
+    // See keep_damaged().
+    std::uint64_t kept_from = 0;
+    raft::Index lost_to = {};
+
+    [[nodiscard]] bool keeps_damaged() const { return base.last.index < lost_to && !state.is_incomplete; }
   };
 
   Result<> start(raft::GroupId group, const raft::SnapshotMeta& base);
@@ -42,6 +48,9 @@ class LogIndex {
   // state of an unknown group, if the first segments of the log were removed.
   Result<> agree(raft::GroupId group, const CarryItem& item) const;
   Result<> adopt(raft::GroupId group, const CarryItem& item);
+  // The entries of the group up to `lost_to` could not be read, but an operator may still restore their files. So the
+  // group needs all segments from `oldest` on, until its base has passed these entries or it is incomplete.
+  void keep_damaged(raft::GroupId group, std::uint64_t oldest, raft::Index lost_to);
 
   [[nodiscard]] const std::map<raft::GroupId, Group>& groups() const { return groups_; }
   [[nodiscard]] bool has(raft::GroupId group) const { return groups_.contains(group); }

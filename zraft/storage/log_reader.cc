@@ -157,8 +157,8 @@ Result<raft::Recovered> LogReader::take_group(raft::GroupId id, const LogIndex::
   const bool has_gap = wanted < first;
   // A snapshot has the effects of the entries in a gap. An incomplete group has lost the mark that says so.
   if (has_gap && !is_incomplete && !(covered && first <= next(covered(id)))) {
-    return fail(Code::corrupt, name_of(id) + ": entries " + std::to_string(wanted.value) + " to " +
-                                   std::to_string(first.value - 1) + " are gone: older segments are missing");
+    gaps_[id] = name_of(id) + ": entries " + std::to_string(wanted.value) + " to " + std::to_string(first.value - 1) +
+                " are gone: older segments are missing";
   }
   const raft::Term last_term = entries.empty() ? group.base.last.term : entries.back().term();
   if (group.state.term < last_term) {

@@ -37,6 +37,8 @@ class LogReader {
   // end are missing, so all groups are incomplete. `covered`: see recovery.h. Errors: corrupt.
   Result<std::map<raft::GroupId, raft::Recovered>> take_groups(
       bool has_lost_batches, const std::function<raft::Index(raft::GroupId)>& covered = nullptr);
+  // After take_groups(): the groups that lack entries which they need, each with a text that names the entries.
+  [[nodiscard]] const std::map<raft::GroupId, std::string>& gaps() const { return gaps_; }
 
   [[nodiscard]] const LogIndex& log_index() const { return log_index_; }
   [[nodiscard]] std::uint64_t sequence() const { return sequence_; }  // of the last batch
@@ -63,6 +65,7 @@ class LogReader {
   const std::uint64_t directory_;
   LogIndex log_index_;
   std::map<raft::GroupId, Entries> entries_;
+  std::map<raft::GroupId, std::string> gaps_;
   std::uint64_t first_ = 0;    // the first segment read
   std::uint64_t segment_ = 0;  // the current segment
   std::uint64_t sequence_ = 0;

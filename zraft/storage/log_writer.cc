@@ -72,6 +72,8 @@ void LogWriter::submit(Unit unit) {
   if (!is_whole(unit)) {
     for (const raft::Record& record : unit.write.entries) unit.size += entry_cost(record);
   }
+  if (unit.is_whole) rewritten_at_[unit.group] = fresh_bytes_;
+  if (unit.kind == Kind::end) rewritten_at_.erase(unit.group);
   unit.since = loop_.now();
   queued_bytes_ += unit.size;
   queue_.push_back(std::move(unit));
@@ -99,6 +101,18 @@ bool LogWriter::has_room_to_grow(std::size_t bytes) const {
   const std::uint64_t deletions = segments_for_deletions * pool_->segment_size();
   if (pool_->left() / 4 < bytes + deletions) pool_->measure();
   return pool_->lacks_descriptors() || (bytes <= pool_->left() && has_room(deletions));
+}
+
+// A rewrite fills segments too, which makes the entries of other groups old. So it is repeated only after as many fresh
+// bytes. Otherwise some large groups would rewrite their entries in turn, for ever.
+bool LogWriter::is_worth_rewriting(raft::GroupId id, std::size_t bytes) const {
+  const auto group = log_index_.groups().find(id);
+  if (group == log_index_.groups().end() || group->second.held.empty() || group->second.keeps_damaged()) return false;
+  const std::uint64_t oldest = group->second.held.front().first;
+  if (oldest < damaged_before_) return true;
+  const auto last = rewritten_at_.find(id);
+  if (last != rewritten_at_.end() && fresh_bytes_ - last->second < bytes) return false;
+  return bytes <= (current_.number - oldest) * pool_->segment_size() / 2;
 }
 
 // Runs at the end of the current turn of the loop, so that the writes of all groups in one turn form one batch.
@@ -148,6 +162,8 @@ bool LogWriter::place(Batch& batch, Unit& unit) {
     place_head(batch, unit);
     unit.is_begun = true;
   }
+  batch.is_fresh = batch.is_fresh || !unit.is_whole;
+  if (unit.is_whole) batch.rewritten += unit.size;
   const auto rest = std::span(unit.write.entries).subspan(unit.placed);
   std::size_t count = 0;
   for (std::size_t size = 0; count < rest.size() && fits(size + entry_cost(rest[count])); ++count) {
@@ -218,6 +234,7 @@ void LogWriter::issue(Batch batch) {
                      .chain = tail_.chain,
                      .block = static_cast<std::uint32_t>(tail_.offset / block_size)};
   Pieces pieces = std::move(batch.items).finish(header);
+  if (batch.is_fresh) fresh_bytes_ += header.extent() - std::min<std::uint64_t>(batch.rewritten, header.extent());
   const std::uint64_t offset = tail_.offset;
   tail_ = {.offset = offset + header.extent(),
            .sequence = header.sequence,

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -75,6 +76,7 @@ class LogWriter {
   // snapshot marks.
   [[nodiscard]] bool has_room(std::size_t bytes) const;
   [[nodiscard]] bool has_room_to_grow(std::size_t bytes) const;
+  [[nodiscard]] bool is_worth_rewriting(raft::GroupId group, std::size_t bytes) const;  // see Wal
 
   // The closed segments that are still needed, oldest first.
   [[nodiscard]] const std::deque<ClosedSegment>& closed() const { return closed_; }
@@ -89,6 +91,8 @@ class LogWriter {
     bool durable = false;
     bool is_begun = false;  // contains a unit, even if that needs no bytes
     bool frees = false;     // contains an item that can make old segments unnecessary
+    bool is_fresh = false;  // contains a unit that is no rewrite
+    std::size_t rewritten = 0;  // the size of the other units
   };
 
   void pump_soon();
@@ -129,6 +133,8 @@ class LogWriter {
   std::uint64_t unneeded_before_ = 0;    // no group needs the segments before this one, by the durable batches
   std::uint64_t unneeded_at_start_ = 0;  // the same at the start of the current segment
   std::uint64_t damaged_before_ = 0;     // no start can read the segments before this one
+  std::uint64_t fresh_bytes_ = 0;        // of all batches so far, without the rewrites
+  std::map<raft::GroupId, std::uint64_t> rewritten_at_;  // fresh_bytes_ at the last rewrite
   node::TimerId idle_timer_;
   node::Lifetime lifetime_;
 };

@@ -32,7 +32,7 @@ class Recovery {
  public:
   // Reads the segments from `first` on as a complete log. `skips_unread`: an earlier one failed with an I/O error.
   Recovery(Files& files, std::string directory, const Identity& identity, bool only_looks, std::uint64_t first,
-           bool skips_unread = false, Covered covered = nullptr)
+           bool skips_unread = false, Covered covered = nullptr, WillRun will_run = nullptr)
       : files_(files),
         directory_(std::move(directory)),
         identity_(identity),
@@ -40,6 +40,7 @@ class Recovery {
         first_(first),
         skips_unread_(skips_unread),
         covered_(std::move(covered)),
+        will_run_(std::move(will_run)),
         reader_(identity.id) {}
 
   Result<RecoveredLog> run();
@@ -48,6 +49,7 @@ class Recovery {
 
   // The segment that could not be read, if the log was refused because of its content.
   [[nodiscard]] std::optional<std::uint64_t> damaged() const { return damaged_; }
+  [[nodiscard]] bool has_gaps() const { return !reader_.gaps().empty(); }
 
  private:
   Result<Names> list();
@@ -62,6 +64,8 @@ class Recovery {
   Result<> drop_unused(RecoveredLog& log);
   Result<bool> find_lost_batches();
   Result<std::map<raft::GroupId, raft::Recovered>> take_groups(bool has_lost_batches);
+  [[nodiscard]] Result<> check_gaps() const;
+  void note_gaps(RecoveredLog& log);
   [[nodiscard]] std::string path(std::size_t which) const;
   [[nodiscard]] std::string end_of_log(std::size_t witness) const;
 
@@ -72,6 +76,7 @@ class Recovery {
   const std::uint64_t first_;
   const bool skips_unread_;
   const Covered covered_;
+  const WillRun will_run_;
   std::uint64_t oldest_ = 0;                // the oldest segment file, read or not, from which on none is missing
   std::vector<std::uint64_t> before_a_gap_;  // the older ones
   std::optional<std::uint64_t> damaged_;
@@ -267,14 +272,46 @@ Result<> Recovery::read_all() {
 Result<std::map<raft::GroupId, raft::Recovered>> Recovery::take_groups(bool has_lost_batches) {
   auto groups = reader_.take_groups(has_lost_batches, covered_);
   if (!groups) return fail(groups.error().code, directory_ + ": " + groups.error().text + what_to_do);
+  if (auto tolerated = check_gaps(); !tolerated) return fail(tolerated);
   // A member that lost entries can start with a gap. But an I/O error may pass, so it is no reason to give up more.
-  const auto has_gap = [](const auto& one) {
+  const auto has_gap = [this](const auto& one) {
+    if (will_run_ && !will_run_(one.first)) return false;
     return one.second.hard_state.is_incomplete && (!one.second.later.empty() || one.second.lost_up_to.value != 0);
   };
   if (skips_unread_ && std::ranges::any_of(*groups, has_gap)) {
     return fail(Code::io, directory_ + ": a group needs a segment that cannot be read");
   }
   return groups;
+}
+
+// An I/O error may pass, so it is no reason to run without a group.
+Result<> Recovery::check_gaps() const {
+  const auto& gaps = reader_.gaps();
+  const auto is_intact = [&](const auto& one) { return will_run_(one.first) && !gaps.contains(one.first); };
+  const bool can_others_run =
+      will_run_ && !skips_unread_ && std::ranges::any_of(reader_.log_index().groups(), is_intact);
+  for (const auto& [id, text] : gaps) {
+    const bool is_needed = !will_run_ || will_run_(id);
+    if (is_needed && !can_others_run) return fail(Code::corrupt, directory_ + ": " + text + what_to_do);
+  }
+  return {};
+}
+
+void Recovery::note_gaps(RecoveredLog& log) {
+  for (const auto& [id, text] : reader_.gaps()) {
+    raft::Recovered& group = log.groups.at(id);
+    log.log_index.keep_damaged(id, oldest_, group.snapshot_min());
+    log.has_skipped_segments = true;
+    if (will_run_(id)) {
+      before_a_gap_.clear();
+      story_.push_back(text + ". Its member waits for a snapshot of another one, and the other groups run. The log " +
+                       "keeps all its files until this member is repaired or destroyed");
+    } else {
+      group.hard_state.is_incomplete = true;
+      log.given_up.push_back(id);
+      story_.push_back(text + ". Its member was removed, so nothing needs them");
+    }
+  }
 }
 
 // The log looks complete, because zeros follow its end. The synced mark can show that batches are missing.
@@ -340,11 +377,12 @@ Result<RecoveredLog> Recovery::run() {
   // Everything that could be refused was checked. From here on, files are changed.
   if (auto ok = cut(); !ok) return fail(ok);
   RecoveredLog log;
-  if (auto ok = drop_unused(log); !ok) return fail(ok);
   log.has_lost_batches = *lost;
   log.has_skipped_segments = first_ != 0;
   log.log_index = reader_.log_index();
   log.groups = std::move(*groups);
+  note_gaps(log);
+  if (auto ok = drop_unused(log); !ok) return fail(ok);
   log.first_segment = oldest_;
   for (std::size_t which = 0; which < last_; ++which) {
     log.closed.push_back({.number = looked_at_[which].number, .sequence = looked_at_[which].sequence});
@@ -364,17 +402,19 @@ Result<RecoveredLog> Recovery::run() {
 // entry.
 template <class Log>
 Result<Log> read_log(Files& files, const std::string& directory, const Identity& identity, bool only_looks,
-                     const Covered& covered, Result<Log> (Recovery::*read)()) {
+                     const Covered& covered, const WillRun& will_run, Result<Log> (Recovery::*read)()) {
   std::uint64_t first = 0;
   bool skips_unread = false;
   std::optional<Error> refusal;  // the error of the first attempt, with all segments
   while (true) {
-    Recovery recovery(files, directory, identity, only_looks, first, skips_unread, covered);
+    Recovery recovery(files, directory, identity, only_looks, first, skips_unread, covered, will_run);
     Result<Log> log = (recovery.*read)();
     if (log && refusal) {
-      log->story.insert(log->story.begin(), "no group needs the segments before " + segment_name(first) +
-                                                " any more, and one of them is damaged: " +
-                                                refusal->text.substr(0, refusal->text.find(what_to_do)));
+      const std::string what = recovery.has_gaps()
+                                   ? "the segments before " + segment_name(first) + " are skipped, because"
+                                   : "no group needs the segments before " + segment_name(first) + " any more, and";
+      log->story.insert(log->story.begin(),
+                        what + " one of them is damaged: " + refusal->text.substr(0, refusal->text.find(what_to_do)));
     }
     if (log) return log;
     if (!refusal) refusal = log.error();
@@ -387,13 +427,13 @@ Result<Log> read_log(Files& files, const std::string& directory, const Identity&
 }  // namespace
 
 Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity,
-                             const Covered& covered) {
-  return read_log(files, directory, identity, false, covered, &Recovery::run);
+                             const Covered& covered, const WillRun& will_run) {
+  return read_log(files, directory, identity, false, covered, will_run, &Recovery::run);
 }
 
 Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity,
                              const Covered& covered) {
-  return read_log(files, directory, identity, true, covered, &Recovery::look);
+  return read_log(files, directory, identity, true, covered, nullptr, &Recovery::look);
 }
 
 Result<InspectedLog> inspect_up_to_damage(Files& files, const std::string& directory, const Identity& identity) {

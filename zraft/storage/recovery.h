@@ -9,6 +9,10 @@
 //
 // Damage in segments that no group needs is harmless: the segments after them are read as a complete log. A group does
 // not need the entries that its snapshot covers, although it keeps the newest of them for members that lag.
+//
+// Damage in what only some groups need does not stop the others. A group that will never run again loses these entries.
+// Any other one is returned with its gap, and no segment is removed until it is repaired or ended. If no group could
+// run, the log is refused.
 #pragma once
 
 #include <deque>
@@ -28,6 +32,8 @@ namespace zraft::storage {
 
 // Returns the last index that the newest snapshot of this group covers; 0: there is none. Blocks. Null: the same as 0.
 using Covered = std::function<raft::Index(raft::GroupId)>;
+// Returns false for a group that will never run again. Null: a gap in any group is a reason to refuse the log.
+using WillRun = std::function<bool(raft::GroupId)>;
 
 // The end of the log.
 struct Tail {
@@ -51,13 +57,15 @@ struct RecoveredLog {
   // Durable batches at the end are missing. Sets HardState::is_incomplete of every group.
   bool has_lost_batches = false;
   bool has_skipped_segments = false;  // because one of them is damaged or missing
+  // The groups that will never run, and have lost entries. Their HardState::is_incomplete is set, but not written yet.
+  std::vector<raft::GroupId> given_up;
 };
 
 // Blocks. Requires: the directory is locked, and `identity` is its identity. Errors: corrupt, unsupported, io,
 // wrong_owner. The text contains the file, the offset, the sequence number and what to do. After an error nothing was
 // changed.
 Result<RecoveredLog> recover(Files& files, const std::string& directory, const Identity& identity,
-                             const Covered& covered = nullptr);
+                             const Covered& covered = nullptr, const WillRun& will_run = nullptr);
 
 // Returns what recover() would find, without changing the directory. Blocks. Requires: nobody writes to the directory.
 // Errors: as for recover().

@@ -15,8 +15,6 @@
 namespace zraft::storage {
 namespace {
 
-constexpr std::size_t rewritten_max = std::size_t{256} << 20;  // limited, because all groups wait for this write
-
 class LogOfGroup final : public node::GroupLog {
  public:
   LogOfGroup(LogWriter& writer, Files& files, const OldLog::Source& source, raft::GroupId group)
@@ -140,7 +138,7 @@ Result<Wal::Contents> Wal::read(Files& files, Options options) {
   fit_to_disk(files, options);
   auto identity = identify(files, options);
   if (!identity) return fail(identity);
-  auto log = recover(files, options.directory, *identity, options.covered);
+  auto log = recover(files, options.directory, *identity, options.covered, options.will_run);
   if (!log) return fail(log);
   Contents contents;
   auto mark = std::make_unique<SyncedMark>(files, options.directory, identity->id);
@@ -185,7 +183,7 @@ Wal::Opened Wal::begin(node::Loop& loop, node::Worker& worker, Files& files, Con
   // is_incomplete must be durable before anything else is written, and before the synced mark that showed the loss is
   // replaced.
   for (const auto& [id, group] : log.groups) {
-    if (!log.has_lost_batches) break;
+    if (!log.has_lost_batches && !std::ranges::binary_search(log.given_up, id)) continue;
     writer->submit({.kind = LogWriter::Unit::Kind::write,
                     .group = id,
                     .write = {.id = {}, .hard_state = group.hard_state, .truncate_from = {}, .base = {}, .entries = {}},
@@ -220,7 +218,7 @@ void Wal::start_group(raft::GroupId group, raft::SnapshotMeta base, std::vector<
 void Wal::rewrite_group(raft::GroupId group, std::vector<raft::Record> entries) {
   std::size_t size = 0;
   for (const raft::Record& record : entries) size += record.size();
-  if (entries.empty() || rewritten_max < size || !writer_->has_room(size)) return;
+  if (entries.empty() || rewritten_bytes_max < size || !writer_->has_room(size)) return;
   const raft::Index first = entries.front().index();
   writer_->submit({.kind = LogWriter::Unit::Kind::write,
                    .group = group,
@@ -231,6 +229,10 @@ void Wal::rewrite_group(raft::GroupId group, std::vector<raft::Record> entries) 
                              .entries = std::move(entries)},
                    .is_whole = true,
                    .done = [](const Result<>&) {}});
+}
+
+bool Wal::is_worth_rewriting(raft::GroupId group, std::size_t bytes) const {
+  return writer_->is_worth_rewriting(group, bytes);
 }
 
 void Wal::end_group(raft::GroupId group, Done done) {

@@ -75,6 +75,8 @@ class Wal {
     node::Histogram* sync_times = nullptr;
     // How far the snapshot of a group reaches, for read(): see recovery.h. May be null.
     std::function<raft::Index(raft::GroupId)> covered;
+    // Whether a group may ever run again, for read(): see recovery.h. May be null.
+    std::function<bool(raft::GroupId)> will_run;
     // Receives log messages about problems that are not fatal.
     std::function<void(const std::string&)> tell = [](const std::string&) {};
   };
@@ -85,6 +87,10 @@ class Wal {
     std::vector<std::string> story;  // log messages about the start-up
     bool has_damage = false;         // the story tells of data that the disk has lost or changed
   };
+
+  // The most that rewrite_group() writes, because all groups wait for it. By default, a snapshot is due after half as
+  // much.
+  static constexpr std::size_t rewritten_bytes_max = std::size_t{512} << 20;
 
   using Done = MoveOnlyFunction<void(Result<>)>;
 
@@ -122,9 +128,11 @@ class Wal {
   void start_group(raft::GroupId group, raft::SnapshotMeta base, std::vector<raft::Record> entries,
                    raft::HardState hard_state, Done done);
   // Writes all entries of a group again, atomically, so that they no longer need old segments. Does nothing if there
-  // is not enough space, or if they are larger than 256 MiB. Requires: `entries` are the entries that the group has,
-  // and nobody writes to it until this is done.
+  // is not enough space, or if they exceed rewritten_bytes_max. Requires: `entries` are the last entries of the group,
+  // after all writes that were requested so far.
   void rewrite_group(raft::GroupId group, std::vector<raft::Record> entries);
+  // True if rewriting entries of this size frees a damaged segment, or much more space than it takes.
+  [[nodiscard]] bool is_worth_rewriting(raft::GroupId group, std::size_t bytes) const;
   // Removes a group. Later writes to it fail with `stopped`.
   void end_group(raft::GroupId group, Done done);
 
