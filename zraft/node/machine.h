@@ -52,6 +52,7 @@ struct Sessions {
   std::optional<ClusterTime> next;  // when another session may expire; empty: there is no other
   std::size_t open = 0;
   std::vector<OpenSession> first;  // those that may expire first, at most sessions_shown
+  bool has_silent = false;         // some were not heard since a change of the leader
 };
 
 class Machine {

@@ -73,6 +73,7 @@ void SessionKeeper::propose(const std::string& client, std::vector<Waiting> all,
 
 void SessionKeeper::on_leadership(bool leads) {
   suspects_.clear();
+  term_began_.reset();
   open_ = 0;
   first_.clear();
   loop_.cancel(std::exchange(look_timer_, {}));
@@ -111,6 +112,10 @@ void SessionKeeper::on_applied(const raft::Record& record) {
   const Instant applied = node_.runner().last_batch().ended;
   const std::optional<ClusterTime> now = node_.core().cluster_time(applied);
   if (!now || record.term() != node_.core().term()) return;
+  if (!term_began_) {
+    term_began_ = record.time();
+    if (look_timer_ == node::TimerId{} || loop_.now() + look_interval < look_at_) arm(look_interval);
+  }
   const Duration took = Duration::nanoseconds(now->ns - record.time().ns);
   const Instant until = applied + std::min(took, spared_max);
   if (until <= spared_until_) return;
@@ -155,10 +160,25 @@ void SessionKeeper::judge(ClusterTime now, const node::Sessions& sessions) {
     node_.propose(raft::EntryType::session, encode(session::Entry(expire)), loop_.now() + expiry_timeout,
                   [](const node::Reply&) {});
   }
+  const std::optional<Duration> next_record = sessions.has_silent ? record_time(now) : std::nullopt;
   if (look_timer_ != node::TimerId{} || sessions.open == 0) return;
   Duration after = look_interval;
   if (suspects_.empty() && sessions.next) after = std::max(after, Duration::nanoseconds(sessions.next->ns - now.ns));
-  arm(after);
+  arm(std::min(after, next_record.value_or(after)));
+}
+
+// Proposes an entry that records the time, if one is due. Returns when the next one is due.
+std::optional<Duration> SessionKeeper::record_time(ClusterTime now) {
+  if (!term_began_) return std::nullopt;
+  const auto pause_after = [began = *term_began_](ClusterTime last) {
+    return std::max(look_interval, Duration::nanoseconds(last.ns - began.ns));
+  };
+  const ClusterTime last = node_.core().log().last_time();
+  const Duration left = pause_after(last) - Duration::nanoseconds(now.ns - last.ns);
+  if (Duration{} < left) return std::max(left, look_interval);
+  node_.propose(raft::EntryType::session, encode(session::Entry(session::KeepAlive{})), loop_.now() + expiry_timeout,
+                [](const node::Reply&) {});
+  return pause_after(now);
 }
 
 }  // namespace zraft::session

@@ -9,10 +9,15 @@
 // The time of a session counts from when an entry was appended, but a client may wait for its answer before it sends
 // the next keep-alive. So after an entry that took long to be applied, the sessions of then are spared for as long
 // again.
+//
+// The next leader continues the cluster time from the last entry, so time counts only if an entry records it. While a
+// session is silent since a change of the leader, the leader writes an empty keep-alive whenever its term has become
+// twice as long. So at least half of each term counts, however short the terms are, and a long term costs few entries.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -64,6 +69,7 @@ class SessionKeeper {
   void look();
   void count_soon();
   void judge(ClusterTime now, const node::Sessions& sessions);
+  [[nodiscard]] std::optional<Duration> record_time(ClusterTime now);
 
   node::Loop& loop_;
   node::Node& node_;
@@ -74,6 +80,7 @@ class SessionKeeper {
   std::map<session::SessionId, Suspect> suspects_;
   Instant spared_until_;     // for the next suspects
   ClusterTime spared_seen_;  // if they were last seen by then
+  std::optional<ClusterTime> term_began_;  // empty until the first entry of this leader is applied
   node::TimerId look_timer_;
   Instant look_at_;
   std::size_t open_ = 0;

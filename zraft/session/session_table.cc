@@ -92,6 +92,7 @@ void SessionTable::begin_life(std::uint64_t random, raft::Index index) {
 }
 
 void SessionTable::insert(SessionId session, SessionState state) {
+  extended_ += state.is_extended ? 1 : 0;
   replies_ += state.replies.size();
   reply_bytes_ += state.reply_bytes;
   by_nonce_.emplace(state.nonce, session);
@@ -101,6 +102,7 @@ void SessionTable::insert(SessionId session, SessionState state) {
 
 SessionState SessionTable::remove(std::map<SessionId, SessionState>::iterator session) {
   SessionState state = std::move(session->second);
+  extended_ -= state.is_extended ? 1 : 0;
   replies_ -= state.replies.size();
   reply_bytes_ -= state.reply_bytes;
   by_nonce_.erase(state.nonce);
@@ -112,7 +114,7 @@ SessionState SessionTable::remove(std::map<SessionId, SessionState>::iterator se
 void SessionTable::see(SessionId session, SessionState& state, ClusterTime now) {
   if (state.seen == now && !state.is_extended) return;  // by another entry of the same batch
   state.seen = now;
-  state.is_extended = false;
+  if (std::exchange(state.is_extended, false)) --extended_;
   set_deadline(session, state, std::max(state.deadline, now + state.timeout));
 }
 
@@ -172,6 +174,7 @@ void SessionTable::begin_term(ClusterTime now) {
   for (auto& [session, state] : sessions_) {
     if (state.is_extended) continue;
     state.is_extended = true;
+    ++extended_;
     set_deadline(session, state, std::max(state.deadline, now + state.timeout));
   }
 }
@@ -227,6 +230,7 @@ void SessionTable::told(SessionId session, std::uint64_t sequence, StoredReply&&
 
 node::Sessions SessionTable::look(ClusterTime now) const {
   node::Sessions sessions{.overdue = {}, .next = {}, .open = sessions_.size()};
+  sessions.has_silent = extended_ > 0;
   for (const auto& [deadline, session] : by_deadline_) {
     const bool is_shown = sessions.first.size() < node::sessions_shown;
     if (is_shown) sessions.first.push_back({session, sessions_.at(session).timeout});

@@ -162,6 +162,7 @@ class SessionTable {
   std::map<SessionId, SessionState> sessions_;
   std::map<Nonce, SessionId> by_nonce_;
   std::set<std::pair<ClusterTime, SessionId>> by_deadline_;
+  std::size_t extended_ = 0;  // the sessions with is_extended
   std::size_t replies_ = 0;
   std::size_t reply_bytes_ = 0;
   std::unique_ptr<Changes> changes_;  // null if they are not needed
