@@ -70,6 +70,7 @@ struct PeerMesh::Route {
   raft::NodeId member;
   HostLink* link = nullptr;
   const std::string* name = nullptr;  // of the member's node, kept by the link; empty: unknown
+  bool is_heard = true;               // of a learned route: since the last sweep
 };
 
 class PeerMesh::HostLink {
@@ -459,6 +460,7 @@ class PeerMesh::GroupTransport final : public node::Transport {
   [[nodiscard]] std::optional<node::Room> room_of(raft::NodeId member) const override;
   [[nodiscard]] bool may_campaign() override { return mesh_.may_campaign(); }
   [[nodiscard]] bool uses(const std::vector<const HostLink*>& links) const;
+  void sweep();
 
  private:
   PeerMesh& mesh_;
@@ -568,7 +570,23 @@ void PeerMesh::GroupTransport::hear(raft::NodeId member, const std::string& addr
   if (!address.empty() && (route == nullptr || route->link->address() != address)) {
     learn(member, {.name = route == nullptr ? "" : *route->name, .address = address});
   }
-  if (const Route* other = find(learned_, member)) other->link->retry_now();
+  const auto other = std::ranges::find(learned_, member, &Route::member);
+  if (other == learned_.end()) return;
+  other->is_heard = true;
+  other->link->retry_now();
+}
+
+// Drops the learned routes of silent members that have left the group, or that their own address reaches again.
+void PeerMesh::GroupTransport::sweep() {
+  for (auto other = learned_.begin(); other != learned_.end();) {
+    const Route* route = find(routes_, other->member);
+    if (std::exchange(other->is_heard, false) || (route != nullptr && !route->link->reaches(*route->name))) {
+      ++other;
+      continue;
+    }
+    mesh_.unuse(*other);
+    other = learned_.erase(other);
+  }
 }
 
 void PeerMesh::GroupTransport::learn(raft::NodeId member, const PeerName& peer) {
@@ -651,6 +669,12 @@ std::vector<PeerMesh::MemberKey> PeerMesh::beat(std::optional<node::Room> room) 
   const bool was_away = reviewed_ != Instant{} && settings_.lost_after / 2 < now - reviewed_;
   reviewed_ = now;
   was_late_ = was_away && !was_late_;
+  if (forget_after <= now - swept_) {
+    swept_ = now;
+    for (const auto& [group, members] : transports_) {
+      for (GroupTransport* member : members) member->sweep();
+    }
+  }
   std::vector<const HostLink*> changed;
   for (const auto& [address, link] : links_) {
     link->beat({.run = settings_.run, .number = beats_, .room = room, .program_version = settings_.program_version});

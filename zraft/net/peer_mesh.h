@@ -157,6 +157,7 @@ class PeerMesh {
   std::map<std::uint64_t, LastBeat> heard_;  // by `run`, the number of the sending process
   std::size_t paused_ = 0;  // links that wait for their next attempt
   Instant reviewed_;        // when beat() was last called
+  Instant swept_;           // when it last dropped the routes that nobody uses
   bool was_late_ = false;   // then: it did not check the other hosts, because its own loop was late
   struct Campaigns {
     Instant since;
