@@ -106,8 +106,10 @@ TEST_F(SnapshotFiles, ADamagedSnapshotIsRemovedWhenANewerOneIsDurable) {
     world.each([](HostWorld& host) { host.options.snapshot_backups = 1; });
     world.start();
     world.create({1});
-    world.write(70);
-    world.run(Duration::seconds(1));
+    for (int round = 0; round < 7; ++round) {  // a snapshot is skipped while the one before it is written
+      world.write(10);
+      world.run(Duration::milliseconds(200));
+    }
     const std::vector<std::string> found = world.complete(1);
     ASSERT_EQ(found, (std::vector<std::string>{"snap-43-2", "snap-63-2"}));
     world.host(1).end();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of a node whose state machine has failed, while the log works. Messages and answers that the core has not
+// The end of a node that has failed or was removed, while the log works. Messages and answers that the core has not
 // sent are dropped, as in a crash.
 #include <utility>
 
@@ -9,6 +9,11 @@
 #include "zraft/node/node.h"
 
 namespace zraft::node {
+
+void Node::write_rest() {
+  raft::Output rest = core_.take_output();
+  if (rest.write) seams_.log.write(std::move(*rest.write), Durability::durable, [](const Result<>&) {});
+}
 
 void Node::hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done) {
   CHECK(stopped_, "a running node changes its state");

@@ -28,6 +28,7 @@ constexpr Duration pause_between_batches = Duration::milliseconds(4);  // of a f
 // How long a result waits for later entries of its request. A fast machine needs no early reply.
 constexpr Duration pause_before_early_reply = Duration::milliseconds(5);
 constexpr Duration query_hangs_after = Duration::seconds(5);
+constexpr Duration forget_removed_after = Duration::seconds(60);
 constexpr Duration load_period = Duration::milliseconds(100);
 
 // A state machine says `loading` if this member has not applied yet what the request needs. Another one may have.
@@ -56,7 +57,10 @@ Node::Node(Seams seams, Options options, raft::Recovered recovered)
   want_turn();
 }
 
-Node::~Node() { seams_.loop.cancel(timer_); }
+Node::~Node() {
+  seams_.loop.cancel(timer_);
+  seams_.loop.cancel(forget_timer_);
+}
 
 // --- requests ---
 
@@ -380,7 +384,7 @@ void Node::turn() {
 }
 
 void Node::perform(raft::Output output) {
-  if (output.membership_changed) seams_.transport.connect(core_.reachable());
+  if (output.membership_changed) connect();
   for (raft::Message& message : output.send) {
     if (ends_soon_) decline_lead(message);
     seams_.transport.send(std::move(message));
@@ -393,6 +397,11 @@ void Node::perform(raft::Output output) {
   }
   for (const raft::Answer& answer : output.answers) take(answer);
   if (output.fetch && !stopped_) fetch(*output.fetch);
+  // Another leader has sent the entries instead. The member that offered the snapshot may be gone for good.
+  if (offered_ != raft::Index{} && offered_ <= core_.commit()) {
+    offered_ = {};
+    seams_.snapshots.drop_fetch();
+  }
   for (const raft::ReadOldLog& wanted : output.old_reads) read_old_log(wanted);
   is_performing_ = true;
   applies_later_ = may_apply_later();
@@ -403,6 +412,21 @@ void Node::perform(raft::Output output) {
   };
   if (has(raft::Event::Kind::quiesces)) runner_.saver().on_idle();
   if (has(raft::Event::Kind::is_removed) && !stopped_) seams_.observer.on_removed();
+}
+
+void Node::connect() {
+  const std::vector<raft::Member> reachable = core_.reachable();
+  seams_.transport.connect(reachable);
+  seams_.loop.cancel(std::exchange(forget_timer_, {}));
+  if (reachable.size() > core_.membership().members.size()) forget_removed_later();
+}
+
+// The node of a removed member may be gone for good, and would be dialled for ever. If it returns, it asks by itself.
+void Node::forget_removed_later() {
+  forget_timer_ = seams_.loop.wake_at(seams_.loop.now() + forget_removed_after, [this] {
+    if (core_.commit() < core_.log().membership_index() && !stopped_) return forget_removed_later();
+    seams_.transport.connect(core_.membership().members);
+  });
 }
 
 // A follower under load collects the entries of several turns, if nobody waits for them here. That takes a quarter
@@ -490,6 +514,7 @@ std::size_t Node::log_bytes_between(raft::Index first, raft::Index last) const {
 
 void Node::fetch(const raft::Fetch& wanted) {
   if (runner_.is_installing()) return;
+  offered_ = wanted.last.index;
   seams_.snapshots.fetch(wanted, [this, life = lifetime_.watch()](Result<raft::SnapshotMeta> fetched) {
     if (life.is_over() || stopped_) return;
     // The leader repeats the offer while the snapshot is needed.

@@ -149,6 +149,8 @@ class Node final : private MachineRunner::Owner {
   void await(raft::Index index, Instant deadline, Done done);
   // Ends all requests, because the node is about to be destroyed.
   void end_requests(const std::string& why);
+  // Stops for good, because of a failure that this node has not met itself. Requires: it has not stopped.
+  void stop(Error why);
 
   // Whether somebody waits for changes at this member. A follower then learns of each commit soon, and does not wait
   // for the next heartbeat.
@@ -191,6 +193,9 @@ class Node final : private MachineRunner::Owner {
   // Returns the state from which another node can continue, as after a restart of the process. First makes everything
   // durable that this node has received or promised. Requires: stopped(). Errors: the log has failed.
   void hand_on(MoveOnlyFunction<void(Result<raft::Recovered>)> done);
+  // Passes the last changes of the log on to the disk, which then has what core().log() has. Requires: the node has
+  // stopped, or is about to be destroyed.
+  void write_rest();
   // The entries that are proposed or in the log, and not applied yet.
   [[nodiscard]] std::size_t unapplied() const;
   [[nodiscard]] std::size_t requests_max() const { return requests_max_; }
@@ -249,6 +254,8 @@ class Node final : private MachineRunner::Owner {
   void want_turn();
   void turn();
   void perform(raft::Output output);
+  void connect();
+  void forget_removed_later();
   [[nodiscard]] bool may_apply_later() const;
   [[nodiscard]] Instant next_batch_due() const;
   void start(raft::Write write);
@@ -288,7 +295,6 @@ class Node final : private MachineRunner::Owner {
   void ask_for_commit();
   void sweep();
   void tell_times(const Request& request, RequestTimes times) const;
-  void stop(Error why);
   [[nodiscard]] bool admits(Request& request);
   [[nodiscard]] bool is_nearly_full() const { return core_.log().bytes() > core_.config().log_bytes_max / 8 * 7; }
   [[nodiscard]] raft::RequestId ask(Request&& request);
@@ -344,6 +350,8 @@ class Node final : private MachineRunner::Owner {
   std::optional<Instant> timer_at_;
   Instant campaign_after_;  // the transport had too many elections
   TimerId timer_;
+  TimerId forget_timer_;  // see forget_removed_later()
+  raft::Index offered_;   // the end of the snapshot that is fetched; 0: none
   std::optional<raft::NodeId> leader_;  // as the observer knows it
   std::optional<Error> stopped_;
   Lifetime lifetime_;

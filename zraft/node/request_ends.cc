@@ -56,17 +56,16 @@ void Node::sweep() {
 void Node::stop(Error why) {
   stopped_ = why;
   seams_.loop.cancel(timer_);
-  // Callbacks may send new requests, which find the node stopped.
-  Requests requests = std::exchange(requests_, {});
-  runner_.stop(why.text);
-  requests_ = std::move(requests);
   end_requests(why.text);
   seams_.observer.on_stopped(why);
 }
 
 void Node::end_requests(const std::string& why) {
+  // Callbacks may send new requests, so the present ones are taken first.
+  Requests requests = std::exchange(requests_, {});
+  runner_.stop(why);
   inputs_.clear();
-  for (auto& [place, request] : std::exchange(requests_, {})) {
+  for (auto& [place, request] : requests) {
     const bool may_take_effect = !request.is_read && (place.stage == Stage::accepted || !stopped_);
     request.done(may_take_effect
                      ? refusal(Code::timeout_unknown_outcome, "the member stopped before the outcome was known: " + why)

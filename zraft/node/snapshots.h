@@ -33,6 +33,8 @@ class Snapshots {
   // second call only updates `wanted`, and its `done` is dropped.
   virtual void fetch(const raft::Fetch& wanted, Fetched done) = 0;
   [[nodiscard]] virtual bool is_fetching() const = 0;
+  // Nobody needs the snapshot any more. Ends its transfer, unless it is almost complete, and removes the chunks.
+  virtual void drop_fetch() {}
 
   // The state machine itself is durable up to `index`. Earlier snapshots are no longer served, and are removed.
   virtual void supersede(raft::Index /*index*/) {}

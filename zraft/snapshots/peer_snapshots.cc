@@ -33,6 +33,18 @@ Result<std::shared_ptr<SharedSnapshot>> open_to_send(storage::Files& files, cons
       .manifest = storage::encode(manifest), .parsed = manifest, .files = std::move(*opened), .pin = std::move(pin)});
 }
 
+// Returns true if a partial snapshot may be left.
+bool remove_partial_up_to(storage::Files& files, const std::string& directory, raft::Index index) {
+  bool is_left = false;
+  for (const std::string& name : files.list(directory).value_or(std::vector<std::string>())) {
+    const auto position = storage::parse_snapshot_name(storage::partial_prefix, name);
+    if (position && (index < position->index || !storage::remove_tree(files, storage::join(directory, name)))) {
+      is_left = true;
+    }
+  }
+  return is_left;
+}
+
 }  // namespace
 
 std::string snapshot_directory_of(raft::GroupId log) {
@@ -124,6 +136,7 @@ void PeerSnapshots::save(const raft::SnapshotMeta& meta, node::SnapshotTask task
           askers_served_ = std::exchange(askers_, {});
           static_cast<void>(pin(written->meta.last, settings_.keep_sent));
         }
+        remove_partial(written->meta.last.index);
         add(std::move(*written));
         const auto life = lifetime_.watch();
         done({});
@@ -176,6 +189,7 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
   if (fetcher_ != nullptr) return fetcher_->go_to(wanted.from, address->second, wanted.term);
   auto fetched = [this, done = std::move(done)](Result<storage::SnapshotManifest> manifest) mutable {
     fetcher_.reset();
+    may_have_partial_ = !manifest;
     if (!manifest) return done(fail(manifest));
     const raft::SnapshotMeta meta = manifest->meta;
     fetched_ = {meta.last, seams_.loop.now(), damages_};
@@ -202,6 +216,23 @@ void PeerSnapshots::fetch(const raft::Fetch& wanted, Fetched done) {
       random_.fork(), tell_, std::move(fetched));
 }
 
+void PeerSnapshots::drop_fetch() {
+  if (fetcher_ != nullptr) {
+    if (fetcher_->is_finishing()) return;
+    fetcher_.reset();
+    may_have_partial_ = true;
+    tell_(LogLevel::info, "stops fetching a snapshot that it no longer needs");
+  }
+  remove_partial({UINT64_MAX});
+}
+
+void PeerSnapshots::remove_partial(raft::Index up_to) {
+  if (fetcher_ != nullptr || !std::exchange(may_have_partial_, false)) return;
+  on_disk<bool>([&files = seams_.files, directory = peer_.directory,
+                 up_to] { return remove_partial_up_to(files, directory, up_to); },
+                [this](bool is_left) { may_have_partial_ = may_have_partial_ || is_left; });
+}
+
 // The disk may have damaged a fetched snapshot, or a part that it shares with an earlier one. That counts as an error
 // of the disk, so the member starts again, and then fetches another one.
 void PeerSnapshots::read(raft::Position position, Use use, Done done) {
@@ -222,6 +253,7 @@ void PeerSnapshots::read(raft::Position position, Use use, Done done) {
 
 void PeerSnapshots::supersede(raft::Index index) {
   synced_ = index;
+  remove_partial(index);
   for (const raft::Position position : damaged_) {
     if (position.index < index) remove(position);
   }

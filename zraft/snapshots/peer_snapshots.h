@@ -87,6 +87,7 @@ class PeerSnapshots final : public node::Snapshots {
   void doubt_part(const std::string& name) override;
   void fetch(const raft::Fetch& wanted, Fetched done) override;
   [[nodiscard]] bool is_fetching() const override { return fetcher_ != nullptr; }
+  void drop_fetch() override;
   [[nodiscard]] std::uint64_t newest_bytes() const override { return complete_.empty() ? 0 : complete_.back().bytes(); }
   [[nodiscard]] bool has_room(std::uint64_t bytes) override;
   void read(raft::Position position, Use use, Done done) override;
@@ -119,6 +120,7 @@ class PeerSnapshots final : public node::Snapshots {
   void on_damaged(raft::Position position, const Error& why);
   void want_one();
   void remove(raft::Position position);
+  void remove_partial(raft::Index up_to);
   // The snapshot is not removed while the pin exists, and for `keep` after that.
   [[nodiscard]] std::shared_ptr<void> pin(raft::Position position, Duration keep);
   // Runs `work` in the task queue, and then `then` on this loop, unless this object is gone.
@@ -141,6 +143,7 @@ class PeerSnapshots final : public node::Snapshots {
   std::shared_ptr<TaskQueue> tasks_;  // shared, because tasks may remain after this object
   std::map<raft::NodeId, std::string> addresses_;
   std::unique_ptr<SnapshotFetcher> fetcher_;
+  bool may_have_partial_ = true;  // on the disk; an earlier process may have left one
   static constexpr Duration trust_time = Duration::seconds(60);
   struct LastFetched {
     raft::Position last;

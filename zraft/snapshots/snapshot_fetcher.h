@@ -89,6 +89,8 @@ class SnapshotFetcher final : private node::LinkHandler {
   [[nodiscard]] Progress progress() const;
   // Whether the sender has offered a snapshot that is accepted, and has not failed since.
   [[nodiscard]] bool is_served() const { return link_state_ == LinkState::offered; }
+  // Whether all chunks have arrived, so that the snapshot may be complete on the disk already.
+  [[nodiscard]] bool is_finishing() const { return disk_state_ == DiskState::finishing; }
   // Whether some chunks have arrived, and all others are damaged at the sender.
   [[nodiscard]] bool is_stuck() const;
 
