@@ -53,10 +53,11 @@ TEST_F(LogDamage, IsShownInTheStatusUntilTheSegmentIsRemoved) {
   damage();
   EXPECT_TRUE(world_.wait([&] { return shows("the log is damaged"); }));
   EXPECT_NE(told_problem().find("wal-0000000000000001 at byte 4096"), std::string::npos) << told_problem();
-  world_.run(Duration::seconds(100));
+  world_.run(Duration::seconds(30));
   EXPECT_FALSE(host().paths(oldest()).empty());
-  world_.shelves(1).snapshot.reset();
+  // At the second request, the member writes its entries again.
   expect_repaired();
+  EXPECT_EQ(world_.newest(1), raft::Index{});
 }
 
 TEST_F(LogDamage, AMemberWithoutSnapshotsWritesItsEntriesAgain) {

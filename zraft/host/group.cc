@@ -150,6 +150,23 @@ Group::~Group() {
   end_leadership();
 }
 
+void Group::end() {
+  const raft::Core& core = node_.core();
+  if (core.is_leader() && !node_.stopped()) wake_others(*parts_.transport, entry_.self, core.membership());
+  answer_waiting();
+  keeper_.on_leadership(false);
+  node_.end_requests(entry_.peer + " was stopped or destroyed on this node");
+  node_.write_rest();
+}
+
+// The reason does not matter: no majority, a state machine that hangs, snapshots that fail, or a stuck follower.
+bool Group::free_log(raft::Index index) {
+  if (node_.stopped() || !node_.saver().has_snapshots()) return false;
+  const bool has_complied = std::exchange(asked_to_free_, index) <= node_.core().log().base().last.index;
+  node_.free_log(index);
+  return has_complied && index <= node_.core().applied();
+}
+
 // The first entry of a term follows all entries that earlier leaders have acknowledged (thesis 6.4).
 void Group::begin_leadership(raft::Term applied) {
   if (told_term_ || !node_.core().is_leader() || node_.core().term() != applied) return;
@@ -541,6 +558,9 @@ void Group::on_stopped(const Error& why) {
   on_leader_changed();
   watches_.end_all({Code::stopped, why.text});
   if (log_sink_) log_sink_(LogLevel::error, "group " + entry_.group + ": " + entry_.peer + " has stopped: " + why.text);
+  const raft::Core& core = node_.core();
+  bystander_ = std::make_unique<Bystander>(loop_, *parts_.transport, entry_.self, core.log().memberships().back(),
+                                           core.config().election_timeout, [this] { on_removed(); });
   told_stopped_(why);
 }
 

@@ -15,6 +15,7 @@
 #include "zraft/base/log_sink.h"
 #include "zraft/base/move_only_function.h"
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/bystander.h"
 #include "zraft/host/group_view.h"
 #include "zraft/host/host_memory.h"
 #include "zraft/host/lease_keeper.h"
@@ -97,6 +98,12 @@ class Group final : private node::Observer, private session::Watches::Sink {
   ~Group() override;
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
+
+  void receive(raft::Message message) { bystander_ ? bystander_->receive(message) : node_.receive(std::move(message)); }
+  // Answers all requests and completes the log, because this object is about to be destroyed while its host lives.
+  void end();
+  // Asks the member to drop its log up to `index`. Returns false if it is unlikely to do that soon.
+  [[nodiscard]] bool free_log(raft::Index index);
 
   [[nodiscard]] const directories::CatalogueEntry& entry() const { return entry_; }
   [[nodiscard]] node::Node& node() { return node_; }
@@ -223,6 +230,8 @@ class Group final : private node::Observer, private session::Watches::Sink {
   StoreKeeper store_keeper_;
   LeaseKeeper lease_keeper_{loop_, node_, writes_, store_, usage_};
   std::unique_ptr<roles::RoleReader> role_reader_;  // null: this is not the group `_roles`
+  std::unique_ptr<Bystander> bystander_;            // null: the node has not stopped
+  raft::Index asked_to_free_;
   bool leads_ = false;
   Instant leads_since_;
   std::optional<raft::Term> told_term_;  // the program knows that this member leads in it

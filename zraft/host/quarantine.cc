@@ -16,13 +16,13 @@ constexpr Duration pause_max = Duration::seconds(10);
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;  // the same as in raft::Core
 
 // The newest membership in the log.
-raft::Membership members_of(const raft::Recovered& recovered) {
+raft::LogWindow::Placed newest_membership(const raft::Recovered& recovered) {
   const std::vector<raft::Record>& entries = recovered.later.empty() ? recovered.entries : recovered.later;
   for (auto record = entries.rbegin(); record != entries.rend(); ++record) {
     if (record->type() != raft::EntryType::membership) continue;
-    if (auto membership = raft::decode_membership(record->payload())) return std::move(*membership);
+    if (auto membership = raft::decode_membership(record->payload())) return {record->index(), std::move(*membership)};
   }
-  return recovered.base.membership;
+  return {recovered.base.membership_index, recovered.base.membership};
 }
 
 }  // namespace
@@ -35,9 +35,9 @@ void Quarantine::add(const directories::CatalogueEntry& entry, PreparedPeer prep
   const directories::PeerKey key{entry.group_id, entry.self};
   const bool may_pass = Quarantine::may_pass(prepared.problem->code);
   // The pause grows only after a snapshot that did not help, because fetching one is expensive.
-  Duration& pause = pauses_[key];
-  pause = may_pass ? pause_min : std::clamp(pause * 2, pause_min, pause_max);
   Peer& peer = peers_[key];
+  const Duration pause = peer.pause = may_pass ? pause_min : std::clamp(peer.pause * 2, pause_min, pause_max);
+  peer.is_starting = false;
   peer.entry = entry;
   peer.why = *prepared.problem;
   peer.recovered = std::move(prepared.recovered);
@@ -45,11 +45,18 @@ void Quarantine::add(const directories::CatalogueEntry& entry, PreparedPeer prep
   peer.lacks_snapshot = prepared.lacks_snapshot;
   // The first attempt starts at once.
   peer.next = pause == pause_min ? loop_.now() : loop_.now() + pause;
-  if (may_pass) peer.timer = loop_.wake_at(loop_.now() + pause, [this, key] { restart(key); });
-  if (!peer.lacks_snapshot) return;
-  peer.transport = owner_.transport_of(entry);
-  peer.transport->connect(members_of(peer.recovered).members);
-  peer.timer = loop_.wake_at(peer.next, [this, key] { ask(key); });
+  if (peer.transport == nullptr) {
+    raft::LogWindow::Placed newest = newest_membership(peer.recovered);
+    peer.transport = owner_.transport_of(entry);
+    peer.transport->connect(newest.membership.members);
+    peer.bystander = std::make_unique<Bystander>(loop_, *peer.transport, entry.self, std::move(newest),
+                                                 election_timeout_, [this, key] { owner_.removed(key); });
+  }
+  if (may_pass) {
+    peer.timer = loop_.wake_at(loop_.now() + pause, [this, key] { restart(key); });
+  } else if (peer.lacks_snapshot) {
+    peer.timer = loop_.wake_at(peer.next, [this, key] { ask(key); });
+  }
 }
 
 // The group may be quiesced, so that no member sends anything. A pre-vote request with an empty log changes nothing and
@@ -59,7 +66,7 @@ void Quarantine::ask(directories::PeerKey key) {
   peer.timer = loop_.wake_at(loop_.now() + pause_min, [this, key] { ask(key); });
   if (peer.snapshots != nullptr && peer.snapshots->is_served()) return;
   const raft::Term term = peer.recovered.hard_state.term;
-  for (const raft::Member& member : members_of(peer.recovered).members) {
+  for (const raft::Member& member : peer.bystander->membership().members) {
     if (member.id == key.second) continue;
     peer.transport->send({.from = key.second,
                           .to = member.id,
@@ -68,9 +75,19 @@ void Quarantine::ask(directories::PeerKey key) {
   }
 }
 
+const raft::Recovered* Quarantine::log_of(directories::PeerKey key) const {
+  const auto found = peers_.find(key);
+  return found == peers_.end() ? nullptr : &found->second.recovered;
+}
+
+const raft::Membership* Quarantine::membership_of(directories::PeerKey key) const {
+  const auto found = peers_.find(key);
+  return found == peers_.end() ? nullptr : &found->second.bystander->membership();
+}
+
 const Error* Quarantine::find(directories::PeerKey key) const {
   const auto found = peers_.find(key);
-  return found == peers_.end() ? nullptr : &found->second.why;
+  return found == peers_.end() || found->second.is_starting ? nullptr : &found->second.why;
 }
 
 std::optional<snapshots::SnapshotFetcher::Progress> Quarantine::fetching(directories::PeerKey key) const {
@@ -81,7 +98,9 @@ std::optional<snapshots::SnapshotFetcher::Progress> Quarantine::fetching(directo
 
 std::vector<Error> Quarantine::problems() const {
   std::vector<Error> all;
-  for (const auto& [key, peer] : peers_) all.push_back(peer.why);
+  for (const auto& [key, peer] : peers_) {
+    if (!peer.is_starting) all.push_back(peer.why);
+  }
   return all;
 }
 
@@ -90,7 +109,7 @@ std::optional<raft::GroupId> Quarantine::log_to_offer(directories::PeerKey key, 
                                                       const node::Principal* outsider) const {
   const auto found = peers_.find(key);
   if (found == peers_.end() || !found->second.lacks_snapshot) return std::nullopt;
-  const std::vector<raft::Member> members = members_of(found->second.recovered).members;
+  const std::vector<raft::Member>& members = found->second.bystander->membership().members;
   const auto asker = std::ranges::find(members, to, &raft::Member::id);
   if (asker == members.end() || (outsider != nullptr && !is_node_of(*asker, *outsider))) return std::nullopt;
   return found->second.entry.log;
@@ -98,8 +117,12 @@ std::optional<raft::GroupId> Quarantine::log_to_offer(directories::PeerKey key, 
 
 // Requests a snapshot from any member that sends a message, not only from the leader. A snapshot contains only
 // committed entries. If most members have lost their snapshots, no leader can be elected until they are repaired.
-void Quarantine::receive(directories::PeerKey key, const raft::Message& message, const std::string& address) {
+void Quarantine::receive(directories::PeerKey key, const raft::Message& message, const std::string& host,
+                         const std::string& bulk_address) {
   Peer& peer = peers_.at(key);
+  peer.transport->hear(message.from, host);
+  peer.bystander->receive(message);
+  const std::string& address = bulk_address.empty() ? host : bulk_address;
   if (!peer.lacks_snapshot || address.empty()) return;
   const raft::Term term = peer.recovered.hard_state.term;
   if (message.term < term || term_step_max < message.term.value - term.value || loop_.now() < peer.next) return;
@@ -129,11 +152,13 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
   }
   // On success and on failure: start again and check the files.
   const auto fetched = [this, key](const Result<raft::SnapshotMeta>&) { restart_soon(key); };
-  const auto written = [this, key, from = message.from, address, fetched](const Result<>& how) {
+  const auto written = [this, key, from = message.from, term = peer.recovered.hard_state.term, address,
+                        fetched](const Result<>& how) {
     const auto found = peers_.find(key);
     if (!how || found == peers_.end()) return;  // if the log failed, the host stops
     Peer& ready = found->second;
-    ready.is_writing = false;
+    // It may have been started again meanwhile.
+    if (term != ready.recovered.hard_state.term || !std::exchange(ready.is_writing, false)) return;
     if (ready.snapshots == nullptr) {
       ready.snapshots = owner_.snapshots_of(
           ready.entry, {.complete = {}, .damaged = ready.damaged, .index_min = ready.recovered.snapshot_min()});
@@ -154,22 +179,16 @@ void Quarantine::restart_soon(directories::PeerKey key) {
 }
 
 void Quarantine::restart(directories::PeerKey key) {
-  auto peer = peers_.extract(key);
-  if (peer.empty()) return;
-  loop_.cancel(peer.mapped().timer);
-  peer.mapped().snapshots.reset();
-  peer.mapped().transport.reset();
-  owner_.start_again(peer.mapped().entry, std::move(peer.mapped().recovered));
-}
-
-void Quarantine::free_log(directories::PeerKey key) {
-  if (const auto found = peers_.find(key); found != peers_.end()) {
-    owner_.rewrite(found->second.entry, found->second.recovered.entries);
-  }
+  const auto found = peers_.find(key);
+  if (found == peers_.end() || std::exchange(found->second.is_starting, true)) return;
+  Peer& peer = found->second;
+  loop_.cancel(peer.timer);
+  peer.snapshots.reset();
+  peer.lacks_snapshot = peer.is_writing = false;
+  owner_.start_again(peer.entry, peer.recovered);
 }
 
 std::shared_ptr<snapshots::TaskQueue> Quarantine::remove(directories::PeerKey key) {
-  pauses_.erase(key);
   const auto peer = peers_.extract(key);
   if (peer.empty()) return nullptr;
   loop_.cancel(peer.mapped().timer);

@@ -10,7 +10,8 @@
 //                              '------------------------- fails again ---------------------------- start again <-'
 //
 // It still sends its snapshot to the other members, so that those that are damaged in different places repair each
-// other. All methods run on the loop of the shard.
+// other. It leaves the quarantine only when it runs again, or is removed from its group or destroyed. All methods run
+// on the loop of the shard.
 #pragma once
 
 #include <functional>
@@ -21,6 +22,7 @@
 #include <vector>
 
 #include "zraft/directories/catalogue.h"
+#include "zraft/host/bystander.h"
 #include "zraft/host/options.h"
 #include "zraft/host/peer_start.h"
 #include "zraft/node/loop.h"
@@ -40,14 +42,14 @@ class Quarantine {
         snapshots_of;
     std::function<std::unique_ptr<node::GroupLog>(const directories::CatalogueEntry&)> log_of;
     std::function<std::unique_ptr<node::Transport>(const directories::CatalogueEntry&)> transport_of;
-    // Writes the entries of this member to the log again.
-    std::function<void(const directories::CatalogueEntry&, const std::vector<raft::Record>&)> rewrite;
-    // Starts a member that has just left the quarantine. If it fails, it is added again.
+    // Tries to start a member. add() or remove() must follow.
     std::function<void(const directories::CatalogueEntry&, raft::Recovered)> start_again;
+    std::function<void(directories::PeerKey)> removed;  // from its group; must not call this object
   };
 
   // `loop` must outlive this object.
-  Quarantine(node::Loop& loop, Owner owner) : loop_(loop), owner_(std::move(owner)) {}
+  Quarantine(node::Loop& loop, Duration election_timeout, Owner owner)
+      : loop_(loop), election_timeout_(election_timeout), owner_(std::move(owner)) {}
   ~Quarantine();
   Quarantine(const Quarantine&) = delete;
   Quarantine& operator=(const Quarantine&) = delete;
@@ -58,18 +60,21 @@ class Quarantine {
   }
   // Requires: prepared.problem.
   void add(const directories::CatalogueEntry& entry, PreparedPeer prepared);
-  // Why this member cannot run. Null: it is not in quarantine.
+  // The log of this member, and the newest membership in it. Null: it is not in quarantine.
+  [[nodiscard]] const raft::Recovered* log_of(directories::PeerKey key) const;
+  [[nodiscard]] const raft::Membership* membership_of(directories::PeerKey key) const;
+  // Why this member cannot run. Null: it is not in quarantine, or is being started.
   [[nodiscard]] const Error* find(directories::PeerKey key) const;
   [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching(directories::PeerKey key) const;
   [[nodiscard]] std::vector<Error> problems() const;  // of all members in quarantine
   // The log whose snapshots may be sent to `to`, although they are damaged. Empty: none may. `outsider`: see Shard.
   [[nodiscard]] std::optional<raft::GroupId> log_to_offer(directories::PeerKey key, raft::NodeId to,
                                                           const node::Principal* outsider) const;
-  // Receives a message for this member. `address`: where the sender serves its snapshots. Requires: find(key).
-  void receive(directories::PeerKey key, const raft::Message& message, const std::string& address);
-  // Rewrites the log entries of this member, so that old segments can be removed. Does nothing if it is not here.
-  void free_log(directories::PeerKey key);
-  // Removes a destroyed member. Returns the tasks that may still use its files; null: there are none.
+  // Receives a message for this member from the address `host`, which serves its snapshots at `bulk_address`. Each
+  // may be empty. Requires: log_of(key).
+  void receive(directories::PeerKey key, const raft::Message& message, const std::string& host,
+               const std::string& bulk_address);
+  // Returns the tasks that may still use the files of the member; null: there are none.
   std::shared_ptr<snapshots::TaskQueue> remove(directories::PeerKey key);
 
  private:
@@ -79,11 +84,14 @@ class Quarantine {
     raft::Recovered recovered;
     std::vector<raft::Position> damaged;  // snapshots
     bool lacks_snapshot = false;
+    bool is_starting = false;
+    Duration pause;                            // before the next attempt
     Instant next;                              // the earliest time of the next attempt
     bool is_writing = false;                   // a new term is written before a snapshot is fetched
     std::unique_ptr<node::GroupLog> log;       // while fetching
     std::unique_ptr<snapshots::PeerSnapshots> snapshots;  // while fetching
     std::unique_ptr<node::Transport> transport;
+    std::unique_ptr<Bystander> bystander;
     node::TimerId timer;
   };
 
@@ -93,9 +101,9 @@ class Quarantine {
   void restart(directories::PeerKey key);
 
   node::Loop& loop_;
+  const Duration election_timeout_;
   const Owner owner_;
   std::map<directories::PeerKey, Peer> peers_;
-  std::map<directories::PeerKey, Duration> pauses_;  // before the next attempt; kept when a member leaves
   node::Lifetime lifetime_;
 };
 

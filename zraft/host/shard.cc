@@ -19,7 +19,6 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t starts_at_once = 64;
-constexpr Duration closing_pause = Duration::milliseconds(100);
 
 Duration promise_of(const Options& options) { return options.lease_reads ? options.election_timeout : Duration{}; }
 
@@ -47,8 +46,9 @@ Shard::Shard(Seams seams, Surroundings around, Random random, Told failed, TurnA
       slow_requests_(seams.loop, options_.slow_request),
       creations_(std::make_unique<Creations>(*this)),
       relief_(seams.loop, [this](const directories::PeerKey& peer, raft::Index to) { free_log(peer, to); }),
+      succession_(seams.loop, seams.worker, [this](const std::string& group) { tell_slow_end(group); }),
       quarantine_(
-          seams.loop,
+          seams.loop, around.options.election_timeout,
           {.snapshots_of = [this](
                                const directories::CatalogueEntry& entry,
                                snapshots::PeerSnapshots::Found found) { return snapshots_of(entry, std::move(found)); },
@@ -57,13 +57,12 @@ Shard::Shard(Seams seams, Surroundings around, Random random, Told failed, TurnA
                [this](const directories::CatalogueEntry& entry) {
                  const directories::PeerKey key{entry.group_id, entry.self};
                  return mesh_->transport_for(key.first, key.second, [this, key](const raft::Message& message) {
-                   if (quarantine_.find(key) != nullptr) quarantine_.receive(key, message, hello_.address);
+                   if (quarantine_.log_of(key) != nullptr) quarantine_.receive(key, message, {}, hello_.address);
                  });
                },
-           .rewrite = [this](const directories::CatalogueEntry& entry,
-                             const std::vector<raft::Record>& entries) { wal_->rewrite_group(entry.log, entries); },
            .start_again = [this](const directories::CatalogueEntry& entry,
-                                 raft::Recovered recovered) { start_again(entry, std::move(recovered)); }}) {}
+                                 raft::Recovered recovered) { start_again(entry, std::move(recovered)); },
+           .removed = [this](directories::PeerKey key) { retire(key); }}) {}
 
 // The members use the log and the connections, so they are destroyed first.
 Shard::~Shard() {
@@ -121,6 +120,11 @@ storage::Wal::Options Shard::log_options() {
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);
   options.sync_times = &measurements_.of(monitoring::Measurements::Span::log_sync);
   options.covered = snapshots::covered_by(seams_.snapshot_files);
+  std::set<raft::GroupId> running;
+  for (const directories::CatalogueEntry& entry : catalogue_) {
+    if (!entry.is_removed) running.insert(entry.log);
+  }
+  options.will_run = [running = std::move(running)](raft::GroupId log) { return running.contains(log); };
   options.tell = [this](const std::string& line) { say(LogLevel::warning, line); };
   return options;
 }
@@ -192,6 +196,8 @@ Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
     raft::Recovered recovered = std::move(logs.extract(entry.log).mapped());
     if (entry.is_removed) {
       if (const auto newest = directories::check_entries(entry, recovered)) remember_left(entry, newest->membership);
+      retired_[{entry.group_id, entry.self}].entries =
+          std::move(recovered.later.empty() ? recovered.entries : recovered.later);
       continue;
     }
     if (Result<> good = check(entry, recovered); !good) {
@@ -242,6 +248,14 @@ void Shard::prepare_some() {
 }
 
 void Shard::prepare(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then) {
+  succession_.when_settled(entry.group,
+                           [this, entry, recovered = std::move(recovered), then = std::move(then)]() mutable {
+                             prepare_now(entry, std::move(recovered), std::move(then));
+                           });
+}
+
+void Shard::prepare_now(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then) {
+  succession_.begin_opening(entry.group);
   auto prepared = std::make_shared<PreparedPeer>();
   const PeerFiles files{.data = seams_.files, .snapshots = seams_.snapshot_files};
   seams_.worker.run(
@@ -251,8 +265,10 @@ void Shard::prepare(const directories::CatalogueEntry& entry, raft::Recovered re
         *prepared = prepare_peer(files, entry, factory, options, std::move(recovered),
                                  [&is_over] { return is_over->load(); }, doubts_values);
       },
-      [life = lifetime_.watch(), prepared, then = std::move(then)]() mutable {
-        if (!life.is_over()) then(std::move(*prepared));
+      [this, life = lifetime_.watch(), group = entry.group, prepared, then = std::move(then)]() mutable {
+        if (life.is_over()) return;
+        succession_.end_opening(group, prepared->machine);
+        then(std::move(*prepared));
       });
 }
 
@@ -269,23 +285,24 @@ void Shard::run_or_set_aside(const directories::CatalogueEntry& entry, PreparedP
 }
 
 void Shard::start_again(const directories::CatalogueEntry& entry, raft::Recovered recovered) {
-  if (auto closing = closing_.extract({entry.group_id, entry.self}); closing && !closing.mapped().expired()) {
-    closing_.insert(std::move(closing));
-    seams_.loop.wake_at(seams_.loop.now() + closing_pause,
-                        [this, life = lifetime_.watch(), entry, recovered = std::move(recovered)]() mutable {
-                          if (life.is_over() || std::ranges::find(catalogue_, entry) == catalogue_.end()) return;
-                          start_again(entry, std::move(recovered));
-                        });
-    return;
-  }
-  prepare(entry, std::move(recovered), [this, entry](PreparedPeer prepared) {
-    if (std::ranges::find(catalogue_, entry) == catalogue_.end()) return;  // it was destroyed in the meantime
+  auto then = [this, entry](PreparedPeer prepared) {
+    if (!is_wanted(entry)) return;
     if (!prepared.problem) {
       quarantine_.remove({entry.group_id, entry.self});
       say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " runs again");
     }
     run_or_set_aside(entry, std::move(prepared));
+  };
+  succession_.when_settled(entry.group, [this, entry, recovered = std::move(recovered), then]() mutable {
+    if (is_wanted(entry)) prepare_now(entry, std::move(recovered), std::move(then));
   });
+}
+
+// False if the member was removed or destroyed. Only its log identifies it: its address may have changed, and a
+// successor may have its id.
+bool Shard::is_wanted(const directories::CatalogueEntry& entry) const {
+  const auto found = std::ranges::find(catalogue_, entry.log, &directories::CatalogueEntry::log);
+  return found != catalogue_.end() && !found->is_removed;
 }
 
 void Shard::end_loading(Result<> how) {
@@ -345,9 +362,21 @@ void Shard::tell_failure(directories::PeerKey key, const MemberEvent& event) {
   if (std::exchange(failures_[key], event).why != event.why) tell(event);
 }
 
-// The log has failed, which stops all groups. A state machine that fails stops only its own group.
+void Shard::tell_slow_end(const std::string& group) const {
+  say(LogLevel::warning, "group " + group + ": its former state machine is slow to end: a call, the task of a " +
+                             "snapshot or the destructor has not returned. No other one starts before that");
+}
+
+// The log has failed, which stops all groups. A state machine that fails stops only its own group. A member stops at
+// its next write, but the leader of an idle group has none, and must make way now.
 void Shard::on_failed(const Error& why) {
   if (std::exchange(has_failed_, true)) return;
+  seams_.loop.post([this, life = lifetime_.watch(), why] {
+    if (life.is_over()) return;
+    for (const auto& [key, peer] : peers_) {
+      if (peer->node().core().is_leader() && !peer->node().stopped()) peer->node().stop(why);
+    }
+  });
   failed_(why);
 }
 

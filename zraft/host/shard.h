@@ -34,6 +34,7 @@
 #include "zraft/host/options.h"
 #include "zraft/host/peer_start.h"
 #include "zraft/host/quarantine.h"
+#include "zraft/host/succession.h"
 #include "zraft/net/wire.h"
 #include "zraft/node/network.h"
 #include "zraft/node/worker.h"
@@ -136,6 +137,9 @@ class Shard {
   // Hands the leadership of all groups to other members; see handover.h. Call it only once.
   void hand_over(Instant deadline, Handover::Done done);
 
+  // Calls `then` when no state machine of this group is being created or ending here, possibly before it returns.
+  void when_settled(const std::string& group, node::Task then) { succession_.when_settled(group, std::move(then)); }
+
   // The groups with this name of which a member is here or is being started. There are several only after a failure.
   [[nodiscard]] std::set<raft::GroupId> ids_of(const std::string& group) const;
   [[nodiscard]] bool has(const std::string& group) const { return !ids_of(group).empty(); }
@@ -150,6 +154,8 @@ class Shard {
   [[nodiscard]] std::optional<monitoring::MemberLoad> load_of(const std::string& group);  // the same
   // The members that cannot run.
   [[nodiscard]] const Quarantine& quarantine() const { return quarantine_; }
+  // The size of the entries of all members, whether they run or not.
+  [[nodiscard]] std::size_t entry_bytes() const;
   // May be read on any thread.
   [[nodiscard]] const monitoring::Measurements& measurements() const { return measurements_; }
   [[nodiscard]] node::Loop& loop() const { return seams_.loop; }
@@ -161,10 +167,14 @@ class Shard {
     directories::CatalogueEntry entry;
     raft::Recovered recovered;
   };
-  // The remains of a stopped member, which its tasks may still use.
+  // The remains of a stopped member, which may still use the files of its snapshots.
   struct EndedPeer {
-    std::weak_ptr<session::SessionMachine> machine;
-    std::shared_ptr<snapshots::TaskQueue> tasks;
+    std::shared_ptr<snapshots::TaskQueue> tasks;  // null: none
+  };
+  // A member that was removed from its group, but is not destroyed yet.
+  struct Retired {
+    EndedPeer ended;
+    std::vector<raft::Record> entries;  // for rewrite()
   };
 
   Shard(Seams seams, Surroundings around, Random random, Told failed, TurnAway turn_away, TellWatch tell_watch);
@@ -177,13 +187,17 @@ class Shard {
   void clear_up(std::vector<raft::GroupId> ended);
   void prepare_some();
   using Prepared = MoveOnlyFunction<void(PreparedPeer)>;
+  // Creates the state machine of a member, after the former one of its group has ended.
   void prepare(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then);
+  void prepare_now(const directories::CatalogueEntry& entry, raft::Recovered recovered, Prepared then);
   void run_or_set_aside(const directories::CatalogueEntry& entry, PreparedPeer prepared);
   void start_again(const directories::CatalogueEntry& entry, raft::Recovered recovered);
+  [[nodiscard]] bool is_wanted(const directories::CatalogueEntry& entry) const;
   void end_loading(Result<> how);
   [[nodiscard]] Result<> check(const directories::CatalogueEntry& entry, const raft::Recovered& recovered) const;
   void say(LogLevel level, const std::string& text) const;
   void on_failed(const Error& why);
+  void tell_slow_end(const std::string& group) const;
   void tell(const MemberEvent& event) const;
   [[nodiscard]] std::uint64_t old_log_wanted() const;
   // Tells the view of the member of this group that runs here, or else `view`.
@@ -197,6 +211,8 @@ class Shard {
   [[nodiscard]] Group* find(directories::PeerKey key) const;
   static void hand_over(Group& peer, raft::Message message, const Sender& sender);
   void turn_away(const net::PeerFrame& frame, std::uint64_t link, std::string why = {});
+  [[nodiscard]] bool is_of_its_host(const raft::Member* from, const net::PeerFrame& frame, std::uint64_t link,
+                                    const Sender& sender);
   void take_rejection(const net::TurnedAwayEvent& event);
 
   // --- shard_forwarding.cc ---
@@ -247,6 +263,10 @@ class Shard {
   void on_pinned(const storage::Pinned& pinned);
   void relieve_memory();
   void free_log(directories::PeerKey key, raft::Index to);
+  [[nodiscard]] bool should_rewrite(directories::PeerKey key, std::size_t bytes);
+  [[nodiscard]] const std::vector<raft::Record>* entries_at_rest(directories::PeerKey key) const;
+  [[nodiscard]] const raft::Membership* membership_of(directories::PeerKey key) const;
+  [[nodiscard]] const directories::CatalogueEntry* entry_of(directories::PeerKey key) const;
   void start_again_later(directories::PeerKey key, const Error& why);
   void set_aside(directories::PeerKey key, const Error& why, raft::Recovered state);
   void retire(directories::PeerKey key);
@@ -285,12 +305,13 @@ class Shard {
   LogRelief relief_;
   std::unique_ptr<storage::Wal> wal_;    // null: the log is not read yet; the same for mesh_
   std::unique_ptr<net::PeerMesh> mesh_;
+  Succession succession_;
   std::map<directories::PeerKey, std::unique_ptr<Group>> peers_;
+  std::uint64_t members_ended_ = 0;
   Quarantine quarantine_;
-  std::map<directories::PeerKey, EndedPeer> retired_;  // removed from their groups, but not destroyed yet
+  std::map<directories::PeerKey, Retired> retired_;
+  std::set<directories::PeerKey> too_long_;  // the operator knows that their entries cannot be rewritten
   std::map<directories::PeerKey, MemberEvent> failures_;  // the last one that the program was told
-  // Of members that have failed. A job may still use the machine, and its successor must not open the same files.
-  std::map<directories::PeerKey, std::weak_ptr<session::SessionMachine>> closing_;
   // By group: the other members, as a member here knew them when it was removed.
   std::map<std::string, std::vector<std::string>> left_;
   std::unique_ptr<Handover> handover_;  // null: this host is not about to stop

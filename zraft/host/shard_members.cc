@@ -16,7 +16,6 @@
 namespace zraft::host {
 namespace {
 
-constexpr Duration look_again = Duration::milliseconds(10);  // between checks whether a stopped member is still in use
 constexpr std::size_t relieved_at_once = 16;
 // The largest command that fits into a message to another member. A longer command could never be committed.
 constexpr std::size_t sendable_bytes_max = net::frame_body_max - (std::size_t{64} << 10);
@@ -29,6 +28,19 @@ void fit_snapshots_to_log(node::Node::Options& options) {
   if (due_after == 0 || (other_bytes <= core.log_bytes_max && due_after <= core.log_bytes_max - other_bytes)) return;
   due_after = std::min<std::uint64_t>(due_after, core.log_bytes_max / 2);
   core.log_bytes_retained = std::min(core.log_bytes_retained, core.log_bytes_max / 8);
+}
+
+std::vector<raft::Record> entries_in(const raft::LogWindow& log) {
+  std::vector<raft::Record> entries;
+  for (raft::Index index = log.first(); index <= log.last().index; index = next(index))
+    entries.push_back(log.at(index));
+  return entries;
+}
+
+std::size_t size_of_entries(const std::vector<raft::Record>& entries) {
+  std::size_t bytes = 0;
+  for (const raft::Record& record : entries) bytes += record.size();
+  return bytes;
 }
 
 }  // namespace
@@ -49,8 +61,9 @@ node::Node::Options Shard::node_options(const directories::CatalogueEntry& entry
   fit_snapshots_to_log(options);
   options.core.replication = options_.replication;
   options.core.quiesce_after = std::max(options_.quiesce_after, Duration{});
-  // Members of a group must draw different timeouts, even if their hosts have the same seed.
-  options.core.seed = options_.seed;
+  // Members of a group must draw different timeouts, even if their hosts have the same seed. And a member that starts
+  // again must not repeat the numbers of its attempts, because their answers may still arrive (P37).
+  options.core.seed = options_.seed + members_ended_;
   for (const std::uint64_t mixed_in : {entry.self.value, entry.group_id.value}) {
     options.core.seed = Random(Random(options.core.seed).next() + mixed_in).next();
   }
@@ -161,6 +174,7 @@ void Shard::run_peer(const directories::CatalogueEntry& entry, PreparedPeer prep
   by_name_[entry.group].push_back(peer->second.get());
   member_starts_.on_changed();
   tell_view(entry);
+  succession_.run(entry.group, peer->second->shared_machine().get());
 }
 
 // Stops a member and returns its remains. For a retired member, returns the remains that were kept when it stopped.
@@ -168,37 +182,49 @@ Shard::EndedPeer Shard::end_peer(directories::PeerKey key) {
   const auto found = peers_.find(key);
   if (found == peers_.end()) {
     auto retired = retired_.extract(key);
-    return retired.empty() ? EndedPeer{} : std::move(retired.mapped());
+    return retired.empty() ? EndedPeer{} : std::move(retired.mapped().ended);
   }
-  EndedPeer ended{.machine = found->second->shared_machine(), .tasks = found->second->snapshots().tasks()};
+  EndedPeer ended{.tasks = found->second->snapshots().tasks()};
   by_key_.erase(std::ranges::lower_bound(by_key_, key, {}, &Keyed::first));
   const auto named = by_name_.find(found->second->entry().group);
   std::erase(named->second, found->second.get());
   if (named->second.empty()) by_name_.erase(named);
-  found->second->node().end_requests(found->second->entry().peer + " was stopped or destroyed on this node");
-  // Destroying a state machine may take long, so a worker does it.
-  seams_.worker.run([machine = found->second->shared_machine()]() mutable { machine.reset(); }, [] {});
+  found->second->end();
+  ++members_ended_;
+  const std::string group = found->second->entry().group;
+  Succession::Machine machine = found->second->shared_machine();
   peers_.erase(found);
+  succession_.end(group, std::move(machine));
   return ended;
 }
 
-// Removes a member's files as soon as no task of the state machine or of the snapshots uses them. If the process ends
-// first, its next start removes the files.
+// Removes a member's files as soon as neither its state machine nor a task of its snapshots uses them. If the process
+// ends first, its next start removes the files.
 void Shard::remove_files(const directories::CatalogueEntry& entry, EndedPeer ended) {
   failures_.erase({entry.group_id, entry.self});
-  if (const auto closing = closing_.extract({entry.group_id, entry.self})) ended.machine = closing.mapped();
-  if (!ended.machine.expired()) {
-    seams_.loop.wake_at(seams_.loop.now() + look_again,
-                        [this, life = lifetime_.watch(), entry, ended = std::move(ended)]() mutable {
-                          if (!life.is_over()) remove_files(entry, std::move(ended));
-                        });
-    return;
-  }
-  const PeerFiles files{.data = seams_.files, .snapshots = seams_.snapshot_files};
-  auto work = [files, entry] { remove_peer(files, entry); };
-  if (ended.tasks == nullptr) return seams_.worker.run(std::move(work), [] {});
-  snapshots::TaskQueue& tasks = *ended.tasks;
-  tasks.run(std::move(work), [kept = std::move(ended.tasks)] {});
+  too_long_.erase({entry.group_id, entry.self});
+  succession_.when_settled(entry.group, [this, entry, ended = std::move(ended)]() mutable {
+    const PeerFiles files{.data = seams_.files, .snapshots = seams_.snapshot_files};
+    auto work = [files, entry] { remove_peer(files, entry); };
+    if (ended.tasks == nullptr) return seams_.worker.run(std::move(work), [] {});
+    snapshots::TaskQueue& tasks = *ended.tasks;
+    tasks.run(std::move(work), [kept = std::move(ended.tasks)] {});
+  });
+}
+
+// Of a member that runs, with its current address, or of any other one in the catalogue. Null: there is none.
+const directories::CatalogueEntry* Shard::entry_of(directories::PeerKey key) const {
+  if (const Group* const peer = find(key)) return &peer->entry();
+  const auto found = std::ranges::find_if(catalogue_, [key](const directories::CatalogueEntry& entry) {
+    return entry.group_id == key.first && entry.self == key.second;
+  });
+  return found == catalogue_.end() ? nullptr : &*found;
+}
+
+// Null: the member neither runs nor is in quarantine.
+const raft::Membership* Shard::membership_of(directories::PeerKey key) const {
+  const Group* const peer = find(key);
+  return peer == nullptr ? quarantine_.membership_of(key) : &peer->node().core().membership();
 }
 
 void Shard::hand_over(Instant deadline, Handover::Done done) {
@@ -238,19 +264,47 @@ void Shard::relieve_memory() {
   }
 }
 
-// Frees a member's old space in the log. A member that cannot write snapshots rewrites its entries instead: all of
-// them, or the next write would not continue from the last entry. During a write, the rewrite is left to a later call.
+// Frees a member's old space in the log. If no snapshot does that, the member's entries are rewritten instead: all of
+// them, or the next write would not continue from the last entry.
 void Shard::free_log(directories::PeerKey key, raft::Index to) {
-  const auto found = peers_.find(key);
-  if (found == peers_.end()) return quarantine_.free_log(key);
-  node::Node& node = found->second->node();
-  if (!node.stopped() && node.saver().has_snapshots()) return node.free_log(to);
-  const raft::LogWindow& log = node.core().log();
-  if (!node.stopped() && node.core().durable() != log.last().index) return;
-  std::vector<raft::Record> entries;
-  for (raft::Index index = log.first(); index <= log.last().index; index = next(index))
-    entries.push_back(log.at(index));
-  wal_->rewrite_group(found->second->entry().log, std::move(entries));
+  if (Group* const peer = find(key)) {
+    const raft::LogWindow& log = peer->node().core().log();
+    if (peer->free_log(to)) return;
+    if (peer->node().stopped()) peer->node().write_rest();
+    if (should_rewrite(key, log.bytes())) wal_->rewrite_group(peer->entry().log, entries_in(log));
+  } else if (const auto* entries = entries_at_rest(key)) {
+    if (should_rewrite(key, size_of_entries(*entries))) wal_->rewrite_group(entry_of(key)->log, *entries);
+  }
+}
+
+bool Shard::should_rewrite(directories::PeerKey key, std::size_t bytes) {
+  const directories::CatalogueEntry& entry = *entry_of(key);
+  if (!wal_->is_worth_rewriting(entry.log, bytes)) return false;
+  if (bytes <= storage::Wal::rewritten_bytes_max) return true;
+  if (too_long_.insert(key).second) {
+    say(LogLevel::warning, "group " + entry.group + ": " + entry.peer + " keeps old files of the log, and its " +
+                               std::to_string(bytes >> 20) + " MiB of entries are too many to rewrite. The log " +
+                               "grows until this member writes a snapshot or is destroyed");
+  }
+  return false;
+}
+
+// Of a member that was removed or is in quarantine. Null: there is no such member.
+const std::vector<raft::Record>* Shard::entries_at_rest(directories::PeerKey key) const {
+  if (const auto retired = retired_.find(key); retired != retired_.end()) return &retired->second.entries;
+  const raft::Recovered* const log = quarantine_.log_of(key);
+  if (log == nullptr) return nullptr;
+  return log->later.empty() ? &log->entries : &log->later;
+}
+
+std::size_t Shard::entry_bytes() const {
+  std::size_t bytes = 0;
+  for (const directories::CatalogueEntry& entry : catalogue_) {
+    const directories::PeerKey key{entry.group_id, entry.self};
+    if (const Group* const peer = find(key)) bytes += peer->node().core().log().bytes();
+    if (const auto* entries = entries_at_rest(key)) bytes += size_of_entries(*entries);
+  }
+  return bytes;
 }
 
 // --- after a failure ---
@@ -265,7 +319,7 @@ void Shard::start_again_later(directories::PeerKey key, const Error& why) {
     if (found == peers_.end()) return;
     const bool may_pass = Quarantine::may_pass(why.code);
     tell_failure(key, {.group = found->second->entry().group, .why = why, .was_running = true, .is_retried = may_pass});
-    if (!may_pass) return;
+    if (!may_pass) return found->second->snapshots().drop_fetch();
     found->second->node().hand_on([this, key, why, life](Result<raft::Recovered> state) {
       if (!state) return;  // the log has failed, so the host stops
       seams_.loop.post([this, key, why, life, state = std::move(*state)]() mutable {
@@ -279,7 +333,7 @@ void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovere
   const auto found = peers_.find(key);
   if (found == peers_.end()) return;  // the member was destroyed in the meantime
   const directories::CatalogueEntry entry = found->second->entry();
-  closing_[key] = end_peer(key).machine;
+  end_peer(key);
   PreparedPeer stopped;
   stopped.recovered = std::move(state);
   stopped.problem = why;
@@ -293,19 +347,26 @@ void Shard::set_aside(directories::PeerKey key, const Error& why, raft::Recovere
 // is posted, because the caller is the member that will be stopped.
 void Shard::retire(directories::PeerKey key) {
   seams_.loop.post([this, key, life = lifetime_.watch()] {
-    if (life.is_over() || !peers_.contains(key)) return;
-    std::uint32_t file = 0;
-    for (directories::CatalogueEntry& entry : catalogue_) {
-      if (entry.group_id != key.first || entry.self != key.second) continue;
-      entry.is_removed = true;
-      file = entry.file;
-      remember_left(entry, peers_.at(key)->node().core().membership());
-      say(LogLevel::info,
-          "group " + entry.group + ": " + entry.peer + " was removed from the group and stops; " + "its data is kept");
+    if (life.is_over() || membership_of(key) == nullptr) return;
+    const directories::CatalogueEntry removed = *entry_of(key);
+    const auto listed = std::ranges::find(catalogue_, removed.log, &directories::CatalogueEntry::log);
+    listed->is_removed = true;
+    const std::uint32_t file = listed->file;
+    remember_left(removed, *membership_of(key));
+    say(LogLevel::info,
+        "group " + removed.group + ": " + removed.peer + " was removed from the group and stops; its data is kept");
+    GroupView view{.state = GroupView::State::removed};
+    Retired retired;
+    if (const Group* const peer = find(key)) {
+      view.term = peer->node().core().term();
+      retired.entries = entries_in(peer->node().core().log());
+      retired.ended = end_peer(key);
+    } else {
+      view.term = quarantine_.log_of(key)->hard_state.term;
+      retired.entries = *entries_at_rest(key);
+      retired.ended.tasks = quarantine_.remove(key);
     }
-    const directories::CatalogueEntry removed = peers_.at(key)->entry();
-    GroupView view{.state = GroupView::State::removed, .term = peers_.at(key)->node().core().term()};
-    retired_[key] = end_peer(key);
+    retired_[key] = std::move(retired);
     tell_view(removed, std::move(view));
     save_catalogue(file, [this](const Result<>& saved) {
       // A failed save is harmless: if the member runs again after a restart, the group repeats that it was removed.

@@ -80,22 +80,30 @@ Group* Shard::find(directories::PeerKey key) const {
 void Shard::receive(net::PeerFrame frame, std::uint64_t link, const Sender& sender) {
   const directories::PeerKey key{frame.group, frame.message.to};
   Group* const found = find(key);
-  if (found == nullptr && quarantine_.find(key) != nullptr) {
-    return quarantine_.receive(key, frame.message, sender.bulk_address.empty() ? sender.address : sender.bulk_address);
+  if (found == nullptr) {
+    const raft::Membership* const membership = quarantine_.membership_of(key);
+    if (membership == nullptr) return turn_away(frame, link);
+    if (!is_of_its_host(membership->find(frame.message.from), frame, link, sender)) return;
+    return quarantine_.receive(key, frame.message, sender.address, sender.bulk_address);
   }
-  if (found == nullptr) return turn_away(frame, link);
   Group& peer = *found;
   const bool is_known = peer.is_known_sender({link, frame.message.from});
   const raft::Member* from = is_known ? nullptr : peer.node().core().membership().find(frame.message.from);
-  if (from != nullptr && !is_host_of(sender, from->peer)) {
-    return turn_away(frame, link,
-                     "node " + sender.name + " at " + sender.address + " sent a message of " + from->peer +
-                         ", which is another node's member");
-  }
+  if (!is_of_its_host(from, frame, link, sender)) return;
   if (from != nullptr) peer.add_known_sender({link, frame.message.from});
   peer.count_received(frame.message.from, frame.received_bytes);
   peer.transport().hear(frame.message.from, sender.address);
   hand_over(peer, std::move(frame.message), sender);
+}
+
+// Turns the message away, and returns false, if the member `from` belongs to another host. Null: it is not known.
+bool Shard::is_of_its_host(const raft::Member* from, const net::PeerFrame& frame, std::uint64_t link,
+                           const Sender& sender) {
+  if (from == nullptr || is_host_of(sender, from->peer)) return true;
+  turn_away(frame, link,
+            "node " + sender.name + " at " + sender.address + " sent a message of " + from->peer +
+                ", which is another node's member");
+  return false;
 }
 
 // Passes a message to the member. For a snapshot offer, first records where to fetch. The sender's address in the
@@ -109,7 +117,7 @@ void Shard::hand_over(Group& peer, raft::Message message, const Sender& sender) 
     }
     if (!address.empty()) peer.snapshots().learn(message.from, address);
   }
-  peer.node().receive(std::move(message));
+  peer.receive(std::move(message));
 }
 
 // Tells another host, at most once a second, why its messages are not accepted. Sends nothing while the addressed
@@ -152,10 +160,11 @@ std::optional<std::string> Shard::notice_for(raft::GroupId former) const {
 
 // Only a member can stop another one: the notice counts if this host has dialled the address of that member for it.
 void Shard::take_rejection(const net::TurnedAwayEvent& event) {
-  Group* const group = find({event.group, event.from});
-  if (group == nullptr) return;
-  const directories::CatalogueEntry& entry = group->entry();
-  const raft::Member* const other = group->node().core().membership().find(event.to);
+  const directories::PeerKey key{event.group, event.from};
+  const raft::Membership* const membership = membership_of(key);
+  if (membership == nullptr) return;
+  const directories::CatalogueEntry& entry = *entry_of(key);
+  const raft::Member* const other = membership->find(event.to);
   const bool is_of_member = other != nullptr && other->peer.ends_with("@" + event.address);
   if (!is_of_member || !event.why.starts_with(net::group_was_continued)) {
     return say(LogLevel::warning,
@@ -163,7 +172,7 @@ void Shard::take_rejection(const net::TurnedAwayEvent& event) {
   }
   say(LogLevel::error, "group " + entry.group + ": " + entry.peer + " stops for good, so that no second group takes " +
                            "writes: " + event.why + ", after a recovery or a forced new cluster");
-  retire({event.group, event.from});
+  retire(key);
 }
 
 }  // namespace zraft::host

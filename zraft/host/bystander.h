@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Stands in for a member that has failed while its node lives. The beats of the node go on, so an idle group would not
+// notice the failure, and the member would never learn that it was removed. So a bystander asks the other members for a
+// leader, like a member that cannot campaign (Core::look_for_leader): at once, and then ever more rarely. The request
+// wakes them, and changes no term. A bystander promises nothing, so it needs no disk.
+//
+// All methods run on the loop of the shard.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "zraft/node/loop.h"
+#include "zraft/node/transport.h"
+#include "zraft/raft/log_window.h"
+
+namespace zraft::host {
+
+// Wakes the other members, so that they elect a leader if theirs is silent.
+void wake_others(node::Transport& transport, raft::NodeId self, const raft::Membership& membership);
+
+class Bystander {
+ public:
+  // `newest`: the membership in the member's log. `removed` is called once, and must not destroy this object. Requires:
+  // `loop` and `transport` outlive this object.
+  Bystander(node::Loop& loop, node::Transport& transport, raft::NodeId self, raft::LogWindow::Placed newest,
+            Duration election_timeout, std::function<void()> removed);
+  ~Bystander() { loop_.cancel(timer_); }
+  Bystander(const Bystander&) = delete;
+  Bystander& operator=(const Bystander&) = delete;
+  Bystander(Bystander&&) = delete;
+  Bystander& operator=(Bystander&&) = delete;
+
+  void receive(const raft::Message& message);
+  [[nodiscard]] const raft::Membership& membership() const { return newest_.membership; }
+
+ private:
+  [[nodiscard]] bool is_joining() const;
+  void ask();
+  void look_after(Duration pause);
+  void look();
+
+  node::Loop& loop_;
+  node::Transport& transport_;
+  const raft::NodeId self_;
+  const raft::LogWindow::Placed newest_;
+  const Duration election_timeout_;
+  const std::function<void()> removed_;
+  Instant leader_heard_;
+  std::optional<raft::NodeId> leader_;  // the last one that was heard; it may be newer than the membership
+  std::optional<Instant> told_;         // when it was told of its removal, since it last heard a leader
+  Duration pause_;
+  node::TimerId timer_;
+};
+
+}  // namespace zraft::host

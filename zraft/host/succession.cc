@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See succession.h. A task may drop its reference on any thread, even after the shard has ended, so nothing reports
+// that. A timer looks at the counts instead.
+#include "zraft/host/succession.h"
+
+#include <algorithm>
+
+namespace zraft::host {
+namespace {
+
+constexpr Duration pause_between_counts = Duration::milliseconds(10);
+constexpr Duration end_is_slow_after = Duration::seconds(10);
+
+}  // namespace
+
+Succession::~Succession() {
+  loop_.cancel(look_timer_);
+  for (const auto& [group, machines] : groups_) loop_.cancel(machines.slow_timer);
+}
+
+void Succession::when_settled(const std::string& group, node::Task then) {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return then();
+  Unsettled& machines = found->second;
+  machines.waiting.push_back(std::move(then));
+  if (machines.slow_timer != node::TimerId{}) return;
+  machines.slow_timer = loop_.wake_at(loop_.now() + end_is_slow_after, [this, group, &machines] {
+    if (machines.opening == 0) slow_(group);
+  });
+}
+
+void Succession::begin_opening(const std::string& group) { ++groups_[group].opening; }
+
+void Succession::end_opening(const std::string& group, Machine machine) {
+  Unsettled& machines = groups_.at(group);
+  --machines.opening;
+  if (machine == nullptr) return go_on(group);
+  machines.kept.push_back(std::move(machine));
+  look_later();
+}
+
+void Succession::run(const std::string& group, const void* machine) {
+  std::erase_if(groups_.at(group).kept, [machine](const Machine& one) { return one.get() == machine; });
+  go_on(group);
+}
+
+void Succession::end(const std::string& group, Machine machine) {
+  Unsettled& machines = groups_[group];
+  machines.kept.push_back(std::move(machine));
+  close_unused(group, machines);
+}
+
+void Succession::close_unused(const std::string& group, Unsettled& machines) {
+  for (Machine& machine : machines.kept) {
+    if (machine.use_count() > 1) continue;
+    ++machines.closing;
+    worker_.run([last = std::exchange(machine, nullptr)]() mutable { last.reset(); },
+                [this, life = lifetime_.watch(), group] {
+                  if (life.is_over()) return;
+                  --groups_.at(group).closing;
+                  go_on(group);
+                });
+  }
+  std::erase(machines.kept, nullptr);
+  if (!machines.kept.empty()) look_later();
+}
+
+void Succession::look_later() {
+  if (look_timer_ != node::TimerId{}) return;
+  look_timer_ = loop_.wake_at(loop_.now() + pause_between_counts, [this] {
+    look_timer_ = {};
+    for (auto& [group, machines] : groups_) close_unused(group, machines);
+  });
+}
+
+// A task may call any method, so the group is looked up again after each.
+void Succession::go_on(const std::string& group) {
+  for (auto found = groups_.find(group); found != groups_.end(); found = groups_.find(group)) {
+    Unsettled& machines = found->second;
+    if (machines.opening > 0 || !machines.kept.empty() || machines.closing > 0) return;
+    if (machines.waiting.empty()) {
+      loop_.cancel(machines.slow_timer);
+      groups_.erase(found);
+      return;
+    }
+    node::Task first = std::move(machines.waiting.front());
+    machines.waiting.pop_front();
+    first();
+  }
+}
+
+}  // namespace zraft::host

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Orders the state machines of a shard: one machine of a group has ended before the next one is created. A program may
+// give all of them the same database, so the name of the group counts, and not its id or its member.
+//
+//   begin_opening() --> end_opening() --> run() --> end() --> no task uses it --> destructor, on the worker
+//                            '---------- it never runs -------------^
+//
+// A machine that does not run is kept here, so that the loop never drops the last reference: a destructor may block.
+// All methods run on the loop of the shard.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "zraft/base/queue.h"
+#include "zraft/node/worker.h"
+
+namespace zraft::host {
+
+class Succession {
+ public:
+  using Machine = std::shared_ptr<const void>;
+  using Slow = std::function<void(const std::string& group)>;
+
+  // `loop` and `worker` must outlive this object. `slow` is called when a task has waited long for a machine to end.
+  Succession(node::Loop& loop, node::Worker& worker, Slow slow)
+      : loop_(loop), worker_(worker), slow_(std::move(slow)) {}
+  ~Succession();
+  Succession(const Succession&) = delete;
+  Succession& operator=(const Succession&) = delete;
+  Succession(Succession&&) = delete;
+  Succession& operator=(Succession&&) = delete;
+
+  // Calls `then` when the only machines of the group are those that run, possibly before this function returns. Tasks
+  // keep their order.
+  void when_settled(const std::string& group, node::Task then);
+  // A worker creates a machine. Call it in a task of when_settled().
+  void begin_opening(const std::string& group);
+  // `machine`: null if there is none. It ends unless run() follows before the last other reference is dropped.
+  void end_opening(const std::string& group, Machine machine);
+  void run(const std::string& group, const void* machine);
+  // The member of this machine has ended.
+  void end(const std::string& group, Machine machine);
+
+ private:
+  struct Unsettled {
+    std::size_t opening = 0;
+    std::vector<Machine> kept;
+    std::size_t closing = 0;  // destructors on the worker
+    Queue<node::Task> waiting;
+    node::TimerId slow_timer;
+  };
+
+  void close_unused(const std::string& group, Unsettled& machines);
+  void look_later();
+  void go_on(const std::string& group);
+
+  node::Loop& loop_;
+  node::Worker& worker_;
+  const Slow slow_;
+  std::map<std::string, Unsettled> groups_;
+  node::TimerId look_timer_;
+  node::Lifetime lifetime_;
+};
+
+}  // namespace zraft::host
