@@ -97,6 +97,7 @@ TEST_F(Shards, ShareOneSetOfGroupNames) {
   EXPECT_EQ(world_.told(lone_peer("a", 31)).error.code, Code::already_present);
   EXPECT_EQ(world_.told(net::CheckPeer{"a", "p1@n1:1", "echo"}).error.code, Code::already_present);
   EXPECT_EQ(world_.told(net::DestroyPeer{"a", {30}, {101}}).error.code, Code::ok);
+  world_.run(Duration::milliseconds(100));  // until its state machine has ended
   create("a", 31);
   EXPECT_EQ(shard_of(31), 1U) << "a new group with this name may use another shard";
 }

@@ -496,12 +496,14 @@ void Host::change(std::size_t number, const std::string& group, Change change, A
               answer = std::move(answer)](Shard& shard) mutable {
     change(shard, [this, number, group, is_counted, life, &shard, shard_life = shard.watch(),
                    answer = std::move(answer)](net::Reply reply) mutable {
-      std::set<raft::GroupId> there = shard_life.is_over() ? std::set<raft::GroupId>() : shard.ids_of(group);
-      at_home(number, life, [this, group, is_counted, there = std::move(there), answer = std::move(answer),
-                             reply = std::move(reply)]() mutable {
-        if (is_counted) settle(group, std::move(there));
-        answer(std::move(reply));
-      });
+      // The name stays with this shard until its former state machine has ended: no other shard waits for that.
+      if (is_counted && !shard_life.is_over()) {
+        shard.when_settled(group, [this, number, group, life, &shard] {
+          at_home(number, life, [this, group, there = shard.ids_of(group)] { settle(group, there); });
+        });
+      }
+      at_home(number, life,
+              [answer = std::move(answer), reply = std::move(reply)]() mutable { answer(std::move(reply)); });
     });
   });
 }
