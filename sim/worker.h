@@ -21,7 +21,9 @@ class SimWorker : public node::Worker {
   void run(Task work, Task then) override {
     Task job = [this, work = std::move(work), then = std::move(then)]() mutable {
       const Duration took = world_.run_on_worker(work);
-      world_.after(took, process_, EventKind::worker, 1, std::move(then));
+      // As in a real pool, `work` keeps what it has captured until `then` has run.
+      world_.after(took, process_, EventKind::worker, 1,
+                   [work = std::move(work), then = std::move(then)]() mutable { then(); });
     };
     world_.after(draw_exponential(random_, mean_), process_, EventKind::worker, 0,
                  [this, job = std::move(job)]() mutable { gate_.pass(process_, EventKind::worker, std::move(job)); });
