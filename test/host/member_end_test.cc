@@ -215,6 +215,17 @@ TEST_F(PinnedLog, NotByAMemberThatFailsAgainAndAgain) {
   EXPECT_TRUE(world_.wait([this] { return world_.content(1).starts_with("6/"); }));
 }
 
+TEST_F(PinnedLog, NotByALackOfFileDescriptorsThatHasPassed) {
+  for (int round = 0; round < 4; ++round) {
+    fill_segments(2);
+    host().disk.set_out_of_descriptors(true);
+    for (int write = 0; write < 16; ++write) host().told(net::Propose{"busy", "x"}, Duration::milliseconds(50));
+    host().disk.set_out_of_descriptors(false);
+    world_.run(Duration::seconds(2));
+  }
+  expect_bounded();
+}
+
 TEST_F(PinnedLog, DamageInTheEntriesOfARemovedMemberStopsNobody) {
   remove_member();
   damage_first_segment();

@@ -17,8 +17,10 @@ constexpr Duration surplus_look_interval = Duration::seconds(10);
 constexpr std::uint64_t old_part_of_disk = 4;  // the old log takes at most a quarter of the space that is left
 
 // Removes a segment from the log. A spare keeps its blocks, so the next segment needs no allocation. Blocks.
+// `is_gone`: only the sync of the directory is missing.
 Result<> retire(Files& files, const std::string& directory, std::uint64_t number, std::uint64_t usual_size,
-                bool& keep) {
+                bool& keep, bool& is_gone) {
+  if (is_gone) return files.sync_directory(directory);
   const std::string path = join(directory, segment_name(number));
   {
     auto file = files.open(path, OpenMode::read);
@@ -29,6 +31,7 @@ Result<> retire(Files& files, const std::string& directory, std::uint64_t number
   }
   auto gone = keep ? files.rename(path, join(directory, spare_name(number))) : files.remove(path);
   if (!gone) return gone;
+  is_gone = true;
   return files.sync_directory(directory);
 }
 
@@ -56,6 +59,7 @@ SegmentPool::SegmentPool(node::Loop& loop, node::Worker& worker, Files& files, O
 SegmentPool::~SegmentPool() {
   loop_.cancel(retry_timer_);
   loop_.cancel(surplus_timer_);
+  loop_.cancel(retire_timer_);
 }
 
 void SegmentPool::start(std::uint64_t oldest, std::uint64_t current, std::optional<Segment> ready,
@@ -238,17 +242,26 @@ void SegmentPool::look_at_surplus_later() {
 void SegmentPool::retire_oldest() {
   is_working_ = true;
   auto result = std::make_shared<Result<>>();
-  auto keep = std::make_shared<bool>(spares_.size() < spares_wanted());
+  if (retiring_ == nullptr) retiring_ = std::make_shared<Retiring>(Retiring{.keeps = spares_.size() < spares_wanted()});
   worker_.run([&files = files_, directory = options_.directory, number = numbers_.oldest, size = options_.segment_size,
-               keep, result] { *result = retire(files, directory, number, size, *keep); },
-              [this, watch = lifetime_.watch(), keep, result] {
+               how = retiring_, result] { *result = retire(files, directory, number, size, how->keeps, how->is_gone); },
+              [this, watch = lifetime_.watch(), result] {
                 if (watch.is_over()) return;
                 is_working_ = false;
-                on_retired(std::move(*result), *keep);
+                on_retired(std::move(*result));
               });
 }
 
-void SegmentPool::on_retired(Result<> retired, bool keeps) {
+void SegmentPool::on_retired(Result<> retired) {
+  // No file descriptor was free, so the step that is missing has not begun.
+  if (!retired && retired.error().code == Code::busy) {
+    may_retire_ = false;
+    retire_timer_ = loop_.wake_at(loop_.now() + options_.retry_min, [this] {
+      may_retire_ = true;
+      work();
+    });
+    return work();
+  }
   if (!retired) {
     // It is not certain which name the file has on disk. So no more segments are removed until the next start checks
     // it.
@@ -257,7 +270,7 @@ void SegmentPool::on_retired(Result<> retired, bool keeps) {
           "; the log grows until the next start");
     return work();
   }
-  if (keeps) spares_.push_back(numbers_.oldest);
+  if (std::exchange(retiring_, nullptr)->keeps) spares_.push_back(numbers_.oldest);
   ++numbers_.oldest;
   if (is_short_) loop_.cancel(std::exchange(retry_timer_, {}));  // there may be space now
   work();

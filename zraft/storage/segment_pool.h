@@ -89,6 +89,10 @@ class SegmentPool {
     std::function<void(Result<>)> then;
     bool is_tried = false;  // the current job creates it
   };
+  struct Retiring {
+    bool keeps = false;    // as a spare
+    bool is_gone = false;  // from the log, but maybe not durably
+  };
   struct Numbers {
     std::uint64_t oldest = 0;  // the oldest segment in the log
     std::uint64_t needed = 0;  // the oldest segment that is still needed
@@ -105,7 +109,7 @@ class SegmentPool {
   [[nodiscard]] std::size_t spares_wanted() const;
   void remove_oldest_spare();
   void look_at_surplus_later();
-  void on_retired(Result<> retired, bool keeps);
+  void on_retired(Result<> retired);
   void retry_later();
 
   node::Loop& loop_;
@@ -120,6 +124,8 @@ class SegmentPool {
   std::deque<std::uint64_t> spares_;  // oldest first
   bool is_working_ = false;
   bool may_retire_ = true;
+  std::shared_ptr<Retiring> retiring_;  // of the oldest segment; null: not begun
+  node::TimerId retire_timer_;
   bool is_short_ = false;           // the last attempt to create a segment failed
   std::uint64_t left_ = unlimited;  // disk space for segments at the last check
   std::uint64_t free_ = unlimited;  // the same, but not 0 while only file descriptors are lacking
