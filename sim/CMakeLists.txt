@@ -15,6 +15,7 @@ add_library(zraft_simhistory STATIC history.cc linearizability.cc)
 target_link_libraries(zraft_simhistory PUBLIC zraft_simworld)
 
 add_library(zraft_simcluster STATIC kv_machines.cc kv_client.cc kv_model.cc revision_messages.cc session_checker.cc
+                               log_bound.cc
                                session_client.cc session_clients.cc watch_client.cc revision_checker.cc follower.cc
                                lease_holder.cc locker.cc front_end.cc users.cc restorer.cc scenario.cc
                                cluster.cc cluster_healed.cc connectivity.cc snapshot_state.cc

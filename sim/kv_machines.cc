@@ -18,11 +18,17 @@ namespace {
 template <class Kv>
 class FragileKv final : public Kv {
  public:
-  FragileKv(const KvOptions& options, std::function<void()> work)
+  FragileKv(const KvOptions& options, std::function<void()> work, std::function<void()> close)
       : Kv(options.limits, options.revisions, machines::make_value_cache(options.cache_bytes)),
         may_block_(options.has_blocking_machines),
         work_(std::move(work)),
+        close_(std::move(close)),
         distort_(options.distort) {}
+  ~FragileKv() override { close_(); }
+  FragileKv(const FragileKv&) = delete;
+  FragileKv& operator=(const FragileKv&) = delete;
+  FragileKv(FragileKv&&) = delete;
+  FragileKv& operator=(FragileKv&&) = delete;
 
  private:
   node::Applied apply(const node::Command& command) override {
@@ -42,6 +48,7 @@ class FragileKv final : public Kv {
 
   const bool may_block_;
   const std::function<void()> work_;
+  const std::function<void()> close_;
   const std::function<Bytes(BytesView)> distort_;
 };
 
@@ -51,15 +58,33 @@ host::Backends KvMachines::backends_of(SimHost& host) {
   KvOptions options = options_;
   if (host.id().value > 1) options.distort = nullptr;
   host::Backends backends;
-  backends["memory"] = [this, options, &host]() -> std::unique_ptr<node::StateMachine> {
+  backends["memory"] = [this, options, &host](const node::MachinePlace& place) -> std::unique_ptr<node::StateMachine> {
     const auto work = [this, &host] {
       if (options_.has_blocking_machines) return world_.spend_on_worker(host.command_time());
       world_.spend(host.id(), options_.command_time);
     };
-    if (sessions_ != nullptr) return std::make_unique<FragileKv<IndexedKv>>(options, work);
-    return std::make_unique<FragileKv<machines::MemoryKv>>(options, work);
+    const auto close = begin_machine(host.process(), place.group);
+    if (sessions_ != nullptr) return std::make_unique<FragileKv<IndexedKv>>(options, work, close);
+    return std::make_unique<FragileKv<machines::MemoryKv>>(options, work, close);
   };
   return backends;
+}
+
+// Requires: a host has one member of a group at a time.
+std::function<void()> KvMachines::begin_machine(Process process, const std::string& group) {
+  const std::string which = "succession: a state machine of " + group + " at " + world_.name_of(process.host);
+  const Instant former = std::exchange(ends_[{process, group}], Instant::never());
+  if (world_.is_alive(process) && world_.local_now(process) < former) {
+    broken_.push_back(which + " begins before the former one has ended");
+  }
+  return [this, life = lifetime_.watch(), process, group, which] {
+    if (life.is_over() || !world_.is_alive(process)) return;
+    if (!world_.is_on_worker()) broken_.push_back(which + " is destroyed on the loop");
+    // The simulated worker waits by the true time, and the clock of the process may be slower. So a margin follows.
+    world_.spend_on_worker(options_.closing_time * 3 / 4);
+    ends_[{process, group}] = world_.local_now(process);
+    world_.spend_on_worker(options_.closing_time / 4);
+  };
 }
 
 void KvMachines::on_group(raft::GroupId group, raft::Index begins_after) {

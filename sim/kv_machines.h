@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The state machines of zraft-sim: the backend `memory`, with the checkers of its sessions, revisions and snapshots.
+// It also checks that a machine ends off the loop, and before the next one of its group begins in the same process.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "sim/revision_checker.h"
 #include "sim/session_checker.h"
@@ -15,6 +19,7 @@ namespace zraft::sim {
 struct KvOptions {
   bool has_blocking_machines = false;  // state machines run off the loop, as those that use a disk
   Duration command_time{};             // that the others need for a command, on the loop
+  Duration closing_time{};             // that the destructor of any machine needs
   machines::Revisions revisions = machines::Revisions::index;
   machines::KvLimits limits = {};
   std::size_t cache_bytes = 0;  // for the values of each store
@@ -39,11 +44,19 @@ class KvMachines final : public Machines {
   [[nodiscard]] Result<std::optional<std::uint32_t>> checksum_of(
       const Disk& disk, raft::GroupId log, const storage::SnapshotManifest& manifest) const override;
 
+  [[nodiscard]] std::vector<std::string> take_broken() { return std::exchange(broken_, {}); }
+
  private:
+  // Returns the function that the destructor of the new machine calls.
+  [[nodiscard]] std::function<void()> begin_machine(Process process, const std::string& group);
+
   World& world_;
   const KvOptions options_;
   SessionCheckers* const sessions_;
   RevisionCheckers* const revisions_;
+  std::map<std::pair<Process, std::string>, Instant> ends_;  // of the last machine of a group, by its own clock
+  std::vector<std::string> broken_;
+  node::Lifetime lifetime_;
 };
 
 }  // namespace zraft::sim
