@@ -135,6 +135,8 @@ bool Cluster::run_to(Instant end, const std::function<bool()>& is_over) {
     while (broken_.empty() && world_.run_one(next)) {
     }
     gather_of_clients();
+    for (std::string& law : machines_.take_broken()) broken_.push_back(std::move(law));
+    for (std::string& law : log_bound_.look(world_, hosts_)) broken_.push_back(std::move(law));
     for (std::string& refusal : nemesis_->take_refusals()) broken_.push_back("I42: " + std::move(refusal));
     for (std::string& law : churn_->take_broken()) broken_.push_back(std::move(law));
     if (!broken_.empty()) return false;

@@ -18,6 +18,7 @@
 #include "sim/churn.h"
 #include "sim/history.h"
 #include "sim/kv_client.h"
+#include "sim/log_bound.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 #include "sim/raft_checker.h"
@@ -104,6 +105,7 @@ class Cluster {
   KvMachines::SessionCheckers session_checkers_;
   KvMachines::RevisionCheckers revision_checkers_;
   KvMachines machines_;
+  LogBound log_bound_{scenario_.host.host};
   std::vector<std::unique_ptr<SimHost>> hosts_;
   std::vector<std::unique_ptr<Group>> groups_;
   std::unique_ptr<Operator> operator_;

@@ -158,6 +158,7 @@ void draw_hangs(Dice dice, Scenario& s) {
 
 void draw_slow_machines(Dice dice, Scenario& s) {
   if (dice.one_in(4)) s.store.command_time = Duration::microseconds(dice.between(20, 500));
+  if (dice.even()) s.store.closing_time = s.host.host.election_timeout * dice.between(1, 4);
 }
 
 void draw_forgeries(Dice dice, Scenario& s) {
