@@ -40,6 +40,7 @@ enum class Kind : std::uint8_t {
   shorten,  // start again with half the election timeout
   lose,     // start again without the last entry, and know it
   restore,  // start again from the disk that `copy` has saved, and know it, unless Bounds::is_loss_unnoticed
+  wipe,     // start again with the same id and an empty disk, as a member that joins and has lost entries
   hang,     // the state machine applies nothing more until the next start
   pass,     // a moment, on all clocks
   wait,     // an election timeout, on the clock of one member, without a Tick. Only a leader needs a budget
@@ -54,8 +55,8 @@ enum class Kind : std::uint8_t {
   copy,      // only in scripts
 };
 constexpr std::size_t budgets = static_cast<std::size_t>(Kind::deliver);
-constexpr std::array<std::string_view, 20> kind_names = {
-    "propose", "read", "change", "transfer", "snapshot", "crash",   "shorten", "lose",    "restore",  "hang",
+constexpr std::array<std::string_view, 21> kind_names = {
+    "propose", "read", "change", "transfer", "snapshot", "crash",   "shorten", "lose",    "restore",  "wipe", "hang",
     "pass",    "wait", "wake",   "deliver",  "tick",     "timeout", "written", "install", "read_old", "copy"};
 
 enum class Clocks : std::uint8_t {

@@ -104,7 +104,7 @@ void add_actions(const Steps& steps, const Group& group, std::uint8_t member, st
     if (number >= budgets || group.left[number] > 0) actions.push_back({kind, member, static_cast<Id>(argument)});
   };
   for (const Kind kind :
-       {Kind::snapshot, Kind::crash, Kind::shorten, Kind::lose, Kind::restore, Kind::hang, Kind::wake}) {
+       {Kind::snapshot, Kind::crash, Kind::shorten, Kind::lose, Kind::restore, Kind::wipe, Kind::hang, Kind::wake}) {
     add(kind);
   }
   add(Kind::read, group.left[static_cast<std::size_t>(Kind::read)] - 1U);

@@ -39,7 +39,7 @@ struct Group {
   Set outdated = 0;                                   // run on an older copy of their disk, and may not know it
   std::array<std::uint8_t, terms_max + 1> leaders{};  // by term, their ids
   std::array<std::uint8_t, reads_max> reads{};        // by number, what was committed when it began
-  std::array<std::uint8_t, 2> padding{};
+  std::array<std::uint8_t, 1> padding{};
 
   friend bool operator==(const Group&, const Group&) = default;
 };

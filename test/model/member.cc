@@ -25,6 +25,15 @@ void start(Member& member, const raft::Config& config, const Bounds& bounds) {
   if (bounds.has_old_log) member.core->step(member.now, raft::OldLog{true});
 }
 
+// Whom a member knows when it joins.
+raft::Membership without(raft::Membership membership, raft::NodeId self) {
+  std::erase_if(membership.members, [self](const raft::Member& member) { return member.id == self; });
+  for (auto* ids : {&membership.voters, &membership.outgoing, &membership.promoting, &membership.leaving}) {
+    std::erase(*ids, self);
+  }
+  return membership;
+}
+
 // One action of one member.
 class Turn {
  public:
@@ -46,7 +55,8 @@ class Turn {
       case Kind::crash:
       case Kind::shorten:
       case Kind::lose:
-      case Kind::restore: return restart(kind);
+      case Kind::restore:
+      case Kind::wipe: return restart(kind);
       case Kind::copy: member_.copy = member_.disk; return true;
       case Kind::hang: return !std::exchange(member_.hangs, true);
       case Kind::pass: member_.now = member_.now + moment * details.number; return true;
@@ -314,6 +324,14 @@ class Turn {
       if (!member_.copy) return false;
       disk = *std::exchange(member_.copy, std::nullopt);
       disk.hard_state.is_incomplete = !bounds_.is_loss_unnoticed;
+    } else if (kind == Kind::wipe) {
+      const raft::Membership others = without(core().membership(), config.self);
+      if (others.voters.empty()) return false;
+      disk = {};
+      disk.base.membership = others;
+      disk.hard_state.is_incomplete = true;
+      member_.before_old = {};
+      member_.old.clear();
     }
     expect(check(disk).has_value(), "the member refuses to start from its disk");
     if (!effects.broken.empty()) return true;

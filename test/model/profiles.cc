@@ -4,6 +4,7 @@
 // protocol, and many begin where a known kind of fault is near.
 #include "test/model/profiles.h"
 
+#include <algorithm>
 #include <array>
 
 namespace zraft::model {
@@ -37,10 +38,14 @@ constexpr std::string_view without_5 = "stop 5,timeout 1,settle";
 constexpr std::string_view half_elected =
     "timeout 1,settle,copy 5,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
     "deliver 5->4 at term 3: grants its vote,restore 5";
+// The same, but member 5 has lost its whole disk.
+constexpr std::string_view half_elected_and_wiped =
+    "timeout 1,settle,timeout 4,deliver 4->5 at term 3: asks for a vote with 2^2,"
+    "deliver 5->4 at term 3: grants its vote,wipe 5";
 // The group has quiesced while member 3 was away.
 constexpr std::string_view idle = "timeout 1,settle,pass,settle 1 2,pass,settle 1 2";
 
-constexpr auto all = std::to_array<Profile>({
+constexpr auto quick_profiles = std::to_array<Profile>({
     {"elections", "terms=2 clocks=own length=1 crash=1 depth=8", ""},
     {"pre_votes", "terms=4 clocks=own depth=7", unequal},
     {"old_messages", "terms=4 old_messages depth=9", led},
@@ -58,6 +63,12 @@ constexpr auto all = std::to_array<Profile>({
     {"two_voters", "members=12 terms=3 lose=1 length=4 attempts=1", led},
     {"five_voters", "members=12345 terms=2 lose=1 length=3", without_5},
     {"lost_vote_of_five", "members=12345 terms=3 length=4 depth=9", half_elected},
+    {"wiped", "terms=3 wipe=1 length=4 attempts=1 depth=10", led},
+    {"wiped_vote", "terms=3 wipe=1 length=4 attempts=1 depth=11", deposed},
+    {"wiped_of_two", "members=12 terms=3 wipe=1 length=4 attempts=1", led},
+    {"wiped_of_five", "members=12345 terms=3 length=4 depth=8", half_elected_and_wiped},
+    {"wiped_snapshot", "terms=2 wipe=1 snapshot=1 length=4 attempts=1 depth=12", led},
+    {"wiped_removal", "terms=2 wipe=1 change=1 to=12 length=5 attempts=1 depth=9", led},
     {"joint", "terms=3 change=1 to=23 to=1 depth=9", led},
     {"learners", "members=12 terms=2 change=1 to=12>3 depth=14", led},
     {"two_changes", "members=12+3 terms=3 change=2 to=12 to=12+3 to=12+4 depth=7", led},
@@ -82,7 +93,9 @@ constexpr auto all = std::to_array<Profile>({
     {"leases", "terms=3 clocks=common leases timeouts=2,1,1 speeds=1,2,1 pass=2 crash=1", led},
     {"shorter_leases", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=1 shorten=1", led},
     {"lease_and_handover", "terms=3 clocks=common leases transfer=1 depth=8", led},
+});
 
+constexpr auto large_profiles = std::to_array<Profile>({
     {"elections_large", "terms=2 clocks=own length=1 crash=1", ""},
     {"terms_large", "terms=4", led},
     {"replication_large", "terms=3 propose=2", led},
@@ -107,6 +120,12 @@ constexpr auto all = std::to_array<Profile>({
     {"quiescence_large", "terms=2 clocks=common quiescence pass=3 propose=1 heartbeats", led},
     {"leases_large", "terms=3 clocks=common leases timeouts=2,2,1 speeds=1,2,2 pass=2 shorten=1", led},
 });
+
+constexpr auto all = [] {
+  std::array<Profile, quick_profiles.size() + large_profiles.size()> both{};
+  std::ranges::copy(large_profiles, std::ranges::copy(quick_profiles, both.begin()).out);
+  return both;
+}();
 
 }  // namespace
 

@@ -128,7 +128,8 @@ bool Search::saturate(const Group& group, Network& network, Set changed, const s
 }
 
 void Search::drop_old_messages(const Group& group, Network& network) {
-  if (steps_.bounds().keeps_old_messages || group.left[static_cast<std::size_t>(Kind::restore)] > 0) return;
+  const auto may_happen = [&group](Kind kind) { return group.left[static_cast<std::size_t>(kind)] > 0; };
+  if (steps_.bounds().keeps_old_messages || may_happen(Kind::restore) || may_happen(Kind::wipe)) return;
   std::erase_if(network, [&](Id id) {
     const Envelope envelope = steps_.envelope(id);
     const Id receiver = group.members[envelope.to];
