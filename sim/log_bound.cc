@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "zraft/directories/places.h"
 #include "zraft/storage/directory.h"
 #include "zraft/storage/segment.h"
 
