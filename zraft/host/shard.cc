@@ -105,6 +105,7 @@ storage::Wal::Options Shard::log_options() {
   options.new_directory_id = directory_id_;
   options.max_segment_size = options_.max_segment_size;
   options.bytes_wanted = options_.max_log_size / around_.shards;
+  if (options.bytes_wanted == 0) options.bytes_wanted = options_.max_log_size;  // 0 would mean no limit
   options.logs_on_disk = around_.shards;
   options.on_pinned = [this](const storage::Pinned& pinned) { on_pinned(pinned); };
   options.old_bytes_wanted = [this] { return old_log_wanted(); };
