@@ -20,7 +20,7 @@
 #include "zraft/etcd/cluster/initial_cluster.h"
 #include "zraft/etcd/cluster/members_page.h"
 #include "zraft/etcd/files/old_files.h"
-#include "zraft/host/host.h"
+#include "zraft/host/formations.h"
 #include "zraft/machines/store/large_value.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/node/thread_name.h"
@@ -147,10 +147,18 @@ Result<etcd::Candidacy> candidacy_in_directories(const Settings& settings, const
     Result<> good = cluster.etcd_data.empty() ? Result<>() : check_origin(settings);
     if (good && cluster.is_forced_alone) good = force_alone(settings, etcd_group, log);
     if (!good) return fail(good);
-    // The initial cluster may be outdated or invalid by now.
+    // The member may still give way. Then the node founds an empty group only if it has no data of etcd. The initial
+    // cluster may be outdated or invalid by now.
     const auto first = etcd::parse_initial_cluster(cluster.initial_cluster, cluster.initial_token);
-    return etcd::Candidacy{
-        .node = settings.host.host.name, .members = first.value_or(std::vector<etcd::Member>()), .joins_only = true};
+    etcd::Candidacy own = etcd::candidacy_of(cluster, settings.host.host.name)
+                              .value_or(etcd::Candidacy{.node = settings.host.host.name,
+                                                        .members = first.value_or(std::vector<etcd::Member>()),
+                                                        .joins_only = true});
+    if (!cluster.etcd_data.empty()) {
+      const auto fingerprint = etcd::fingerprint_of(etcd_directory_of(cluster));
+      own.joins_only |= !fingerprint || *fingerprint || etcd::has_trace_of_zraft(etcd_directory_of(cluster));
+    }
+    return own;
   }
   if (cluster.etcd_data.empty()) return etcd::candidacy_of(cluster, settings.host.host.name);
   const etcd::DataDirectory theirs = etcd_directory_of(cluster);
@@ -259,33 +267,31 @@ Result<etcd::Candidacy> prepare_cluster(const Settings& settings, const LogSink&
 }
 
 void announce_candidacy(const etcd::Candidacy& own, host::EmbeddedHost& host) {
-  host.post([forming = etcd::status_of(own, etcd_group, /*is_founding=*/false)](host::Host& running) {
-    running.set_forming(forming);
+  host.post([wish = etcd::wish_of(own, etcd_group)](host::Host& running) {
+    if (wish) running.formations().announce(*wish);
   });
   etcd::serve_members_page(host, etcd_group);
 }
 
 Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& settings, etcd::Candidacy own,
                                                             host::EmbeddedHost& host, Callbacks callbacks) {
+  auto wish = etcd::wish_of(own, etcd_group);
+  if (!wish) return fail(wish);
   auto loop = net::EventLoop::open();
   if (!loop) return fail(loop);
   std::unique_ptr<ClusterThread> made(new ClusterThread(std::move(*loop)));
   ClusterThread& it = *made;
   if (own.has_data) it.rehearse_while_waiting(settings, callbacks.log);
   etcd::ClusterKeeper::Options options{.own_address = host.address(),
-                                       .group = etcd_group,
                                        .own = std::move(own),
+                                       .wish = std::move(*wish),
                                        .store = store_settings_of(settings, callbacks.log),
                                        .election_timeout = settings.host.host.election_timeout,
                                        .on_ready = std::move(callbacks.on_ready),
                                        .log = callbacks.log};
-  options.announce = [&host, &it](const std::optional<net::PeerStatus>& forming, const auto& then) {
-    if (!forming) it.rehearsal_.request_stop();
-    host.post([loop = it.loop_, forming, then](host::Host& running) {
-      running.set_forming(forming);
-      loop->post([then, callers = running.callers()] { then(callers); });
-    });
-  };
+  options.at_host = [&host](MoveOnlyFunction<void(host::Host&)> task) { host.post(std::move(task)); };
+  options.at_keeper = [shared = it.loop_](node::Task task) { shared->post(std::move(task)); };
+  options.on_member = [&it] { it.rehearsal_.request_stop(); };
   const etcd::Import import{
       .from = etcd_directory_of(settings.cluster),
       .snapshot_dir = settings.host.snapshot_dir.empty() ? settings.host.data_dir : settings.host.snapshot_dir,
@@ -308,12 +314,19 @@ Result<std::unique_ptr<ClusterThread>> ClusterThread::start(const Settings& sett
       set_files_of_etcd_aside(settings, import.log);
     };
   }
-  options.report = [&host](const std::string& problem) {
-    host.post([problem](host::Host& running) { running.set_problem(etcd_group, problem); });
-  };
   options.on_end = [&host, &it](const Error& why) {
     if (!it.is_stopped_) it.ending_ = std::unexpected(why);
     host.post([&host](host::Host& /*running*/) { host.stop(); });
+  };
+  // etcd ends here, and its supervisors expect that. But the other groups of a node must go on.
+  options.on_removed = [&host, ends = settings.is_from_etcd_flags, on_end = options.on_end](const Error& why) {
+    if (!ends) return;
+    const net::Reply all = host.call(net::GetStatus{}, Duration::seconds(10));
+    const auto* const status = std::get_if<net::Status>(&all.body);
+    const auto is_other = [](const net::PeerStatus& member) {
+      return member.group != etcd_group && !member.is(net::MemberRole::removed);
+    };
+    if (status != nullptr && std::ranges::none_of(status->peers, is_other)) on_end(why);
   };
   it.network_.emplace(host, *it.loop_);
   it.keeper_.emplace(*it.loop_, *it.network_, std::move(options), Random(net::seed_of_the_system()));

@@ -28,7 +28,7 @@ constexpr const char* about =
     "As `zraftd etcd`, or under the name etcd, it takes the settings of etcd instead.\n"
     "`zraftd rehearse PID` tells whether zraftd can take the place of this running etcd, and changes nothing. With "
     "--hashes it also compares the data with each member's hash, which pauses the writes of etcd.\n"
-    "Exit status: 0 stopped by SIGTERM or SIGINT, or removed from its initial_cluster, 1 the node could not start or "
+    "Exit status: 0 stopped by SIGTERM or SIGINT, or removed as a member of etcd, 1 the node could not start or "
     "its disk failed, 2 invalid settings.";
 
 // Accepts --election-timeout for --election_timeout.

@@ -4,11 +4,13 @@
 #include "server/forced_start.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "server/certificates.h"
 #include "zraft/directories/stopped_hosts.h"
-#include "zraft/etcd/cluster/other_nodes.h"
+#include "zraft/etcd/cluster/member.h"
+#include "zraft/host/formations.h"
 #include "zraft/net/system_seed.h"
 #include "zraft/net/tcp_network.h"
 #include "zraft/net/tls.h"
@@ -22,16 +24,20 @@ bool was_left_behind(Settings settings, const directories::GroupCopy& copy, net:
   if (!prepare_certificates(settings, [](LogLevel, std::string_view) {})) return false;  // the start fails later
   const host::EmbedOptions& host = settings.host;
   const auto tls = net::TlsContext::load(host.tls, host.host.name, nullptr, host.tls_rules);
-  std::vector<std::string> addresses = etcd::addresses_of_others(copy.membership, copy.entry.self);
+  std::set<std::string> addresses;
+  for (const raft::Member& other : copy.membership.members) {
+    if (other.id != copy.entry.self) addresses.insert(etcd::address_of(other));
+  }
   if (!tls || addresses.empty()) return false;
   net::TcpNetwork network(loop, {.tls = *tls, .is_unix = host.uses_unix_sockets});
   client::AsyncClient client(loop, network,
-                             {.hosts = addresses, .group = copy.entry.group, .origin = net::Origin::node},
+                             {.hosts = {*addresses.begin()}, .group = copy.entry.group, .origin = net::Origin::node},
                              Random(net::seed_of_the_system()));
   bool is_continued = false;
-  etcd::ask_for_status(loop, client, copy.entry.group, std::move(addresses), [&](const auto& rows, const auto&) {
-    is_continued = std::ranges::any_of(
-        rows, [&copy](const net::PeerStatus& row) { return raft::continues(row.membership, copy.entry.group_id); });
+  host::survey_nodes(loop, client, copy.entry.group, addresses, [&](const host::Survey& survey, const auto&) {
+    is_continued = std::ranges::any_of(survey.others, [&copy](const net::PeerStatus& row) {
+      return raft::continues(row.membership, copy.entry.group_id);
+    });
     loop.stop();
   });
   loop.run();

@@ -88,6 +88,12 @@ std::vector<Setting> security() {
 
 std::vector<Setting> timeouts_and_log() {
   return {
+      list({"spares", "NAME@HOST:PORT,...", "Nodes that replace a voter which has been silent for spare_after.",
+            "Give all nodes the same. The voter is removed, and stays out if it returns. Empty: none."},
+           [](Settings& s) -> auto& { return s.host.host.spares; }),
+      milliseconds({"spare_after", "MS", "Silence of a voter after which a spare replaces it, in milliseconds.",
+                    "Choose more than a restart or the maintenance of a node takes. At most 3600000."},
+                   40, [](Settings& s) -> auto& { return s.host.host.spare_after; }),
       milliseconds({"election_timeout", "MS", "Minimum election timeout, in milliseconds.",
                     "Each timeout is chosen at random between this value and twice this value. Use at least ten\n"
                     "times the latency to the farthest member, and more than the time of a slow disk write.\n"

@@ -64,7 +64,7 @@ if grep -E "$unwanted" "$place"/build/{counter,sqlite}/build.ninja; then
 fi
 
 # The examples of earlier versions still build, and the counter still counts. A shallow clone does not have them.
-for version in ef23f4b 85c0f8c 630555c6 f89d40df; do
+for version in ef23f4b 85c0f8c 630555c6 f89d40df 87eda339; do
   git -C "$source_dir" cat-file -e "$version^{commit}" 2>/dev/null || continue
   ! git -C "$source_dir" diff --quiet "$version" -- examples ':!examples/sqlite' || continue  # as those above
   mkdir "$place/$version"

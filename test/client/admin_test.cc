@@ -100,7 +100,7 @@ TEST_F(AdminTest, UndoesAFailedRestore) {
   ASSERT_TRUE(first_.has_value());
   brought_(fail(Code::no_space, "the disk is full"));
   loop_.run_posted();
-  for (const char* host : {"a:1", "b:1", "c:1"}) {
+  for (const char* host : {"b:1", "c:1", "a:1"}) {
     ASSERT_EQ(count<net::UndoPeer>(host), 1U) << host;
     EXPECT_EQ(count<net::StartPeer>(host), 0U);
     answer(host, {});
@@ -195,13 +195,25 @@ TEST_F(AdminTest, W06_UndoesEverythingIfOnePeerCannotStart) {
   answer("b:1", {Code::no_space, "the disk is full"});
   answer("c:1", {});
   EXPECT_TRUE(results_.empty());
-  for (const char* host : {"a:1", "b:1", "c:1"}) {
+  for (const char* host : {"a:1", "c:1", "b:1"}) {
     ASSERT_EQ(count<net::UndoPeer>(host), 1U);
     answer(host, {});
   }
   ASSERT_EQ(results_.size(), 1U);
   EXPECT_EQ(results_[0].error().code, Code::no_space);
   EXPECT_NE(results_[0].error().text.find("no data remains"), std::string::npos);
+}
+
+TEST_F(AdminTest, LeavesALatePeerAloneIfTheOthersHaveHadALeader) {
+  create(three_);
+  for (const char* host : {"a:1", "b:1", "c:1"}) answer(host, {});
+  answer("a:1", {});
+  answer("b:1", {});
+  answer("c:1", {Code::timeout, "no answer"});
+  for (const char* host : {"a:1", "b:1"}) answer(host, {Code::conflict, "in use"});
+  ASSERT_EQ(results_.size(), 1U);
+  EXPECT_EQ(count<net::UndoPeer>("c:1"), 0U);
+  EXPECT_NE(results_[0].error().text.find("was kept, but may lack its member at z@c:1"), std::string::npos);
 }
 
 TEST_F(AdminTest, NamesTheHostsWhereDataMayRemain) {

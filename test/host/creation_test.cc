@@ -130,8 +130,23 @@ TEST_F(Creation, KeepsGroupsApart) {
 
 // --- undoing a creation ---
 
+// The other member never starts, so the group gets no leader.
+net::StartPeer without_majority(const std::string& group, std::uint64_t id) {
+  net::StartPeer start = lone_peer(group, id);
+  start.membership = raft::membership_of({start.membership.members.front(), {{start.self.value + 1}, "p2@n2:1"}});
+  return start;
+}
+
+TEST_F(Creation, CannotBeUndoneOnceThereWasALeader) {
+  EXPECT_EQ(code_of(lone_peer("kv")), Code::ok);
+  world_.run(Duration::seconds(1));
+  EXPECT_EQ(code_of(undo_of(lone_peer("kv"))), Code::conflict);
+  world_.restart();
+  EXPECT_EQ(code_of(undo_of(lone_peer("kv"))), Code::conflict);
+}
+
 TEST_F(Creation, CanBeUndoneWhichFreesTheName) {
-  EXPECT_EQ(code_of(lone_peer("kv", 1)), Code::ok);
+  EXPECT_EQ(code_of(without_majority("kv", 1)), Code::ok);
   EXPECT_EQ(code_of(undo_of(lone_peer("kv", 1))), Code::ok);
   EXPECT_TRUE(world_.host().peers().empty());
   EXPECT_EQ(code_of(undo_of(lone_peer("kv", 1))), Code::ok);
@@ -164,7 +179,7 @@ TEST_F(Creation, CannotBeUndoneForAnotherPeer) {
 TEST_F(Creation, CanBeUndoneWhileItIsInProgress) {
   std::vector<Code> told;
   const auto tell = [&](const net::Reply& reply) { told.push_back(reply.error.code); };
-  world_.host().serve({.id = 1, .timeout_ms = 10'000, .body = lone_peer("kv", 1)}, tell);
+  world_.host().serve({.id = 1, .timeout_ms = 10'000, .body = without_majority("kv", 1)}, tell);
   world_.host().serve({.id = 2, .timeout_ms = 10'000, .body = undo_of(lone_peer("kv", 1))}, tell);
   world_.run(Duration::seconds(1));
   EXPECT_EQ(told.size(), 2U);
@@ -218,7 +233,7 @@ TEST_P(CrashInCreation, DuringTheUndoLeavesACompletePeerOrNothing) {
   for (std::uint64_t n = 1; has_crashed; ++n) {
     HostWorld world(n);
     world.must_start();
-    EXPECT_EQ(world.told(lone_peer("kv", 1)).error.code, Code::ok);
+    EXPECT_EQ(world.told(without_majority("kv", 1)).error.code, Code::ok);
     Code code = Code::ok;
     has_crashed = crash_at(world, n, GetParam(), undo_of(lone_peer("kv", 1)), code);
     SCOPED_TRACE("crash at call " + std::to_string(n));

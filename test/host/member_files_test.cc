@@ -81,8 +81,8 @@ TEST_F(MemberFiles, TheFoldersOfTheDataDirectoryMayBeLinks) {
 }
 
 TEST_F(MemberFiles, AFirstStartRefusesAFileThatItWouldOverwrite) {
-  for (const char* path : {"lease", "lease.tmp", "departures", "catalogue-1", "catalogue.tmp", "log/synced", "log",
-                           "snapshots", "machines", "sessions"}) {
+  for (const char* path : {"lease", "lease.tmp", "catalogue-1", "catalogue.tmp", "log/synced", "log", "snapshots",
+                           "machines", "sessions"}) {
     put(path, "the only copy of something that is important");
     const auto claimed = claim();
     ASSERT_FALSE(claimed) << path;

@@ -301,9 +301,11 @@ TEST_F(RestorationTest, IsUndoneIfTheLinkBreaksBeforeTheReply) {
   EXPECT_EQ(world_.host(1).host().peers().size(), 1U) << "the last restore succeeded";
 }
 
-TEST_F(RestorationTest, CanBeUndoneWhileNobodyUsesTheGroup) {
-  ASSERT_EQ(answer_to(lone()).code, Code::ok);
-  EXPECT_TRUE(world_.wait([&] { return world_.leader() == 1; }));
+TEST_F(RestorationTest, CanBeUndoneWhileTheGroupHasHadNoLeader) {
+  net::RestorePeer first = lone();
+  first.membership = raft::membership_of({world_.member(1), world_.member(2)});
+  ASSERT_EQ(answer_to(first).code, Code::ok);
+  world_.run(Duration::seconds(1));
   const net::UndoPeer undo{.group = "kv", .group_id = {77}, .self = world_.member(1).id};
   ASSERT_EQ(world_.host(1).told(undo).error.code, Code::ok);
   expect_nothing_left();

@@ -132,6 +132,7 @@ TEST_F(Shards, AGroupThatReplacesOneWhileItIsDestroyedCanBeFoundByItsId) {
   EXPECT_EQ(world_.propose("a", "x").error.code, Code::ok);
   EXPECT_EQ(world_.told(net::DestroyPeer{"a", {31}, {101}}).error.code, Code::ok);
   EXPECT_TRUE(world_.host().peers().empty());
+  world_.run(Duration::milliseconds(100));  // until its state machine has ended
   create("a", 32);
   EXPECT_EQ(shard_of(32), 2U);
 }

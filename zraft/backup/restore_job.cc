@@ -63,7 +63,8 @@ void RestoreJob::restore(Random random) {
       [this](const Result<>& restored) {
         if (!restored) return done_(fail(restored));
         done_(std::move(restoration_));
-      });
+      },
+      source_.manifest.meta.last.term);
 }
 
 void RestoreJob::check() {

@@ -36,7 +36,10 @@ constexpr std::uint16_t v11 = 11;
 // Bookmarks may leave sessions to a journal. Replies have a cause, and hellos an origin.
 constexpr std::uint16_t v12 = 12;
 
-constexpr std::uint16_t newest = v12;
+// A node can be asked to form or join a group by itself.
+constexpr std::uint16_t v13 = 13;
+
+constexpr std::uint16_t newest = v13;
 
 // Only builds between two releases have used these numbers, each for a part of version 10.
 constexpr bool is_unreleased(std::uint16_t version) { return v5 < version && version < v10; }

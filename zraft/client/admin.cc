@@ -12,6 +12,7 @@
 #include "zraft/base/move_only_function.h"
 #include "zraft/base/versions.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/first_ids.h"
 #include "zraft/client/member_problem.h"
 
 namespace zraft::client {
@@ -31,16 +32,15 @@ class Creation : public std::enable_shared_from_this<Creation> {
         deadline_(deadline),
         done_(std::move(done)) {}
 
-  void start(Random random) {
-    group_id_.value = random.next() | 1;
-    std::vector<raft::Member> members;
-    for (const std::string& peer : group_.peers) {
-      const auto parsed = net::parse_peer(peer);
-      if (!parsed) return finish(fail(parsed));
-      members.push_back({{random.next() | 1}, peer});
-    }
-    membership_ = raft::membership_of(std::move(members));
-    if (auto good = membership_.valid(); !good) return finish(std::move(good));
+  // `term`: of the state that the first peer brings.
+  void start(Random random, raft::Term term = {}) {
+    group_id_ = draw_group_id(random);
+    auto membership = membership_of(group_, [&, is_founder = bring_ != nullptr](const net::PeerName& peer) mutable {
+      const bool is_first = std::exchange(is_founder, false);
+      return is_first ? founder_id_of(group_id_, peer.name, term) : first_id_of(group_id_, peer.name);
+    });
+    if (!membership) return finish(fail(membership));
+    membership_ = std::move(*membership);
     unchecked_ = membership_.members;
     check();
   }
@@ -55,6 +55,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   // Sends a request to the host of each member, and calls `then` when all have answered.
   template <class BodyOf>
   void ask_all(const std::vector<raft::Member>& members, BodyOf body_of, Instant deadline, Then then) {
+    if (members.empty()) return then();
     auto left = std::make_shared<std::size_t>(members.size());
     for (const raft::Member& member : members) {
       session_.ask(address_of(member), body_of(member), deadline,
@@ -69,6 +70,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   void note(const raft::Member& member, const Error& error) {
     if (error.code == Code::ok) return;
     failed_.push_back(member);
+    in_use_ += error.code == Code::conflict ? 1 : 0;
     // A permanent error is more useful to the caller than a temporary one.
     if (first_error_ && (!may_pass(*first_error_) || may_pass(error))) return;
     first_error_ = Error{error.code, member.peer + ": " + error.text};
@@ -99,6 +101,9 @@ class Creation : public std::enable_shared_from_this<Creation> {
     std::vector<std::string> hosts;
     for (const std::string& peer : group_.peers) hosts.push_back(net::parse_peer(peer)->address);
     if (Result<> good = check_clusters(session_, hosts); !good) return finish(std::move(good));
+    if (!membership_.notes.empty() && version_ < versions::v10) {
+      return finish(fail(Code::unsupported, "notes need version 10 of the group: first upgrade zraft on all nodes"));
+    }
     bring_ == nullptr ? start_peers() : bring_first();
   }
 
@@ -142,28 +147,43 @@ class Creation : public std::enable_shared_from_this<Creation> {
         others,
         [this, &first](const raft::Member& member) {
           return net::StartPeer{group_.name, group_id_, group_.backend, member.id, member.peer,
-                                raft::membership_of({first})};
+                                raft::membership_of({{first.id, first.peer}})};
         },
         deadline_, [this] { end_start(); });
   }
 
   void end_start() { first_error_ ? undo() : finish({}); }
 
-  // Includes peers that have not answered, because they may have started.
+  // A member refuses if it has followed a leader. If a majority does, the group works. The peers that have failed are
+  // then left alone, because they may still start. Otherwise they are undone too, as they may have started.
   void undo() {
     const Error why = *std::exchange(first_error_, std::nullopt);
-    failed_.clear();
-    ask_all(
-        membership_.members,
-        [this](const raft::Member& member) { return net::UndoPeer{group_.name, group_id_, member.id}; },
-        deadline_ + Duration::seconds(2), [this, why] {
-          if (!first_error_) {
-            return finish(fail(why.code, why.text + "; the group was not created, and no data remains"));
-          }
-          std::string left;
-          for (const raft::Member& member : failed_) left += (left.empty() ? "" : ", ") + member.peer;
-          finish(fail(why.code, why.text + "; the group was not created, but data may remain at " + left));
-        });
+    const std::vector<raft::Member> late = std::exchange(failed_, {});
+    std::vector<raft::Member> others = membership_.members;
+    std::erase_if(others, [&late](const raft::Member& member) { return std::ranges::count(late, member) != 0; });
+    const auto undo_of = [this](const raft::Member& one) { return net::UndoPeer{group_.name, group_id_, one.id}; };
+    in_use_ = 0;
+    ask_all(others, undo_of, deadline_ + Duration::seconds(1), [this, why, late, undo_of] {
+      if (is_in_use()) return keep(why, late);
+      ask_all(late, undo_of, deadline_ + Duration::seconds(2), [this, why] {
+        if (is_in_use()) return keep(why, membership_.members);
+        const std::string left =
+            failed_.empty() ? "and no data remains" : "but data may remain at " + peers_in(failed_);
+        finish(fail(why.code, why.text + "; the group was not created, " + left));
+      });
+    });
+  }
+
+  [[nodiscard]] bool is_in_use() const { return in_use_ > membership_.members.size() / 2; }
+  void keep(const Error& why, const std::vector<raft::Member>& doubtful) {
+    finish(fail(why.code, why.text + "; the group has a leader and was kept, but may lack its member at " +
+                              peers_in(doubtful) + ": replace each that `zraft status` shows as missing with itself"));
+  }
+
+  [[nodiscard]] static std::string peers_in(const std::vector<raft::Member>& members) {
+    std::string text;
+    for (const raft::Member& member : members) text += (text.empty() ? "" : ", ") + member.peer;
+    return text;
   }
 
   void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
@@ -182,6 +202,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   raft::Version version_ = versions::newest;  // that all hosts support
   std::vector<raft::Member> unchecked_;
   std::vector<raft::Member> failed_;
+  std::size_t in_use_ = 0;  // members that have refused to be undone
   std::optional<Error> first_error_;
 };
 
@@ -268,6 +289,31 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
 
 }  // namespace
 
+Result<raft::Membership> membership_of(const NewGroup& group,
+                                       const std::function<raft::NodeId(const net::PeerName&)>& id_of) {
+  std::vector<raft::Member> members;
+  std::map<raft::NodeId, std::string> notes;
+  std::set<std::string> names;
+  std::size_t found = 0;
+  for (const std::string& peer : group.peers) {
+    const auto parsed = net::parse_peer(peer);
+    if (!parsed) return fail(parsed);
+    // A name that occurs twice is refused later, with the actual name of the node.
+    const raft::NodeId id = names.insert(parsed->name).second ? id_of(*parsed) : raft::NodeId{members.size() * 2};
+    raft::Member& member = members.emplace_back(raft::Member{id, peer});
+    if (group.priorities.contains(peer)) member.priority = group.priorities.at(peer);
+    if (group.notes.contains(peer) && !group.notes.at(peer).empty()) notes[member.id] = group.notes.at(peer);
+    found += group.priorities.count(peer) + group.notes.count(peer);
+  }
+  if (found != group.priorities.size() + group.notes.size()) {
+    return fail(Code::bad_request, "a priority or a note is for none of the peers; name each as `peers` does");
+  }
+  raft::Membership membership = raft::membership_of(std::move(members));
+  membership.notes = std::move(notes);
+  if (const Result<> good = membership.valid(); !good) return fail(good);
+  return membership;
+}
+
 bool may_pass(const Error& error) {
   return error.code == Code::all_failed || error.code == Code::busy || error.code == Code::loading ||
          error.code == Code::timeout;
@@ -295,10 +341,10 @@ void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instan
 }
 
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   MoveOnlyFunction<void(Result<>)> done) {
+                   MoveOnlyFunction<void(Result<>)> done, raft::Term term) {
   auto creation = std::make_shared<Creation>(loop, session, std::move(group), std::move(bring), loop.now() + timeout,
                                              std::move(done));
-  loop.post([creation, random] { creation->start(random); });
+  loop.post([creation, random, term] { creation->start(random, term); });
 }
 
 void gather_status(node::Loop& loop, AsyncClient& session, std::vector<std::string> hosts, std::string group,

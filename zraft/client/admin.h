@@ -3,6 +3,8 @@
 // Arguments and results of the administration functions of Client.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -16,6 +18,13 @@ struct NewGroup {
   std::string name = {};                // must not exist yet
   std::vector<std::string> peers = {};  // the first members, "name@host:port"; all vote
   std::string backend = "memory";       // name of the state machine; see host::Backends
+  // Of some of the peers; see MemberChange. They apply only when the group is created.
+  std::map<std::string, std::uint32_t> priorities = {};
+  std::map<std::string, std::string> notes = {};
+  // For ensure_group(): a majority of the peers may begin the group, and the others join when they start. UNSAFE if
+  // disks are lost: empty nodes cannot tell a loss from a first start. So if a majority loses its disks while all
+  // others are down, it begins an empty group, which takes writes. The others keep their data, and stay out of it.
+  bool founds_with_majority = false;
 };
 
 // The status of one member, as its host reports it, or the reason why it is not available.

@@ -4,12 +4,14 @@
 // describes the errors.
 //
 // To create a group, all hosts are asked first whether they can run the peer, and then the peers are started. If one
-// cannot be started, the others are removed again. If a host becomes unreachable meanwhile, the error names it.
+// cannot be started, the others are removed again, unless they have had a leader. The error names where data remains.
 //
 // A change of members reads the membership from the leader, does the next step, and repeats this. So it continues after
 // a change of the leader or a lost answer, and an interrupted change can be repeated.
 #pragma once
 
+#include <algorithm>
+#include <functional>
 #include <set>
 #include <string>
 #include <utility>
@@ -28,25 +30,31 @@ namespace zraft::client {
 void create_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
                   MoveOnlyFunction<void(Result<>)> done);
 
+// The first membership of the group. `id_of` gets each peer. Errors: bad_request, too_large.
+[[nodiscard]] Result<raft::Membership> membership_of(const NewGroup& group,
+                                                     const std::function<raft::NodeId(const net::PeerName&)>& id_of);
+// Any number but 0, because it selects the shard.
+[[nodiscard]] inline raft::GroupId draw_group_id(Random& random) { return {std::max<std::uint64_t>(random.next(), 1)}; }
+
 // True if the same request to a host may succeed later, for example because the host is still starting.
 [[nodiscard]] bool may_pass(const Error& error);
 // Nodes of different clusters refuse each other, so they cannot have members of the same group. Requires: all `hosts`
 // ("host:port") have answered a request of this client. Errors: wrong_owner.
 [[nodiscard]] Result<> check_clusters(AsyncClient& session, const std::vector<std::string>& hosts);
 
-// See Client::ensure_group().
+// See Client::ensure_group(). With `node`, the name of the node at the client's home: see LocalMember::ensure_group().
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  MoveOnlyFunction<void(Result<>)> done);
+                  MoveOnlyFunction<void(Result<>)> done, std::string node = {});
 
 // Starts the first peer of a group with an initial state. Calls `done` when the peer is durable, or with an error if
 // nothing remains of it.
 using Bring = MoveOnlyFunction<void(const net::RestorePeer& first, MoveOnlyFunction<void(Result<>)> done)>;
 
 // Creates a group with an initial state. `bring` starts the first peer; the others start empty and receive the state
-// from it. `timeout` does not include `bring`. After an error, all peers are removed again. Errors: those of
+// from it. `timeout` does not include `bring`. `term`: of the last entry in that state. Errors: those of
 // create_group().
 void restore_group(node::Loop& loop, AsyncClient& session, NewGroup group, Bring bring, Duration timeout, Random random,
-                   MoveOnlyFunction<void(Result<>)> done);
+                   MoveOnlyFunction<void(Result<>)> done, raft::Term term = {});
 
 // A host whose member was removed from the group can name one that is still in it.
 enum class Former : std::uint8_t { is_the_end, leads_on };

@@ -84,14 +84,15 @@ class Client : public ClientInside {
 
   // --- administration; these functions block ---
 
-  // Creates a group at all its peers, or at none. Retries hosts that are busy or unreachable for half of the timeout.
+  // Creates a group at all its peers. Retries hosts that are busy or unreachable for half of the timeout. If a peer
+  // fails, the others are deleted again, unless they have elected a leader meanwhile; the error says which it is.
   // Errors, each naming the peer: bad_request (a peer is not "name@host:port" or is listed twice, or the backend is
   // unknown), already_present, wrong_owner (the hosts belong to different clusters), all_failed (a host is
   // unreachable).
   [[nodiscard]] Result<> create_group(const NewGroup& group, Duration timeout);
-  // Creates a group unless it exists, and waits until it has a leader. Processes that start at the same time with the
-  // same arguments get the same group, and so does each later start. Errors: those of create_group(), and timeout (the
-  // group has no leader yet).
+  // Lets the nodes of the peers form the group unless it exists, and waits until it has a leader. A peer that has lost
+  // its disk joins again. Processes that start at the same time with the same arguments get the same group, and so does
+  // each later start. Errors: those of create_group(), and timeout (the group has no leader yet).
   [[nodiscard]] Result<> ensure_group(const NewGroup& group, Duration timeout);
   // Returns the status of all members of the client's group, or of all groups if Settings::group is empty.
   [[nodiscard]] std::vector<MemberStatus> status(Duration timeout);

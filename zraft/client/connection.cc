@@ -62,6 +62,7 @@ std::uint16_t AsyncClient::Connection::version_for(const net::RequestBody& body)
   const auto* start = std::get_if<net::StartPeer>(&body);
   if (start != nullptr) return start->version;
   if (std::holds_alternative<net::QueryChanges>(body)) return versions::v5;
+  if (std::holds_alternative<net::EnsureGroup>(body)) return versions::v13;
   if (std::holds_alternative<net::AwaitStatus>(body)) return versions::v11;
   return std::holds_alternative<net::UpgradeGroup>(body) ? versions::v4 : 0;
 }

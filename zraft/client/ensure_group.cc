@@ -1,87 +1,205 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ensure_group() of async_admin.h: creates the group if no host has it, and waits until it has a leader. If another
-// client creates the group at the same time, the creation fails with already_present or busy, and the status is read
-// again.
+// ensure_group() of async_admin.h. The nodes form the group by themselves (host/forming.h). This reads their status in
+// rounds, and tells the wish to each node whose member knows no leader, until the group has one.
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "zraft/base/move_only_function.h"
 #include "zraft/client/async_admin.h"
+#include "zraft/client/first_ids.h"
 #include "zraft/net/address.h"
+#include "zraft/raft/lineage.h"
 
 namespace zraft::client {
 namespace {
 
-constexpr Duration pause = Duration::milliseconds(50);
-constexpr Duration look_timeout = Duration::seconds(1);
+constexpr Duration pause_min = Duration::milliseconds(20);
+constexpr Duration pause_max = Duration::milliseconds(500);
 
 class Ensuring : public std::enable_shared_from_this<Ensuring> {
  public:
   Ensuring(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-           MoveOnlyFunction<void(Result<>)> done)
+           MoveOnlyFunction<void(Result<>)> done, std::string node)
       : loop_(loop),
         session_(session),
         group_(std::move(group)),
         deadline_(deadline),
         random_(random),
-        done_(std::move(done)) {
-    for (const std::string& peer : group_.peers) {
-      if (const auto parsed = net::parse_peer(peer)) hosts_.push_back(parsed->address);
-    }
-  }
+        done_(std::move(done)),
+        node_(std::move(node)) {}
 
-  void look() {
-    const Instant until = std::min(deadline_, loop_.now() + look_timeout);
-    gather_status(loop_, session_, hosts_, group_.name, until,
-                  [self = shared_from_this()](const std::vector<MemberStatus>& rows) { self->on_rows(rows); });
+  void start() {
+    if (!node_.empty()) peers_[session_.home()] = {};
+    auto first = membership_of(group_, [this](const net::PeerName& peer) {
+      peers_[peer.name == node_ ? session_.home() : peer.address] = peer.name + "@" + peer.address;
+      return first_id_of({}, peer.name);
+    });
+    if (!first) return finish(fail(first));
+    if (peers_.size() < group_.peers.size()) {
+      return finish(
+          fail(Code::bad_request, "two peers have the same name or address; each member needs a node of its own"));
+    }
+    first_ = std::move(*first);
+    look();
   }
 
  private:
-  void on_rows(const std::vector<MemberStatus>& rows) {
-    const auto is_there = [](const MemberStatus& row) { return row.error.code == Code::ok; };
-    const auto is_led = [&](const MemberStatus& row) { return is_there(row) && !row.status.leader.empty(); };
-    if (std::ranges::any_of(rows, is_led)) return finish({});
-    if (std::ranges::none_of(rows, is_there)) return create();
-    look_again({Code::timeout, "the group " + group_.name + " exists, but has no leader: see `zraft status`"});
+  static bool is_member(const MemberStatus& row) { return row.error.code == Code::ok && !row.status.backend.empty(); }
+  static bool is_led(const MemberStatus& row) { return is_member(row) && !row.status.leader.empty(); }
+  [[nodiscard]] bool is_home(const std::string& address) const { return !node_.empty() && address == session_.home(); }
+  [[nodiscard]] Instant soon(std::int64_t attempts = 1) const {
+    return std::min(deadline_, loop_.now() + session_.attempt_timeout() * attempts);
   }
 
+  // One round. `rows_` has the best row of each node that answers.
+  void look() {
+    rows_.clear();
+    missing_ = peers_.size();
+    for (const auto& [address, peer] : peers_) {
+      session_.ask(
+          address, net::GetStatus{group_.name}, soon(),
+          [self = shared_from_this(), address](net::Reply reply) { self->take_status(address, std::move(reply)); });
+    }
+  }
+
+  void take_status(const std::string& address, net::Reply reply) {
+    auto* const status = std::get_if<net::Status>(&reply.body);
+    if (status == nullptr && reply.error.code != Code::not_found) {
+      if (why_.code == Code::ok) why_ = {reply.error.code, name_at(address) + reply.error.text};
+      return end_node();
+    }
+    MemberStatus& row = rows_[address] = {.error = reply.error};
+    for (net::PeerStatus& member : status == nullptr ? std::span<net::PeerStatus>() : status->peers) {
+      if (!is_member(row) || !member.is(net::MemberRole::removed)) row.status = std::move(member);
+    }
+    has_earlier_node_ |= reply.newest < versions::v13;
+    if (is_led(row) || reply.newest < versions::v13) return end_node();
+    net::EnsureGroup wish{group_.name,
+                          group_.backend,
+                          peers_.at(address),
+                          first_,
+                          group_.founds_with_majority,
+                          is_home(address),
+                          may_begin_again_ || (is_home(address) && is_first_round_)};
+    // The node answers when it has asked the others, which may be silent.
+    session_.ask(address, std::move(wish), soon(3), [self = shared_from_this(), address](const net::Reply& answer) {
+      if (self->loop_.now() < self->deadline_ || !self->answers_.contains(address))
+        self->answers_[address] = answer.error;
+      self->may_begin_again_ |= self->is_home(address) && std::holds_alternative<net::Data>(answer.body);
+      self->end_node();
+    });
+  }
+
+  void end_node() {
+    if (--missing_ == 0) judge();
+  }
+
+  void judge() {
+    const auto any = [this](const auto& holds) {
+      return std::ranges::any_of(rows_, [&holds](const auto& row) { return holds(row.second); });
+    };
+    const bool exists = any(is_member);
+    is_new_ |= !exists;
+    // The others did not know yet what the node at home has answered.
+    if (std::exchange(is_first_round_, false) && may_begin_again_ && !node_.empty()) return look();
+    std::vector<std::string> hosts;
+    bool is_awaited = false;  // a node that runs, and will vote in the new group in a moment
+    for (const auto& [address, row] : rows_) {
+      hosts.push_back(address);
+      const Error& told = answers_[address];
+      const bool is_final = !is_led(row) && told.code != Code::ok && !may_pass(told);
+      // A node that an operator has left out goes on running until the deadline, so that it can be added again.
+      const bool ends_call = is_final && told.code != Code::not_found && (is_home(address) || !exists);
+      if (ends_call) return finish(fail(told.code, name_at(address) + told.text));
+      if (!is_led(row) && !told.text.empty() && (why_.code == Code::ok || is_home(address) || (is_final && !exists))) {
+        const bool lacks_node = !is_final && !exists && rows_.size() < peers_.size();
+        why_ = {lacks_node ? Code::all_failed : told.code, name_at(address) + told.text};
+      }
+      const bool votes = is_led(row) && row.status.membership.find(row.status.self) != nullptr &&
+                         !row.status.is(net::MemberRole::incomplete);
+      is_awaited |= is_new_ && !is_final && !votes && (is_member(row) || told.code != Code::ok);
+    }
+    if (Result<> good = check_clusters(session_, hosts); !good && !exists) return finish(std::move(good));
+    if (!exists && has_earlier_node_ && rows_.size() == peers_.size()) return create();
+    is_there_ = is_there_ || has_leader();
+    if (is_there_ && !is_awaited) return finish({});
+    look_again();
+  }
+
+  // For the node at home: its own member has a leader, or belongs to a group that has one, or it needs no member.
+  [[nodiscard]] bool has_leader() {
+    const auto home = node_.empty() ? rows_.end() : rows_.find(session_.home());
+    if (!node_.empty() && home == rows_.end()) return false;
+    const bool is_outside = home == rows_.end() || (!is_member(home->second) && answers_[home->first].code == Code::ok);
+    return std::ranges::any_of(rows_, [&](const auto& one) {
+      const net::PeerStatus& led = one.second.status;
+      if (!is_led(one.second) || is_outside) return is_led(one.second);
+      const net::PeerStatus& own = home->second.status;
+      return led.group_id == own.group_id && !raft::was_removed(led.membership, own.self);
+    });
+  }
+
+  // Nodes before version 13 do not form a group by themselves.
   void create() {
-    create_group(loop_, session_, group_, deadline_, random_.fork(),
-                 [self = shared_from_this()](const Result<>& created) { self->on_created(created); });
-  }
-  void on_created(const Result<>& created) {
-    if (created) return look();
-    const Code code = created.error().code;
-    if (code == Code::already_present || code == Code::busy) return look_again(created.error());
-    finish(created);
+    create_group(loop_, session_, group_, deadline_, random_.fork(), [self = shared_from_this()](Result<> created) {
+      const Code code = created ? Code::ok : created.error().code;
+      const bool goes_on = code == Code::ok || code == Code::already_present || code == Code::busy;
+      goes_on ? self->look_again() : self->finish(std::move(created));
+    });
   }
 
-  void look_again(const Error& why) {
+  void look_again() {
+    const Duration pause = std::clamp((loop_.now() - begun_) / 8, pause_min, pause_max);
     const Instant next = loop_.now() + Duration::nanoseconds(random_.between(pause.ns / 2, pause.ns));
-    if (next >= deadline_) return finish(std::unexpected(why));
-    loop_.wake_at(next, [self = shared_from_this()] { self->look(); });
+    if (next < deadline_) {
+      last_why_ = std::exchange(why_, {});
+      loop_.wake_at(next, [self = shared_from_this()] { self->look(); });
+      return;
+    }
+    Error why = why_.code == Code::ok || loop_.now() >= deadline_ ? last_why_ : why_;
+    if (why.code == Code::ok) why = {Code::timeout, "see `zraft status`"};
+    if (why.code != Code::not_found) why.text = "the group " + group_.name + " has no leader yet: " + why.text;
+    finish(is_there_ ? Result<>() : std::unexpected(why));
   }
 
+  [[nodiscard]] std::string name_at(const std::string& address) const {
+    return peers_.at(address).empty() ? "" : peers_.at(address) + ": ";
+  }
   void finish(Result<> result) { std::exchange(done_, nullptr)(std::move(result)); }
 
   node::Loop& loop_;
   AsyncClient& session_;
   const NewGroup group_;
+  const Instant begun_ = loop_.now();
   const Instant deadline_;
   Random random_;
   MoveOnlyFunction<void(Result<>)> done_;
-  std::vector<std::string> hosts_;
+  const std::string node_;
+  bool may_begin_again_ = node_.empty();  // for a program, its own node decides
+  bool is_first_round_ = true;
+  raft::Membership first_;
+  std::map<std::string, std::string> peers_;  // by the address at which they are asked; empty: at home, and no peer
+  std::map<std::string, MemberStatus> rows_;
+  std::map<std::string, Error> answers_;  // to the wish
+  std::size_t missing_ = 0;
+  Error why_;
+  Error last_why_;
+  bool is_new_ = false;
+  bool is_there_ = false;
+  bool has_earlier_node_ = false;
 };
 
 }  // namespace
 
 void ensure_group(node::Loop& loop, AsyncClient& session, NewGroup group, Instant deadline, Random random,
-                  MoveOnlyFunction<void(Result<>)> done) {
+                  MoveOnlyFunction<void(Result<>)> done, std::string node) {
   auto ensuring =
-      std::make_shared<Ensuring>(loop, session, std::move(group), deadline, random, std::move(done));
-  loop.post([ensuring] { ensuring->look(); });
+      std::make_shared<Ensuring>(loop, session, std::move(group), deadline, random, std::move(done), std::move(node));
+  loop.post([ensuring] { ensuring->start(); });
 }
 
 }  // namespace zraft::client

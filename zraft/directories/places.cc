@@ -124,7 +124,7 @@ Result<> check_folder_names(const Places& places) {
 bool is_replaced_later(std::string_view name) {
   if (name.ends_with(".tmp")) name.remove_suffix(4);
   const std::string_view stem = name.substr(0, name.find_last_not_of("0123456789") + 1);
-  return name == "lease" || name == "departures" || (stem == "catalogue-" && stem != name);
+  return name == "lease" || (stem == "catalogue-" && stem != name);
 }
 
 // For a first start: zraft will not overwrite a file of somebody else.

@@ -15,7 +15,6 @@ namespace zraft::host {
 namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
-constexpr std::uint64_t entries_of_a_new_group_max = 64;
 constexpr std::size_t undone_max = 1'000;
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -59,13 +58,10 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// True if the log is long or has a command; then the creation must not be undone. `began`: the log's initial index.
-bool is_in_use(const raft::LogWindow& log, raft::Index began) {
-  if (log.last().index.value > began.value + entries_of_a_new_group_max) return true;
-  for (raft::Index at = log.first(); at <= log.last().index; at = next(at)) {
-    if (log.at(at).type() == raft::EntryType::command) return true;
-  }
-  return false;
+// True if the log has an entry of a leader, so that the member may have acknowledged a write. `began`: the end of the
+// first log of a member that was restored.
+bool has_followed_leader(const raft::LogWindow& log, std::optional<raft::Index> began) {
+  return began ? *began < log.last().index : log.last().term > raft::Term{1} || log.last().index > raft::Index{2};
 }
 
 Result<> check_name(const std::string& group) {
@@ -78,15 +74,26 @@ Result<> check_name(const std::string& group) {
 
 }  // namespace
 
+Result<> check_peer(const net::CheckPeer& wanted, const Options& options) {
+  if (Result<> good = check_name(wanted.group); !good) return good;
+  const auto parsed = net::parse_peer(wanted.peer);
+  if (!parsed) return fail(parsed);
+  if (parsed->name == options.name) return {};
+  return fail(Code::bad_request, "the node at " + parsed->address + " is named " + options.name + ", not " +
+                                     parsed->name + "; use " + options.name + "@" + parsed->address);
+}
+
+Result<> check_backend(const std::string& backend, const Backends& backends, const Options& options) {
+  if (backends.contains(backend)) return {};
+  std::string known;
+  for (const auto& [name, factory] : backends) known += (known.empty() ? "" : ", ") + name;
+  return fail(Code::bad_request, "node " + options.name + " has no backend \"" + backend + "\"; available: " + known);
+}
+
 Result<> Shard::Creations::check_new(const directories::CatalogueEntry& entry) const {
   if (Result<> good = check_name(entry.group); !good) return good;
   if (const auto parsed = net::parse_peer(entry.peer); !parsed) return fail(parsed);
-  if (!shard_.around_.backends.contains(entry.backend)) {
-    std::string known;
-    for (const auto& [name, factory] : shard_.around_.backends) known += (known.empty() ? "" : ", ") + name;
-    return fail(Code::bad_request,
-                "node " + shard_.options_.name + " has no backend \"" + entry.backend + "\"; available: " + known);
-  }
+  if (Result<> good = check_backend(entry.backend, shard_.around_.backends, shard_.options_); !good) return good;
   // Members of one group must be on different machines, or one failure could stop the group. So this node refuses a
   // second member with the same node name, even at another address. Removed members do not count: they have no vote.
   const auto is_in_the_way = [&entry](const directories::CatalogueEntry& other) {
@@ -116,6 +123,14 @@ Result<> Shard::Creations::check_new(const directories::CatalogueEntry& entry) c
   return {};
 }
 
+// If the member of the request is being started, serves the request afterwards, and returns true.
+bool Shard::Creations::waits_for_start(auto& body, Answer& answer) {
+  if (std::ranges::find(starting_, key_of(body), key_of_entry) == starting_.end()) return false;
+  after_start_.emplace_back(
+      [this, body = std::move(body), answer = std::move(answer)]() mutable { on(std::move(body), std::move(answer)); });
+  return true;
+}
+
 void Shard::Creations::on(net::CheckPeer&& body, Answer answer) {
   directories::CatalogueEntry entry;
   entry.group = body.group;
@@ -126,10 +141,7 @@ void Shard::Creations::on(net::CheckPeer&& body, Answer answer) {
   const bool is_here =
       std::ranges::find(shard_.catalogue_, body.peer, &directories::CatalogueEntry::peer) != shard_.catalogue_.end();
   const bool is_name_checked = good || (good.error().code == Code::already_present && !is_here);
-  if (const auto parsed = net::parse_peer(body.peer); is_name_checked && parsed->name != shard_.options_.name) {
-    good = fail(Code::bad_request, "the node at " + parsed->address + " is named " + shard_.options_.name + ", not " +
-                                       parsed->name + "; use " + shard_.options_.name + "@" + parsed->address);
-  }
+  if (Result<> named = check_peer(body, shard_.options_); is_name_checked && !named) good = std::move(named);
   net::Reply reply = reply_of(good);
   if (good && shard_.around_.room != nullptr) {
     constexpr auto share = static_cast<std::int64_t>(kv::history_share);
@@ -158,7 +170,10 @@ Result<std::optional<directories::CatalogueEntry>> Shard::Creations::entry_of(co
     const directories::CatalogueEntry& known = found->second->entry();
     if (known.group == body.group && known.peer == body.peer) return std::nullopt;
   }
-  if (std::ranges::find(undone_, key_of(body)) != undone_.end()) {
+  // A member that joins a group with a leader is no late request of its creation.
+  bool is_late = true;
+  if constexpr (requires { body.is_incomplete; }) is_late = !body.is_incomplete;
+  if (is_late && std::ranges::find(undone_, key_of(body)) != undone_.end()) {
     return fail(Code::conflict, "the creation of the group " + body.group + " was undone; create it again");
   }
   const raft::GroupId log = directories::draw_log(shard_.random_, shard_.directory_id_, shard_.catalogue_);
@@ -173,7 +188,12 @@ Result<std::optional<directories::CatalogueEntry>> Shard::Creations::entry_of(co
   return entry;
 }
 
+// The creator of a group and the node itself may start the same member at the same time.
 void Shard::Creations::on(net::StartPeer&& body, Answer answer) {
+  // The group lists this member already. If its address has led to another node, two would run it.
+  const Result<> is_named = check_peer({body.group, body.peer, body.backend}, shard_.options_);
+  if (body.is_incomplete && !is_named) return answer(reply_of(is_named));
+  if (waits_for_start(body, answer)) return;
   const auto entry = entry_of(body);
   if (!entry) return answer(reply_of(entry.error()));
   if (!*entry) return answer(reply_of(Error{}));
@@ -207,6 +227,10 @@ void Shard::Creations::adopt_staged(const directories::CatalogueEntry& entry, co
 
 void Shard::Creations::on(net::RestorePeer&&, Answer answer) {
   answer(reply_of({Code::bad_request, "RestorePeer must be sent over the connection that supplies the snapshot"}));
+}
+
+void Shard::Creations::on(net::EnsureGroup&&, Answer answer) {
+  answer(reply_of({Code::bad_request, "EnsureGroup is served by the host, not by a shard"}));
 }
 
 // While the snapshot is fetched, only the group name is reserved. A crash leaves files without an owner, which the next
@@ -313,29 +337,35 @@ void Shard::Creations::add_ids(const std::string& group, std::set<raft::GroupId>
 
 void Shard::Creations::end_start(const directories::CatalogueEntry& entry) {
   std::erase(starting_, entry);
-  for (auto& [body, answer] : std::exchange(undoing_, {})) on(std::move(body), std::move(answer));
+  for (node::Task& request : std::exchange(after_start_, {})) request();
 }
 
 // A client may undo a creation when StartPeer takes too long. The undo must work in each case: StartPeer has finished,
 // is in progress, or arrives later over another connection. Otherwise the group name would stay reserved.
 void Shard::Creations::on(net::UndoPeer&& body, Answer answer) {
   const directories::PeerKey key = key_of(body);
-  if (std::ranges::find(starting_, key, key_of_entry) != starting_.end()) {
-    undoing_.emplace_back(std::move(body), std::move(answer));
-    return;
-  }
+  if (waits_for_start(body, answer)) return;
   const auto restored = restored_.find(key);
-  const raft::Index began = restored == restored_.end() ? raft::Index{} : restored->second;
-  if (const auto found = shard_.peers_.find(key);
-      found != shard_.peers_.end() && is_in_use(found->second->node().core().log(), began)) {
-    return answer(reply_of({Code::conflict, "the group " + body.group + " is in use and was not undone"}));
+  const auto began = restored == restored_.end() ? std::nullopt : std::optional(restored->second);
+  const Group* const member = shard_.find(key);
+  // A member that does not run cannot show what it has.
+  const bool is_listed = std::ranges::find(shard_.catalogue_, key, key_of_entry) != shard_.catalogue_.end();
+  if (member == nullptr ? is_listed : has_followed_leader(member->node().core().log(), began)) {
+    return answer(reply_of({Code::conflict, "the group " + body.group + " may be in use and was not undone"}));
   }
   if (undone_.size() == undone_max) undone_.erase(undone_.begin());
   undone_.push_back(key);
   destroy(key, std::move(answer));
 }
 
-void Shard::Creations::on(net::DestroyPeer&& body, Answer answer) { destroy(key_of(body), std::move(answer)); }
+void Shard::Creations::on(net::DestroyPeer&& body, Answer answer) {
+  if (waits_for_start(body, answer)) return;
+  const Group* const member = shard_.find(key_of(body));
+  if (body.only_at && (member == nullptr || member->node().core().log().last().index != *body.only_at)) {
+    return answer(reply_of({Code::conflict, "the member of " + body.group + " has changed, and was not destroyed"}));
+  }
+  destroy(key_of(body), std::move(answer));
+}
 
 // Succeeds if there is nothing to destroy.
 void Shard::Creations::destroy(directories::PeerKey key, Answer answer) {

@@ -25,6 +25,10 @@
 
 namespace zraft::host {
 
+// Whether the name of the group is valid, and the peer names this host. Errors: bad_request.
+[[nodiscard]] Result<> check_peer(const net::CheckPeer& wanted, const Options& options);
+[[nodiscard]] Result<> check_backend(const std::string& backend, const Backends& backends, const Options& options);
+
 class Shard::Creations {
  public:
   explicit Creations(Shard& shard) : shard_(shard) {}
@@ -32,6 +36,7 @@ class Shard::Creations {
   void on(net::CheckPeer&& body, Answer answer);
   void on(net::StartPeer&& body, Answer answer);
   void on(net::RestorePeer&& body, Answer answer);
+  static void on(net::EnsureGroup&& body, Answer answer);
   void on(net::UndoPeer&& body, Answer answer);
   void on(net::DestroyPeer&& body, Answer answer);
   void restore(const net::RestorePeer& body, Fetch fetch, Answer answer);  // see Shard::restore()
@@ -42,6 +47,7 @@ class Shard::Creations {
   void add_ids(const std::string& group, std::set<raft::GroupId>& to) const;
 
  private:
+  [[nodiscard]] bool waits_for_start(auto& body, Answer& answer);
   [[nodiscard]] Result<> check_new(const directories::CatalogueEntry& entry) const;
   [[nodiscard]] Result<std::optional<directories::CatalogueEntry>> entry_of(const auto& body);
   void adopt_staged(const directories::CatalogueEntry& entry, const raft::Membership& membership, Answer answer,
@@ -58,9 +64,9 @@ class Shard::Creations {
   Shard& shard_;
   directories::Catalogue starting_;
   directories::Catalogue doubtful_;  // members in the log that the catalogue on disk may or may not list
-  std::map<directories::PeerKey, raft::Index> restored_;   // the log base of each member restored since startup
-  std::vector<directories::PeerKey> undone_;               // newest last; a late StartPeer for these is refused
-  std::vector<std::pair<net::UndoPeer, Answer>> undoing_;  // UndoPeer requests that wait for a start to end
+  std::map<directories::PeerKey, raft::Index> restored_;  // the log base of each member restored since startup
+  std::vector<directories::PeerKey> undone_;              // newest last; a late StartPeer for these is refused
+  std::vector<node::Task> after_start_;                   // requests that wait for a start to end
   node::Lifetime lifetime_;
 };
 

@@ -8,10 +8,12 @@
 #include <utility>
 
 #include "zraft/base/versions.h"
+#include "zraft/host/formations.h"
 #include "zraft/host/inbound.h"
 #include "zraft/host/link_rules.h"
 #include "zraft/host/link_watches.h"
 #include "zraft/host/moved_link.h"
+#include "zraft/host/spares.h"
 #include "zraft/net/address.h"
 #include "zraft/roles/access.h"
 
@@ -64,6 +66,11 @@ std::vector<Error> problems_of(const Options& options) {
   expect(options.command_bytes_max > 0 && options.command_bytes_max <= raft::record_payload_max,
          "command_bytes_max is " + std::to_string(options.command_bytes_max) + "; it must be from 1 to " +
              std::to_string(raft::record_payload_max));
+  for (const std::string& spare : options.spares) {
+    if (const auto peer = net::parse_peer(spare); !peer) expect(false, "spares: " + peer.error().text);
+  }
+  expect(options.spares.empty() || options.spare_after >= options.election_timeout * 4,
+         "spare_after is less than four election timeouts; set it to more than a restart of a node takes");
   return problems;
 }
 
@@ -81,11 +88,13 @@ Host::Host(std::vector<Seams> seams, Options options, Backends backends, LogSink
       last_told_(seams_.size()) {}
 
 Host::~Host() {
+  spares_.reset();
   listener_.reset();
   bulk_listener_.reset();
   inbound_.clear();
   for (auto& links : moved_) links.clear();
   shards_.clear();
+  formations_.reset();
 }
 
 Result<std::unique_ptr<Host>> Host::open(std::vector<Seams> seams, Options options, Backends backends,
@@ -101,6 +110,12 @@ Result<> Host::start() {
   if (!problems.empty()) return std::unexpected(problems.front());
   if (Result<> good = check_shards(); !good) return good;
   if (Result<> opened = open_shards(); !opened) return opened;
+  std::vector<std::string> story;
+  auto destroyed = directories::Destroyed::read(seams_.front().files, story);
+  if (!destroyed) return fail(destroyed);
+  for (const std::string& line : story) say(LogLevel::warning, line);
+  formations_ = std::make_unique<Formations>(*this, std::move(*destroyed));
+  if (!options_.spares.empty()) spares_ = std::make_unique<Spares>(*this);
   auto listener = listen(options_.listen);
   if (!listener) return fail(listener);
   listener_ = std::move(*listener);
@@ -262,6 +277,13 @@ net::Hello Host::hello() const {
           .bulk_address = bulk_address()};
 }
 
+client::Settings Host::client_settings() const {
+  return {.hosts = {address()},
+          .name = options_.name,
+          .attempt_timeout = client::patience_for(options_.election_timeout),
+          .origin = net::Origin::node};
+}
+
 void Host::say(LogLevel level, const std::string& text) const {
   if (log_sink_) log_sink_(level, text);
 }
@@ -404,7 +426,13 @@ void Host::serve(net::Request&& request, Answer answer) {
     return serve_of_all(std::move(request), std::move(answer));
   }
   const std::string group = roles::group_of(request.body);
-  if (forming_ && forming_->group == group && is_for_member(request.body) && !places_.contains(group)) {
+  if (is_of_creation(request.body) && formations_->is_held(group)) {
+    return formations_->after_release(group, [this, later = std::move(request), answer = std::move(answer)]() mutable {
+      serve(std::move(later), std::move(answer));
+    });
+  }
+  if (const auto* body = std::get_if<net::EnsureGroup>(&request.body)) return formations_->on(*body, std::move(answer));
+  if (formations_->announced().contains(group) && is_for_member(request.body) && !places_.contains(group)) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
   if (const auto* body = std::get_if<net::StartPeer>(&request.body)) {
@@ -421,10 +449,7 @@ void Host::serve(net::Request&& request, Answer answer) {
     }
     return serve_change(shard, group, std::move(request), std::move(answer));
   }
-  if (const auto* body = std::get_if<net::DestroyPeer>(&request.body)) {
-    const std::size_t shard = shard_of(body->group_id);
-    return serve_change(shard, group, std::move(request), std::move(answer));
-  }
+  if (std::holds_alternative<net::DestroyPeer>(request.body)) return destroy(std::move(request), std::move(answer));
   const std::size_t shard = shard_of(group);
   if (auto* body = std::get_if<net::ChangeMembers>(&request.body); body != nullptr && group != roles::roles_group) {
     // Only the shard knows which members are new.
@@ -477,6 +502,30 @@ Host::Answer Host::to_here(std::size_t from, Answer answer) {
     auto to = reply.is_early() ? shared : std::move(shared);
     at_home(from, life, [to = std::move(to), reply = std::move(reply)]() mutable { (*to)(std::move(reply)); });
   };
+}
+
+// The disk remembers the member first, so that the node cannot take it for lost after a crash.
+void Host::destroy(net::Request request, Answer answer) {
+  const auto body = std::get<net::DestroyPeer>(request.body);
+  formations_->hold(body.group);
+  if (request.outsider != nullptr || request.is_of_outsider) {
+    // Only the shard knows the client's rights. It checks them for a request whose condition never holds.
+    net::Request trial = request;
+    std::get<net::DestroyPeer>(trial.body).only_at = raft::Index{UINT64_MAX};
+    request.outsider = nullptr;
+    request.is_of_outsider = false;
+    return serve_at(shard_of(body.group_id), std::move(trial),
+                    [this, body, request = std::move(request), answer = std::move(answer)](net::Reply reply) mutable {
+                      if (reply.error.code == Code::conflict) return destroy(std::move(request), std::move(answer));
+                      answer(std::move(reply));
+                      formations_->release(body.group);
+                    });
+  }
+  formations_->on(body, [this, body, request = std::move(request), answer = std::move(answer)](Result<> saved) mutable {
+    saved ? serve_change(shard_of(body.group_id), body.group, std::move(request), std::move(answer))
+          : answer(reply_of(saved));
+    formations_->release(body.group);
+  });
 }
 
 // Serves a request that may create or remove a group.

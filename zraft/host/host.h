@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "zraft/base/move_only_function.h"
+#include "zraft/client/settings.h"
 #include "zraft/host/audit.h"
 #include "zraft/host/shard.h"
 
@@ -74,9 +75,10 @@ class Host {
   };
   void set_ports(Ports ports) { ports_ = std::move(ports); }
 
-  // What this host tells of a group while it has no member of it, but is about to form or join it. Nothing: it is not.
-  // Requests for its member get the answer `loading`, so that clients try again.
-  void set_forming(std::optional<net::PeerStatus> forming) { forming_ = std::move(forming); }
+  // The groups that this host forms or joins by itself. Until it has a member of one, requests for the member get the
+  // answer `loading`, so that clients try again.
+  class Formations;
+  [[nodiscard]] Formations& formations() const { return *formations_; }
   // A problem that only the owner of this host knows, for the status of the members of this group. Empty: none.
   void set_problem(const std::string& group, std::string problem) { problems_[group] = std::move(problem); }
   // Those who take this host for a member of their cluster.
@@ -85,6 +87,7 @@ class Host {
     std::string etcd = {};                // from where a member of etcd has connected just now; empty: none has
   };
   [[nodiscard]] Callers callers() const;
+  void on_call_of_etcd(const std::string& remote);
 
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] node::Loop& loop() const { return seams_.front().loop; }
@@ -113,6 +116,7 @@ class Host {
   class Inbound;
   class LinkWatches;
   class MovedLink;
+  class Spares;
   // The shard of a group, by the name of the group.
   struct Place {
     std::size_t shard = 0;
@@ -148,11 +152,11 @@ class Host {
                                 const net::RequestBody& request);
   [[nodiscard]] Result<std::unique_ptr<node::Listener>> listen(const std::string& address);
   [[nodiscard]] net::Hello hello() const;
+  [[nodiscard]] client::Settings client_settings() const;  // for requests of this host to others
   [[nodiscard]] net::Reply still_loading() const;
   void turn_away(std::uint64_t link, net::TurnedAway told, std::size_t shard = 0);
   [[nodiscard]] const Piece& encoded(std::size_t shard,
                                      const std::shared_ptr<const std::vector<node::Change>>& changes);
-  void on_call_of_etcd(const std::string& remote);
   void heard_beat(const net::Beat& beat);
   void heard_at(const Shard::Sender& sender);
   void say(LogLevel level, const std::string& text) const;
@@ -167,6 +171,7 @@ class Host {
   void update_allows_all_keys();
   void serve_of_all(net::Request request, Answer answer);
   void serve_at(std::size_t shard, net::Request request, Answer answer);
+  void destroy(net::Request request, Answer answer);
   void serve_change(std::size_t shard, const std::string& group, net::Request request, Answer answer);
   using Change = MoveOnlyFunction<void(Shard&, Answer)>;
   void change(std::size_t shard, const std::string& group, Change change, Answer answer);
@@ -191,7 +196,8 @@ class Host {
   std::set<std::uint64_t> greeting_;      // links without a hello yet
   std::map<std::uint64_t, std::shared_ptr<const void>> client_links_;  // links of clients, with their memory
   std::optional<Ports> ports_;
-  std::optional<net::PeerStatus> forming_;
+  std::unique_ptr<Formations> formations_;
+  std::unique_ptr<Spares> spares_;  // null: there are none
   std::map<std::string, std::string> problems_;  // by group
   struct CallOfEtcd {
     std::string from;

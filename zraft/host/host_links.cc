@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "zraft/host/formations.h"
 #include "zraft/host/host.h"
 #include "zraft/host/inbound.h"
 #include "zraft/net/connection_memory.h"
@@ -172,15 +173,18 @@ void Host::add_transfers(net::Reply& reply) const {
 
 // `group`: the one that was asked for; empty: all.
 void Host::add_forming(const std::string& group, net::Reply& reply) const {
-  if (!forming_ || (!group.empty() && group != forming_->group)) return;
-  if (reply.error.code == Code::not_found) {
+  const auto& all = formations_->announced();
+  const auto [first, last] = group.empty() ? std::pair(all.begin(), all.end()) : all.equal_range(group);
+  if (first != last && reply.error.code == Code::not_found) {
     reply = {.id = 0, .error = {}, .leader = {}, .body = net::Status{options_.name, ZRAFT_VERSION, {}}};
   }
   auto* status = std::get_if<net::Status>(&reply.body);
-  if (status == nullptr) return;
-  const bool has_member =
-      std::ranges::find(status->peers, forming_->group, &net::PeerStatus::group) != status->peers.end();
-  if (!has_member) status->peers.push_back(*forming_);
+  if (status == nullptr || first == last) return;
+  std::set<std::string> with_member;
+  for (const net::PeerStatus& peer : status->peers) with_member.insert(peer.group);
+  for (auto one = first; one != last; ++one) {
+    if (!with_member.contains(one->first)) status->peers.push_back(one->second);
+  }
 }
 
 Host::Callers Host::callers() const {

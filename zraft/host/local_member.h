@@ -103,9 +103,13 @@ class LocalMember {
 
   // --- administration; after `timeout` or `stopped`, a change may still complete ---
 
-  // See Client (client/client.h) for these three. The name of the group may be left out. A node without a member finds
-  // the group through MemberChange::present, so it can add itself.
+  // Says which group this program wants; call it at every start. The name may be left out. The nodes form the group, or
+  // this node joins it, also after it has lost its disk. Ends when the group has a leader, and this node has its member
+  // if the group lists one. After a timeout, the node goes on trying. Errors: those of Client::ensure_group(), and at
+  // the timeout not_found: an operator has removed or destroyed the member, or the group before this process started.
   void ensure_group(client::NewGroup group, Duration timeout, Done<void> done);
+  // See Client (client/client.h) for these two. The name of the group may be left out. A node without a member finds
+  // the group through MemberChange::present, so it can add itself.
   void change_members(client::MemberChange change, Duration timeout, Done<void> done);   // and their notes
   void transfer_leadership(std::string peer, Duration timeout, Done<std::string> done);  // gives the new leader
   // Stops the member in this process and deletes its data. A node whose member was removed needs that before it can

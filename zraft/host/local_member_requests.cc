@@ -171,7 +171,8 @@ Result<> MemberRequests::take_name(std::string& name) const {
 
 void MemberRequests::ensure_group(client::NewGroup group, Instant deadline, Done<void> done) {
   if (const Result<> named = take_name(group.name); !named) return done(named);
-  client::ensure_group(loop_, *client_, std::move(group), deadline, random_.fork(), tracked(std::move(done)));
+  client::ensure_group(loop_, *client_, std::move(group), deadline, random_.fork(), tracked(std::move(done)),
+                       hub_.door().hello.name);
 }
 
 void MemberRequests::change_members(client::MemberChange change, Instant deadline, Done<void> done) {
@@ -189,8 +190,16 @@ void MemberRequests::transfer_leadership(std::string peer, Instant deadline, Don
 void MemberRequests::destroy_member(Instant deadline, Done<void> done) {
   status([this, deadline, done = std::move(done)](const Result<net::PeerStatus>& member) mutable {
     if (!member) return done(fail(member));
-    client_->ask(client_->home(), net::DestroyPeer{client_->group(), member->group_id, member->self}, deadline,
-                 [done = tracked(std::move(done))](net::Reply reply) mutable { done(without_body(std::move(reply))); });
+    const auto timeout_ms = std::clamp<std::int64_t>((deadline - loop_.now()).to_milliseconds(), 1, UINT32_MAX);
+    const auto told = std::make_shared<Done<void>>(tracked(std::move(done)));
+    const node::TimerId timer = loop_.wake_at(
+        deadline, [told] { (*told)(fail(Code::timeout, "the member was not destroyed in time; it may still be")); });
+    const net::DestroyPeer body{client_->group(), member->group_id, member->self, /*is_remembered=*/false};
+    hub_.door().submit({.timeout_ms = static_cast<std::uint32_t>(timeout_ms), .body = body},
+                       loop_.from_any_thread([this, told, timer](net::Reply reply) {
+                         loop_.cancel(timer);
+                         (*told)(without_body(std::move(reply)));
+                       }));
   });
 }
 

@@ -198,6 +198,13 @@ struct Options {
   std::shared_ptr<RequestMemory> request_memory = {};  // null: no limit
   // Internal: what the host draws from the memory of zraftd. Null: only the limits above hold.
   std::shared_ptr<HostMemory> memory = {};
+
+  // Nodes, each "name@host:port", that take the place of a voter which has been silent for `spare_after`. This applies
+  // to the groups that this node leads, so give all nodes the same. A spare must run, and have the backend. It first
+  // catches up as a learner. A group replaces one voter at a time, and only while the others are a working majority.
+  // The voter is then removed, and stays out if it returns. Empty: no member is replaced automatically.
+  std::vector<std::string> spares = {};
+  Duration spare_after = Duration::seconds(600);  // should be longer than any restart or maintenance of a node
 };
 
 // Returns all problems of the options. A host with any of them does not start.

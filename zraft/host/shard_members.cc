@@ -357,7 +357,8 @@ void Shard::retire(directories::PeerKey key) {
         "group " + removed.group + ": " + removed.peer + " was removed from the group and stops; its data is kept");
     GroupView view{.state = GroupView::State::removed};
     Retired retired;
-    if (const Group* const peer = find(key)) {
+    if (Group* const peer = find(key)) {
+      peer->snapshots().drop_fetch();
       view.term = peer->node().core().term();
       retired.entries = entries_in(peer->node().core().log());
       retired.ended = end_peer(key);

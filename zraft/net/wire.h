@@ -134,11 +134,26 @@ struct StartPeer {
   // Requires: `version` is given, and the membership lacks this member.
   bool is_incomplete = false;
 };
-// Reverts the StartPeer of a failed creation. A StartPeer that is in progress or arrives later is refused.
+// Reverts the StartPeer of a failed creation. A StartPeer that is in progress or arrives later is refused. Errors:
+// conflict (the member has an entry of a leader, so it may have acknowledged writes).
 struct UndoPeer {
   std::string group;
   raft::GroupId group_id;
   raft::NodeId self;
+};
+// The host forms or joins this group by itself (host/forming.h). It answers after its next step: without an error if
+// its member knows a leader or it needs none, with `timeout` and the reason if it goes on, or with the error that ends
+// its attempts. Since version 13.
+struct EnsureGroup {
+  std::string group;
+  std::string backend;
+  std::string peer;        // this host among the first members; empty: it is none of them
+  raft::Membership first;  // the id of a member follows from the name of its node; the founder draws others
+  bool founds_with_majority = false;
+  bool is_lasting = false;       // false: the host gives up soon after the last request
+  // Although a group of this name was destroyed at the host. With `is_lasting`, only if that was after the host has
+  // started, because a program repeats its wish at each start. The host then answers with Data.
+  bool may_begin_again = false;
 };
 
 // Asks the leader to change the members. `expected` is the index of the membership that the caller has read
@@ -158,6 +173,9 @@ struct DestroyPeer {
   std::string group;
   raft::GroupId group_id;
   raft::NodeId self;
+  // Not on the wire, for the node and its program:
+  bool is_remembered = true;               // the node does not bring the member or its group back by itself
+  std::optional<raft::Index> only_at = {};  // conflict, unless the member's log ends here
 };
 
 // Raises the version of the group, and then that of its program, to the latest one that all its members support.
@@ -272,7 +290,7 @@ struct CancelWatch {
 using AnyRequest =
     std::variant<Propose, Query, GetStatus, CheckPeer, StartPeer, UndoPeer, ChangeMembers, TransferLeadership,
                  DestroyPeer, SaveSnapshot, OpenSession, SessionWrite, KeepAlive, CloseSession, Watch, CancelWatch,
-                 RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus, SessionWrites>;
+                 RestorePeer, UpgradeGroup, QueryChanges, AwaitStatus, SessionWrites, EnsureGroup>;
 // A type of its own, so that public headers can name it without this one.
 struct RequestBody : AnyRequest {
   using AnyRequest::AnyRequest;

@@ -24,7 +24,8 @@ static_assert(is_alternative<1, AnyRequest, Propose> && is_alternative<2, AnyReq
               is_alternative<15, AnyRequest, Watch> && is_alternative<16, AnyRequest, CancelWatch> &&
               is_alternative<17, AnyRequest, RestorePeer> && is_alternative<18, AnyRequest, UpgradeGroup> &&
               is_alternative<19, AnyRequest, QueryChanges> && is_alternative<20, AnyRequest, AwaitStatus> &&
-              is_alternative<21, AnyRequest, SessionWrites> && std::variant_size_v<AnyRequest> == 21);
+              is_alternative<21, AnyRequest, SessionWrites> && is_alternative<22, AnyRequest, EnsureGroup> &&
+              std::variant_size_v<AnyRequest> == 22);
 static_assert(is_alternative<1, ReplyBody, Nothing> && is_alternative<2, ReplyBody, Data> &&
               is_alternative<3, ReplyBody, Status> && is_alternative<4, ReplyBody, SessionOpened> &&
               is_alternative<5, ReplyBody, Watching> && is_alternative<6, ReplyBody, Results> &&
@@ -77,6 +78,10 @@ struct ServiceFields {
       fields.ending(self.version, [](raft::Version version) { return version >= versions::v4; });
       fields.ending(self.is_incomplete, [](bool is_incomplete) { return is_incomplete; });
     }
+  }
+  static void list(Is<EnsureGroup> auto& self, auto& fields) {
+    fields(self.group, self.backend, self.peer, self.first);
+    fields(self.founds_with_majority, self.is_lasting, self.may_begin_again);
   }
   static void list(Is<ChangeMembers> auto& self, auto& fields) { fields(self.group, self.expected, self.wanted); }
   static void list(Is<TransferLeadership> auto& self, auto& fields) { fields(self.group, self.target); }

@@ -131,7 +131,7 @@ class SnapshotReader : public StoreReading {
   // the restoration should end).
   virtual Result<Bytes> read(const std::string& file, std::uint64_t offset, std::size_t length) = 0;
   // The path of a directory that contains the files and folders until the restoration ends. They may be read and linked
-  // to, but not changed. For a StateMachine, it may also contain files of zraft. Errors: unsupported, corrupt, io.
+  // to, but not changed. Errors: unsupported, corrupt, io.
   virtual Result<std::string> directory() = 0;
   // Calls `job` for each number below `count`, and returns when all calls have ended. The calls may run on several
   // threads at the same time, so each must use only the reader that it gets.

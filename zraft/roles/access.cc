@@ -104,6 +104,7 @@ Result<> check_hosts(const KnownRoles& known, const net::RequestBody& request) {
     if (wanted.find(start->self) == nullptr) wanted.members = {{start->self, start->peer}};
   }
   if (const auto* restore = std::get_if<net::RestorePeer>(&request)) wanted = restore->membership;
+  if (const auto* ensure = std::get_if<net::EnsureGroup>(&request)) wanted = ensure->first;
   const std::vector<raft::Member> without = members_without_roles(known, wanted);
   if (without.empty()) return {};
   return std::unexpected(has_no_roles(without.front()));
@@ -149,6 +150,7 @@ std::string verb_of(const net::RequestBody& request) {
         if constexpr (std::is_same_v<Body, net::CheckPeer>) return "check for a new member " + body.peer;
         if constexpr (std::is_same_v<Body, net::StartPeer>) return "start the member " + body.peer;
         if constexpr (std::is_same_v<Body, net::RestorePeer>) return "restore the member " + body.peer;
+        if constexpr (std::is_same_v<Body, net::EnsureGroup>) return "form or join";
         if constexpr (std::is_same_v<Body, net::UndoPeer>) return "undo the creation of a member";
         if constexpr (std::is_same_v<Body, net::DestroyPeer>) return "destroy a member";
         if constexpr (std::is_same_v<Body, net::OpenSession> || std::is_same_v<Body, net::KeepAlive> ||

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a node without a member decides.
-#include "zraft/etcd/cluster/forming.h"
+#include "zraft/etcd/cluster/candidacy.h"
 
 #include <gtest/gtest.h>
 
@@ -28,12 +28,27 @@ Candidacy node_with_data(std::size_t number, std::uint64_t term, std::uint64_t i
   return own;
 }
 
-net::PeerStatus waiting(const Candidacy& node) { return status_of(node, "kv", false); }
+using host::Found;
+using host::Join;
+using host::Step;
+using host::Wait;
+
+net::PeerStatus waiting(const Candidacy& node, bool is_founding = false) {
+  return host::candidate_of(wish_of(node, "kv").value(), is_founding);
+}
+
+Step next_step(const Candidacy& own, host::Statuses others, std::optional<net::PeerStatus> member = {}) {
+  return host::next_step(wish_of(own, "kv").value(), {.others = std::move(others), .member = std::move(member)});
+}
+
+bool gives_way(const net::PeerStatus& member, host::Statuses others) {
+  return std::holds_alternative<host::GiveWay>(next_step(empty_node(0), std::move(others), member));
+}
 
 // The member of a node that has founded the group with another one.
 net::PeerStatus founder(const Candidacy& node, const Candidacy& other) {
   net::PeerStatus row = waiting(node);
-  row.membership = std::get<Found>(next_step(node, {waiting(other)})).membership;
+  row.membership = std::get<Found>(next_step(node, {waiting(other)})).start.membership;
   row.group_id = {77};
   row.role = "follower";
   row.term = cluster_note_of(row).first_term;
@@ -49,7 +64,7 @@ net::PeerStatus elected(net::PeerStatus row) {
 }
 
 std::string why_it_waits(const Step& step) {
-  return std::holds_alternative<Wait>(step) ? std::get<Wait>(step).why : "it does not";
+  return std::holds_alternative<Wait>(step) ? std::get<Wait>(step).why + std::get<Wait>(step).advice : "it does not";
 }
 
 // etcd prints them when it starts without settings.
@@ -79,9 +94,9 @@ TEST(InitialCluster, MustAgreeWithTheOwnNameAndUrls) {
 
 TEST(Forming, TheLowestIdOfAMajorityFounds) {
   EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {})).contains("a majority"));
-  EXPECT_FALSE(std::get<Found>(next_step(empty_node(1), {waiting(empty_node(2))})).is_complete);
+  EXPECT_TRUE(std::get<Found>(next_step(empty_node(1), {waiting(empty_node(2))})).is_hasty);
   EXPECT_TRUE(why_it_waits(next_step(empty_node(2), {waiting(empty_node(1))})).contains("is to found"));
-  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {status_of(empty_node(1), "kv", true)})).contains("founds"));
+  EXPECT_TRUE(why_it_waits(next_step(empty_node(0), {waiting(empty_node(1), true)})).contains("founds"));
 }
 
 TEST(Forming, NodesOfAnotherTokenOrOfAnExistingClusterDoNotCount) {
@@ -106,6 +121,17 @@ TEST(Forming, AfterAnElectionANodeJoinsWithoutAVote) {
   EXPECT_TRUE(join.start.is_incomplete);
   EXPECT_EQ(join.start.self.value, empty_node(1).self.id);
   EXPECT_EQ(join.start.membership.voters.size(), 2U);
+}
+
+TEST(Forming, ANodeThatStartedWithAMemberSaysHowToAddItAgain) {
+  const Candidacy own{.node = "d", .joins_only = true};
+  EXPECT_TRUE(why_it_waits(next_step(own, {elected(founder(empty_node(0), empty_node(1)))})).contains("member add"));
+}
+
+TEST(Forming, AnEmptyNodeJoinsAGroupThatWasRestoredWithItsAddress) {
+  net::PeerStatus restored = elected(founder(empty_node(0), empty_node(1)));
+  restored.membership.notes.clear();
+  EXPECT_TRUE(std::get<Join>(next_step(empty_node(2), {restored})).start.is_incomplete);
 }
 
 // etcdutl may have been given another token than the servers.
@@ -134,9 +160,9 @@ TEST(Forming, TheNewestLogOfEtcdFounds) {
 TEST(Forming, ANodeLearnsThatAnotherOneFoundsOnlyWhenAMajorityIsThere) {
   const Candidacy own = node_with_data(0, 5, 700);
   const Candidacy newest = node_with_data(2, 5, 800);
-  EXPECT_FALSE(std::get<Wait>(next_step(own, {})).is_for_founder);
-  EXPECT_TRUE(std::get<Wait>(next_step(own, {waiting(newest)})).is_for_founder);
-  EXPECT_TRUE(std::get<Wait>(next_step(own, {status_of(newest, "kv", /*is_founding=*/true)})).is_for_founder);
+  EXPECT_EQ(std::get<Wait>(next_step(own, {})).what, Wait::For::nodes);
+  EXPECT_EQ(std::get<Wait>(next_step(own, {waiting(newest)})).what, Wait::For::founder);
+  EXPECT_EQ(std::get<Wait>(next_step(own, {waiting(newest, /*is_founding=*/true)})).what, Wait::For::founder);
 }
 
 TEST(Forming, EmptyNodesMakeNoMajorityBesideDataOfEtcd) {
@@ -159,17 +185,17 @@ TEST(Forming, AnUnusedMemberGivesWayOnlyToAGroupOfTheSameData) {
   net::PeerStatus twin = elected(founder(node_with_data(1, 5, 700), node_with_data(2, 5, 600)));
   net::PeerStatus empty = elected(founder(empty_node(1), empty_node(2)));
   twin.group_id = empty.group_id = {78};
-  EXPECT_TRUE(gives_way(imported, twin, {twin}));
-  EXPECT_FALSE(gives_way(imported, empty, {empty}));
-  EXPECT_FALSE(gives_way(imported, twin, {twin, elected(imported)}));
+  EXPECT_TRUE(gives_way(imported, {twin}));
+  EXPECT_FALSE(gives_way(imported, {empty}));
+  EXPECT_FALSE(gives_way(imported, {twin, elected(imported)}));
 }
 
 TEST(Forming, AForcedNodeFoundsAloneUnlessTheOthersWereFirst) {
   Candidacy forced = node_with_data(2, 5, 700);
   forced.is_forced = true;
   const Step alone = next_step(forced, {waiting(node_with_data(0, 5, 800))});
-  EXPECT_EQ(std::get<Found>(alone).membership.members.size(), 1U);
-  EXPECT_FALSE(std::get<Found>(alone).is_complete) << "it first listens for a member that still runs etcd";
+  EXPECT_EQ(std::get<Found>(alone).start.membership.members.size(), 1U);
+  EXPECT_TRUE(std::get<Found>(alone).is_hasty) << "it first listens for a member that still runs etcd";
   const net::PeerStatus first = elected(founder(node_with_data(0, 5, 800), node_with_data(1, 5, 700)));
   EXPECT_TRUE(std::holds_alternative<Join>(next_step(forced, {first})));
 }

@@ -28,10 +28,17 @@ class Cluster {
     std::optional<ClusterKeeper> keeper;
     bool is_ready = false;
     std::string ending;
-    std::string waits;
     bool has_formed = false;
     raft::Position end_of_etcd;  // 0: the node has no data of etcd
     int stagings = 0;
+
+    // The last line of the log that is about forming.
+    [[nodiscard]] std::string waits() const {
+      const auto last = std::find_if(host->said.rbegin(), host->said.rend(), [](const std::string& line) {
+        return line.contains("this node") || line.contains("cluster");
+      });
+      return last == host->said.rend() ? "" : *last;
+    }
   };
 
   Cluster(std::size_t size, std::uint64_t seed) : random(seed), seed_(seed) {
@@ -75,17 +82,15 @@ class Cluster {
     options.own.has_data = node.end_of_etcd != raft::Position{};
     options.import = [](const net::RestorePeer&) { return fail(Code::cancelled, "it imports"); };
     options.stage = [&node] { ++node.stagings; };
-    options.announce = [this, &host](const auto& forming, const auto& then) {
-      host.host().set_forming(forming);
-      ClusterKeeper::Callers callers = host.host().callers();
-      callers.etcd = calling_etcd;
-      then(callers);
+    options.wish = wish_of(options.own, "kv").value();
+    options.at_host = [&host](MoveOnlyFunction<void(host::Host&)> task) {
+      host.loop().post([&host, task = std::move(task)]() mutable { task(host.host()); });
     };
+    options.at_keeper = [&host](node::Task task) { host.loop().post(std::move(task)); };
     options.on_ready = [&node](const net::PeerStatus&) { node.is_ready = true; };
     options.on_formed = [&node] { node.has_formed = true; };
-    options.report = [&host](const std::string& problem) { host.host().set_problem("kv", problem); };
-    options.on_end = [&node](const Error& why) { node.ending = why.text; };
-    options.log = [&node](LogLevel, std::string_view text) { node.waits = text; };
+    options.on_end = options.on_removed = [&node](const Error& why) { node.ending = why.text; };
+    options.log = [&host](LogLevel, std::string_view text) { host.said.emplace_back(text); };
     node.keeper.emplace(host.loop(), host.network(), std::move(options), random.fork());
   }
   void kill(std::size_t n) {
@@ -108,7 +113,7 @@ class Cluster {
     for (int round = 0; round < 300 && !std::ranges::all_of(nodes, &Node::is_ready); ++round) run_ms(100);
     const auto late = std::ranges::find(nodes, false, &Node::is_ready);
     if (late == nodes.end()) return testing::AssertionSuccess();
-    return testing::AssertionFailure() << late->host->options.name << ": " << late->waits << late->ending;
+    return testing::AssertionFailure() << late->host->options.name << ": " << late->waits() << late->ending;
   }
 
   net::PeerStatus status(std::size_t n) {
@@ -153,7 +158,6 @@ class Cluster {
   }
 
   Random random;
-  std::string calling_etcd;
   ClusterKeeper::StoreSettings store;
   std::deque<Node> nodes;
   std::set<raft::GroupId> led;  // the groups that have had a leader
@@ -176,7 +180,7 @@ TEST(ClusterKeeper, AnEmptyNodeDoesNotElectAMemberThatLacksWrites) {
   cluster.run_ms(5'000);
   EXPECT_EQ(cluster.status(1).role, "incomplete");
   EXPECT_EQ(cluster.status(2).leader, "");
-  EXPECT_TRUE(cluster.nodes[1].waits.contains("--force-new-cluster"));
+  EXPECT_TRUE(cluster.nodes[1].waits().contains("--force-new-cluster"));
   ASSERT_TRUE(cluster.becomes_ready());
   EXPECT_TRUE(cluster.has(1, "acknowledged"));
 }
@@ -205,7 +209,7 @@ TEST(ClusterKeeper, BothSidesTellIfTheFirstNodeBeganAgainWhileItWasCutOff) {
   cluster.run_ms(3'000);
   ASSERT_TRUE(cluster.becomes_ready());
   cluster.run_ms(61'000);
-  for (const Cluster::Node& node : cluster.nodes) EXPECT_TRUE(node.waits.contains("other data")) << node.waits;
+  for (const Cluster::Node& node : cluster.nodes) EXPECT_TRUE(node.waits().contains("other data")) << node.waits();
   for (const std::size_t n : {0U, 1U, 2U}) EXPECT_TRUE(cluster.status(n).problem.contains("other data")) << n;
   cluster.kill(0);
   cluster.run_ms(4'000);
@@ -235,10 +239,10 @@ TEST(ClusterKeeper, AMemberWithDataNeverMixesWithAClusterThatBeganAgain) {
   cluster.run_ms(5'000);
   cluster.start(2);
   cluster.run_ms(2'000);
-  EXPECT_TRUE(cluster.nodes[2].waits.contains("has begun the cluster again")) << cluster.nodes[2].waits;
+  EXPECT_TRUE(cluster.nodes[2].waits().contains("has begun the cluster again")) << cluster.nodes[2].waits();
   EXPECT_EQ(cluster.status(2).group_id, before.group_id);
   EXPECT_FALSE(cluster.nodes[2].is_ready);
-  EXPECT_FALSE(cluster.nodes[2].waits.contains("ID mismatch")) << "Bitnami's image would delete the only data";
+  EXPECT_FALSE(cluster.nodes[2].waits().contains("ID mismatch")) << "Bitnami's image would delete the only data";
 }
 
 TEST(ClusterKeeper, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
@@ -254,17 +258,18 @@ TEST(ClusterKeeper, AMemberSaysThatTheOthersHaveBecomeAnotherCluster) {
   cluster.run_ms(5'000);
   cluster.start(2);
   cluster.run_ms(2'000);
-  EXPECT_TRUE(cluster.nodes[2].waits.contains("cluster ID mismatch")) << cluster.nodes[2].waits;
+  EXPECT_TRUE(cluster.nodes[2].waits().contains("cluster ID mismatch")) << cluster.nodes[2].waits();
 }
 
 TEST(ClusterKeeper, EmptyNodesFoundNothingWhileTheLastMemberStillRunsEtcd) {
   Cluster cluster(3, 6);
-  cluster.calling_etcd = "n3";
   cluster.start(0);
   cluster.start(1);
-  cluster.run_ms(5'000);
+  for (int round = 0; round < 10; ++round) {
+    for (const std::size_t n : {0U, 1U}) cluster.nodes[n].host->host().on_call_of_etcd("n3:1");
+    cluster.run_ms(500);
+  }
   EXPECT_TRUE(cluster.led.empty());
-  cluster.calling_etcd.clear();
   EXPECT_TRUE(cluster.becomes_ready());
 }
 

@@ -1,0 +1,320 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Hosts that form, join and repair a group by themselves, and what an operator has done on purpose. The simulator's
+// runs with --forming cover the faults.
+#include "zraft/host/formations.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+
+#include "test/host/host_world.h"
+#include "zraft/client/async_admin.h"
+#include "zraft/client/first_ids.h"
+#include "zraft/host/spares.h"
+#include "zraft/machines/memory_kv.h"
+
+namespace zraft::host::test {
+namespace {
+
+class Formation : public ::testing::Test {
+ protected:
+  Formation() {
+    for (std::size_t n = 0; n < 4; ++n) {
+      HostWorld& host = n == 0 ? hosts_.emplace_back() : hosts_.emplace_back(hosts_[0], "n" + std::to_string(n + 1));
+      host.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
+      host.must_start();
+    }
+  }
+  ~Formation() override {
+    for (HostWorld& host : hosts_) host.end();
+    while (!hosts_.empty()) hosts_.pop_back();
+  }
+
+  static std::string peer(std::size_t n) { return "n" + std::to_string(n + 1) + "@n" + std::to_string(n + 1) + ":1"; }
+  void run_seconds(std::int64_t seconds) { hosts_[0].run(Duration::seconds(seconds)); }
+  void wipe(std::size_t n) {
+    hosts_[n].end();
+    hosts_[n].disk.wipe();
+    hosts_[n].must_start();
+  }
+
+  // Runs a function of async_admin.h in the process of a host.
+  Result<> at(std::size_t n, const auto& call) {
+    HostWorld& host = hosts_[n];
+    client::AsyncClient client(host.loop(), host.network(), {.hosts = {host.options.listen}}, Random(n),
+                               client::AsyncClient::Place::inside_first_host);
+    std::optional<Result<>> result;
+    call(host.loop(), client, host.loop().now() + Duration::seconds(10), [&result](Result<> told) { result = told; });
+    while (!result) host.run(Duration::milliseconds(5));
+    return *result;
+  }
+  // As the program at this host, or as a client.
+  Error ensure(std::size_t n, bool is_program = true) {
+    const Result<> result = at(n, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::ensure_group(loop, client, wanted_, deadline, Random(n), done, is_program ? hosts_[n].options.name : "");
+    });
+    return result ? Error{} : result.error();
+  }
+  Result<> change(client::MemberChange wanted) {
+    wanted.group = "kv";
+    return at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::change_members(loop, client, wanted, deadline, Random(++changes_), nullptr, done);
+    });
+  }
+  Result<> destroy(const std::string& which = "") {
+    return at(0, [&](auto& loop, auto& client, Instant deadline, auto done) {
+      client::destroy_group(loop, client, "kv", which, deadline, done);
+    });
+  }
+  net::PeerStatus status(std::size_t n) {
+    const net::Reply reply = hosts_[n].told(net::GetStatus{"kv"});
+    return reply.error.code == Code::ok ? std::get<net::Status>(reply.body).peers.at(0) : net::PeerStatus();
+  }
+  bool votes(std::size_t n) { return status(n).is(net::MemberRole::leader, net::MemberRole::follower); }
+
+  std::deque<HostWorld> hosts_;
+  client::NewGroup wanted_{.name = "kv", .peers = {peer(0), peer(1), peer(2)}};
+  std::uint64_t changes_ = 100;
+};
+
+TEST_F(Formation, OneCallGivesAllPeersTheirMembersWithPrioritiesAndNotes) {
+  wanted_.priorities = {{peer(1), 5}, {peer(2), 0}};
+  wanted_.notes = {{peer(2), "third"}};
+  ASSERT_EQ(ensure(3).text, "");
+  EXPECT_TRUE(votes(0) && votes(1) && votes(2));
+  EXPECT_EQ(status(0).leader, peer(1));
+  EXPECT_EQ(raft::note_of(status(0).membership, status(2).self), "third");
+  EXPECT_EQ(status(3).role, "");
+}
+
+TEST_F(Formation, RefusesAWishThatCannotComeTrue) {
+  wanted_.priorities = {{peer(3), 5}};
+  EXPECT_EQ(ensure(0).code, Code::bad_request);
+  wanted_ = {.name = "kv", .peers = {peer(0), "other@n2:1"}};
+  EXPECT_TRUE(has(ensure(0).text, "is named n2"));
+  wanted_ = {.name = "another", .peers = {peer(0), peer(1)}, .backend = "none"};
+  EXPECT_TRUE(has(ensure(0).text, "has no backend"));
+}
+
+TEST_F(Formation, NeedsAllPeersUnlessAMajorityIsAllowed) {
+  hosts_[2].end();
+  EXPECT_TRUE(has(ensure(0).text, "Missing: " + peer(2)));
+  wanted_.founds_with_majority = true;
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[2].must_start();
+  ASSERT_EQ(ensure(2).text, "");
+  run_seconds(1);
+  EXPECT_TRUE(votes(2));
+}
+
+TEST_F(Formation, GoesOnAfterTheCallHasTimedOut) {
+  hosts_[2].end();
+  EXPECT_EQ(ensure(0).code, Code::all_failed);
+  EXPECT_EQ(ensure(1).code, Code::all_failed);
+  hosts_[2].must_start();
+  ASSERT_EQ(hosts_[2].host().peers().size(), 0U);
+  ASSERT_EQ(ensure(2).text, "");
+  EXPECT_TRUE(votes(0) && votes(1) && votes(2));
+}
+
+TEST_F(Formation, ForgetsTheWishOfAClientThatHasGone) {
+  hosts_[2].end();
+  EXPECT_EQ(ensure(3, /*is_program=*/false).code, Code::all_failed);
+  EXPECT_EQ(status(0).role, "forming");
+  run_seconds(15);
+  EXPECT_EQ(status(0).role, "");
+}
+
+TEST_F(Formation, ANodeThatHasLostItsDiskJoinsAsTheSameMember) {
+  ASSERT_EQ(ensure(0).text, "");
+  const raft::NodeId before = status(2).self;
+  wipe(2);
+  ASSERT_EQ(ensure(2).text, "");
+  run_seconds(2);
+  EXPECT_TRUE(votes(2));
+  EXPECT_EQ(status(2).self, before);
+}
+
+TEST_F(Formation, TheFirstNodeOfAGrownGroupDoesNotBeginAgain) {
+  wanted_.peers = {peer(0)};
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(change({.voters = {peer(1), peer(2)}}));
+  wipe(0);
+  ASSERT_EQ(ensure(0).text, "");
+  EXPECT_EQ(status(0).group_id, status(1).group_id);
+}
+
+TEST_F(Formation, ARemovedMemberStaysOutAndIsTold) {
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(change({.gone = {peer(2)}}));
+  run_seconds(5);
+  EXPECT_TRUE(has(ensure(2).text, "was removed"));
+  EXPECT_EQ(ensure(0).text, "") << "the others are not affected";
+  wipe(2);
+  EXPECT_EQ(ensure(2).code, Code::not_found);
+  run_seconds(15);
+  EXPECT_EQ(status(2).role, "");
+}
+
+TEST_F(Formation, ANewPeerNeedsNoMemberYetEvenBesideASilentNode) {
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[0].world.pause(hosts_[2].id, Duration::seconds(60));
+  wanted_.peers.push_back(peer(3));
+  EXPECT_EQ(ensure(3).text, "");
+  EXPECT_EQ(status(3).role, "");
+}
+
+TEST_F(Formation, NodesOfDifferentClustersFoundNothing) {
+  for (const std::size_t n : {0U, 1U, 2U}) {
+    hosts_[n].options.cluster = n == 2 ? "b" : "a";
+    hosts_[n].restart();
+  }
+  EXPECT_EQ(ensure(0).code, Code::wrong_owner);
+  run_seconds(5);
+  for (const std::size_t n : {0U, 1U, 2U}) EXPECT_TRUE(hosts_[n].host().peers().empty());
+}
+
+TEST_F(Formation, ANodeThatIsDestroyedWhileItWaitsStaysOut) {
+  ASSERT_EQ(ensure(0).text, "");
+  for (const std::size_t n : {0U, 1U}) hosts_[n].end();
+  wipe(2);
+  EXPECT_EQ(ensure(2).code, Code::all_failed);
+  const net::PeerStatus candidate = status(2);
+  ASSERT_EQ(hosts_[2].told(net::DestroyPeer{"kv", candidate.group_id, candidate.self}).error.text, "");
+  for (const std::size_t n : {0U, 1U}) hosts_[n].must_start();
+  EXPECT_EQ(ensure(2).code, Code::not_found);
+  hosts_[2].restart();
+  hosts_[2].host().formations().announce({.group = "kv"});
+  EXPECT_EQ(status(2).role, "") << "the others would count it for a new group";
+}
+
+TEST_F(Formation, ANodeWhoseMemberWasUndoneGoesOnWaiting) {
+  net::StartPeer first{.group = "kv", .group_id = {7}, .backend = "memory", .self = {1}, .peer = peer(0)};
+  first.membership = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}});
+  ASSERT_EQ(hosts_[0].told(first).error.text, "");
+  ASSERT_EQ(hosts_[1].told(net::UndoPeer{"kv", {7}, {2}}).error.text, "");
+  wanted_.peers.pop_back();
+  const Error told = ensure(1);
+  EXPECT_EQ(told.code, Code::timeout) << told.text;
+}
+
+TEST_F(Formation, ADestroyedMemberStaysAwayUntilItIsReplaced) {
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(destroy(peer(2)));
+  hosts_[2].restart();
+  EXPECT_EQ(ensure(0).text, "");
+  EXPECT_TRUE(has(ensure(2).text, "zraft replace kv"));
+  EXPECT_EQ(status(2).role, "");
+  ASSERT_TRUE(change({.voters = {peer(2)}, .gone = {peer(2)}}));
+  EXPECT_EQ(ensure(2).text, "");
+}
+
+TEST_F(Formation, ADestroyedGroupBeginsAgainOnlyWhenSomebodyAsksForThat) {
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(destroy());
+  ASSERT_EQ(ensure(1).text, "") << "this program has seen the end of the group";
+  ASSERT_TRUE(destroy());
+  for (HostWorld& host : hosts_) host.restart();
+  for (const std::size_t n : {0U, 1U, 2U}) EXPECT_TRUE(has(ensure(n).text, "destroyed here on purpose"));
+  run_seconds(5);
+  EXPECT_EQ(status(0).role + status(1).role + status(2).role, "");
+  EXPECT_EQ(ensure(3, /*is_program=*/false).text, "");
+}
+
+TEST_F(Formation, ADamagedListOfDestroyedMembersIsReported) {
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(destroy(peer(2)));
+  hosts_[2].end();
+  hosts_[2].overwrite(hosts_[2].paths("destroyed/").at(0), "damaged");
+  hosts_[2].must_start();
+  EXPECT_TRUE(std::ranges::any_of(hosts_[2].said, [](const auto& line) { return has(line, "is damaged"); }));
+}
+
+TEST_F(Formation, NodesOfAnEarlierVersionGetTheirGroupFromTheCaller) {
+  hosts_[1].options.version = versions::v12;
+  hosts_[1].restart();
+  ASSERT_EQ(ensure(0).text, "");
+  run_seconds(2);
+  EXPECT_TRUE(votes(0) && votes(1) && votes(2));
+  EXPECT_EQ(status(0).version, versions::v12);
+}
+
+TEST_F(Formation, ASpareReplacesADeadVoterOfAnIdleGroupAndNoOther) {
+  wanted_.priorities = {{peer(0), 3}, {peer(2), 2}};
+  for (HostWorld& host : hosts_) {
+    host.options.spares = {"n9@n9:1", peer(3)};
+    host.options.spare_after = Duration::seconds(20);
+    host.restart();
+  }
+  ASSERT_EQ(ensure(0).text, "");
+  run_seconds(100);
+  hosts_[2].end();
+  run_seconds(18);
+  EXPECT_EQ(status(3).role, "") << "it is too early";
+  run_seconds(40);
+  ASSERT_TRUE(votes(3));
+  const raft::Membership now = status(0).membership;
+  EXPECT_EQ(now.members.size(), 3U);
+  EXPECT_EQ(now.find(status(3).self)->priority, 2U);
+}
+
+TEST_F(Formation, GroupsWithoutAUsableSpareHoldUpNoOthers) {
+  for (HostWorld& host : hosts_) {
+    host.options.spares = {peer(3)};
+    host.options.spare_after = Duration::seconds(4);
+    host.restart();
+  }
+  wanted_.priorities = {{peer(0), 2}};
+  for (const std::size_t n : {0U, 1U, 2U}) {
+    hosts_[n].backends["other"] = hosts_[n].backends.at("memory");
+    hosts_[n].restart();
+  }
+  for (int group = 0; group < 24; ++group) {
+    wanted_.name = "g" + std::to_string(group);
+    wanted_.backend = group < 20 ? "other" : "memory";
+    ASSERT_EQ(ensure(0).text, "");
+  }
+  hosts_[2].end();
+  run_seconds(10);
+  EXPECT_EQ(hosts_[3].host().peers().size(), 4U);
+}
+
+TEST_F(Formation, AnotherNodeDoesNotStartTheMemberOfASpare) {
+  ASSERT_EQ(ensure(0).text, "");
+  EXPECT_TRUE(has(hosts_[3].told(start_of_joiner(status(0), {9}, "n5@n5:1")).error.text, "is named n4"));
+  EXPECT_EQ(status(3).role, "");
+}
+
+TEST(Spares, ReplaceNobodyWhileTheMajorityIsInDoubt) {
+  net::PeerStatus leader{.membership = raft::membership_of({{{1}, "a@a:1"}, {{2}, "b@b:1"}, {{3}, "c@c:1"}})};
+  EXPECT_EQ(next_replacement(leader, {3}, {{3}}, {"b@b:1", "d@d:1"}).to_add, std::vector<std::string>{"d@d:1"});
+  EXPECT_TRUE(next_replacement(leader, {3}, {{2}, {3}}, {"d@d:1"}).to_add.empty());
+  leader.membership_index = {5};
+  EXPECT_TRUE(next_replacement(leader, {3}, {{3}}, {"d@d:1"}).to_add.empty()) << "a change is not committed";
+}
+
+// The two others may have elected a leader and acknowledged writes, before this node lost its disk.
+TEST(NextStep, AMemberWithoutATermProvesNoAbsenceOfElectionsUnlessItIsTheFounder) {
+  net::PeerStatus row{.group_id = {7}, .peer = "a@a:1", .self = {1}, .role = "follower", .term = {1}, .last = {2}};
+  row.membership = raft::membership_of({{{1}, "a@a:1"}, {{2}, "b@b:1"}, {{3}, "c@c:1"}});
+  const Wish wish{.node = "b"};
+  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}})).what, Wait::For::nodes);
+  EXPECT_EQ(std::get<Wait>(next_step(wish, {.others = {row}, .without = {"c:1"}})).what, Wait::For::nodes);
+  const net::PeerStatus third = candidate_of({.node = "c", .address = "c:1"});
+  EXPECT_FALSE(std::get<Join>(next_step(wish, {.others = {row, third}})).start.is_incomplete);
+  row.self = client::founder_id_of(row.group_id, row.peer, row.term);
+  EXPECT_FALSE(std::get<Join>(next_step(wish, {.others = {row}})).start.is_incomplete);
+  row.term = {2};
+  EXPECT_TRUE(std::get<Join>(next_step(wish, {.others = {row}})).start.is_incomplete);
+}
+
+TEST(GroupIds, SelectEveryShard) {
+  Random random(1);
+  std::set<std::uint64_t> shards;
+  for (int group = 0; group < 40; ++group) shards.insert(client::draw_group_id(random).value % 4);
+  EXPECT_EQ(shards.size(), 4U);
+}
+
+}  // namespace
+}  // namespace zraft::host::test

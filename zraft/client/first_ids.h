@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The ids of the first members of a group follow from its random id and the names of their nodes. So they tell a node
+// without data two things that no disk of the others stores (host/forming.h).
+#pragma once
+
+#include <string_view>
+
+#include "zraft/base/digest.h"
+#include "zraft/raft/numbers.h"
+
+namespace zraft::client {
+
+// If the group lists this id as removed, the node knows that it was removed, and is not new.
+[[nodiscard]] inline raft::NodeId first_id_of(raft::GroupId group, std::string_view peer) {
+  return {mix(group.value, peer.substr(0, peer.find('@'))) | 1};
+}
+
+// Of a member that begins the group alone in this term, while the others are empty. Only it can begin the first
+// election. So as long as its term is this one, everybody who sees its id knows that there has been none.
+[[nodiscard]] inline raft::NodeId founder_id_of(raft::GroupId group, std::string_view peer, raft::Term term) {
+  return {mix(first_id_of(group, peer).value, term.value) | 1};
+}
+
+}  // namespace zraft::client

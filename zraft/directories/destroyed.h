@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The members that an operator has destroyed on this node, by the name of their group. With them, a node tells a member
+// that is gone on purpose from one that it has lost (host/forming.h). They are spread over the files of the folder
+// `zraft.destroyed`, so that a change writes only a few. Layout: docs/log_format.md, "Destroyed members".
+#pragma once
+
+#include <array>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "zraft/directories/catalogue.h"
+
+namespace zraft::directories {
+
+class Destroyed {
+ public:
+  static constexpr std::size_t file_count = 64;
+  static constexpr std::size_t entries_in_file = 1'024;  // then the oldest one is forgotten
+
+  // Blocks. A damaged file counts as empty, and adds a line to `story`. Errors: io.
+  [[nodiscard]] static Result<Destroyed> read(storage::Files& files, std::vector<std::string>& story);
+
+  [[nodiscard]] std::optional<PeerKey> find(const std::string& group) const;
+  [[nodiscard]] bool is_recent(const std::string& group) const;  // it was set after read()
+
+  // The new content of one file.
+  struct Change {
+    std::string path = {};
+    Bytes bytes = {};
+    [[nodiscard]] Result<> write(storage::Files& files) const;  // blocks
+  };
+  // Remembers the member, or forgets the group. Changes must be written in their order.
+  [[nodiscard]] Change set(const std::string& group, std::optional<PeerKey> member);
+
+ private:
+  struct Entry {
+    std::string group = {};
+    raft::GroupId group_id = {};
+    raft::NodeId self = {};
+    bool is_recent = false;
+    static void list(auto& entry, auto& fields) { fields(entry.group, entry.group_id, entry.self); }
+  };
+
+  std::array<std::vector<Entry>, file_count> files_;  // oldest first
+};
+
+}  // namespace zraft::directories

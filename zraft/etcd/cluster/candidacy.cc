@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// See candidacy.h.
+#include "zraft/etcd/cluster/candidacy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "zraft/etcd/cluster/initial_cluster.h"
+#include "zraft/etcd/group/notes.h"
+#include "zraft/net/address.h"
+#include "zraft/net/url.h"
+
+namespace zraft::etcd {
+namespace {
+
+using host::Step;
+using host::Wait;
+using For = Wait::For;
+
+constexpr raft::Position first_entries{{1}, {2}};  // a group without data starts with its members and its version
+constexpr raft::Term restored_term{1};             // the term of a directory that etcdutl has made
+
+// True if the URLs may name the same socket. A host name may resolve to any address.
+bool may_be_same(const std::string& url, const std::string& other) {
+  const auto one = net::parse_address(address_of_url(url).value_or(""));
+  const auto two = net::parse_address(address_of_url(other).value_or(""));
+  const auto is_name = [](const std::string& host) {
+    return !host.contains(':') && host.find_first_not_of("0123456789.") != std::string::npos;
+  };
+  return one && two && one->port == two->port && (one->host == two->host || is_name(one->host) || is_name(two->host));
+}
+
+// True if the group was founded on the same etcd data of which this node has a copy.
+bool has_same_origin(const Candidacy& own, const ClusterNote& note) {
+  if (!note.is_imported) return false;
+  if (own.last.term != restored_term) return note.first_term != restored_term;
+  return note.first_term == restored_term && note.imported_bytes == own.store_bytes;
+}
+
+class EtcdCustoms final : public host::Customs {
+ public:
+  explicit EtcdCustoms(Candidacy own) : own_(std::move(own)) {}
+
+  // A group without a note was made by `zraft create` or `zraft restore`.
+  [[nodiscard]] bool is_own_group(const net::PeerStatus& row) const override {
+    if (row.membership.members.empty()) return false;
+    const ClusterNote note = cluster_note_of(row);
+    if (own_.has_data) return note.id == own_.cluster_id && has_same_origin(own_, note) && !is_restored_again(row);
+    return own_.joins_only || note.id == own_.cluster_id || note.initial_id == own_.cluster_id ||
+           (!row.membership.notes.contains({}) && own_member(row) != nullptr);
+  }
+
+  [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
+                                   const std::string& /*node*/) const override {
+    if (own_.has_data) return member.id.value == own_.self.id;
+    const auto is_same = [](const auto& one, const auto& other) {
+      return address_of_url(one) == address_of_url(other);
+    };
+    const std::vector<std::string> urls = member_of(membership, member).peer_urls;
+    return std::ranges::find_first_of(urls, own_.self.peer_urls, is_same) != urls.end();
+  }
+
+  [[nodiscard]] std::optional<raft::Term> first_term(const net::PeerStatus& row) const override {
+    return row.membership.notes.contains({}) ? cluster_note_of(row).first_term : Customs::first_term(row);
+  }
+
+  [[nodiscard]] bool may_yield(const net::PeerStatus& member, const net::PeerStatus& rival) const override {
+    const ClusterNote ours = cluster_note_of(member);
+    const ClusterNote theirs = cluster_note_of(rival);
+    if (ours.id != theirs.id || !ours.is_imported) return ours.id == theirs.id && !theirs.is_imported;
+    return has_same_origin({.last = {ours.first_term, ours.first_index}, .store_bytes = ours.imported_bytes}, theirs);
+  }
+
+  [[nodiscard]] Step amend(Step step, const host::Survey& survey) const override {
+    const auto* const wait = std::get_if<Wait>(&step);
+    if (auto* why = std::get_if<Error>(&step)) {
+      why->text =
+          "this node was the only voter, and has lost its data. Restart a learner with --force-new-cluster, or restore "
+          "a snapshot";
+    }
+    if (const auto* join = std::get_if<host::Join>(&step)) return amend_join(step, join->through);
+    if (wait != nullptr && (wait->what == For::addition || wait->what == For::second_addition)) {
+      return amend_join(step, wait->about);
+    }
+    if (wait != nullptr && survey.member) return amend_for_member(*wait, *survey.member);
+    const bool has_group = std::ranges::any_of(survey.others, [this](const auto& row) { return is_own_group(row); });
+    if (survey.member || has_group || (wait != nullptr && wait->what == For::destroyed)) return step;
+    return amend_founding(std::move(step), survey);
+  }
+
+ private:
+  [[nodiscard]] const raft::Member* own_member(const net::PeerStatus& row) const {
+    const auto found = std::ranges::find_if(row.membership.members, [&](const raft::Member& member) {
+      return is_own_member(row.membership, member, own_.node);
+    });
+    return found == row.membership.members.end() ? nullptr : &*found;
+  }
+
+  // True if the same snapshot was restored here again, after this member had run in that group and told its client
+  // URLs.
+  [[nodiscard]] bool is_restored_again(const net::PeerStatus& row) const {
+    const raft::Member* self = own_member(row);
+    return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
+  }
+
+  [[nodiscard]] Step amend_join(Step step, const net::PeerStatus& row) const {
+    const ClusterNote note = cluster_note_of(row);
+    if (own_.has_data && note.first_index < own_.committed) {
+      return Error{
+          Code::conflict,
+          "etcd has acknowledged writes up to index " + std::to_string(own_.committed.value) +
+              " here, but the other nodes began with its data up to index " + std::to_string(note.first_index.value) +
+              ". To give these writes up, move away " + own_.places +
+              ", and start this node again. To keep them, and give up all writes since the swap, stop the other "
+              "nodes and move their data away. Then start this node with --force-new-cluster, and add them again "
+              "with etcdctl member add"};
+    }
+    if (const auto* join = std::get_if<host::Join>(&step)) {
+      if (join->start.is_incomplete || own_.last <= raft::Position{note.first_term, note.first_index}) return step;
+      return Wait{For::answer,
+                  "etcd's log is longer here than at " + row.peer + ", so another node must join it first"};
+    }
+    if (own_.has_data && row.is(net::MemberRole::leader)) return removal_of(own_.places);
+    return Wait{For::addition, "the cluster of " + row.peer +
+                                   " has no member for this node. Add it with: etcdctl member add " + own_.self.name +
+                                   " --peer-urls=" + net::join_list(own_.self.peer_urls) +
+                                   (own_.has_data ? ", and move away " + own_.places : "")};
+  }
+
+  // After the words "cluster ID mismatch", Bitnami's image deletes the data. So a cluster that began empty by accident
+  // gets others.
+  [[nodiscard]] Wait amend_for_member(Wait wait, const net::PeerStatus& member) const {
+    if (wait.what == For::leader) {
+      wait.advice = "If too few of them have their data, restart one that has it with --force-new-cluster";
+    }
+    if (wait.what != For::choice) return wait;
+    const ClusterNote theirs = cluster_note_of(wait.about);
+    if (theirs.id != cluster_note_of(member).id || theirs.is_imported) wait.why = "cluster ID mismatch: " + wait.why;
+    wait.advice =
+        "To go on with this data, stop the nodes of that cluster and move their data away; if then no majority is "
+        "left, restart this node with --force-new-cluster. To give it up, move away " +
+        own_.places + ", and start this node with --initial-cluster-state existing";
+    return wait;
+  }
+
+  [[nodiscard]] Step amend_founding(Step step, const host::Survey& survey) const {
+    auto* const found = std::get_if<host::Found>(&step);
+    if (found != nullptr && own_.is_forced) found->is_hasty = own_.members.size() > 1;
+    if (found != nullptr && !survey.calling_etcd.empty() && !own_.has_data) {
+      return Wait{For::answer, "this node has no data, but etcd at " + survey.calling_etcd +
+                                   " takes it for a member. Swap the members that have data, or stop that etcd to "
+                                   "begin empty"};
+    }
+    if (found != nullptr && !survey.calling_etcd.empty() && own_.is_forced) {
+      return Wait{For::answer,
+                  "force_new_cluster is set, but etcd at " + survey.calling_etcd +
+                      " still takes this node for a member, so two clusters would take writes",
+                  "Remove force_new_cluster, or stop that etcd"};
+    }
+    const auto* const wait = std::get_if<Wait>(&step);
+    if (wait != nullptr && wait->what == For::group) {
+      if (!own_.has_lost_data) {
+        return Wait{For::group, "the initial state is existing, but no node of the initial cluster has a member"};
+      }
+      return Wait{For::group, "its data is gone, and no other node answers for the cluster",
+                  "Bring the data back, or restore a snapshot. To begin empty, move away " + own_.places +
+                      ", and start this node again"};
+    }
+    const auto running = std::ranges::find_if(survey.others, [](const auto& row) { return !row.leader.empty(); });
+    if (own_.has_data && running != survey.others.end() && wait != nullptr) {
+      return Wait{For::choice,
+                  (cluster_note_of(*running).id == own_.cluster_id ? "" : "cluster ID mismatch: ") + running->peer +
+                      " has other data than the files of etcd here, and a leader",
+                  "To join its cluster, move away " + own_.places +
+                      ", and start this node with --initial-cluster-state existing. To go back to a snapshot, restore "
+                      "it on all members"};
+    }
+    return with_strangers(std::move(step), survey.others);
+  }
+
+  [[nodiscard]] Step with_strangers(Step step, const host::Statuses& others) const {
+    std::string more;
+    bool is_expected = false;  // another cluster lists this node as a member
+    for (const net::PeerStatus& row : others) {
+      const bool is_known = host::is_candidate(row) ? row.group_id.value == own_.cluster_id || row.group_id.value == 0
+                                                    : row.membership.members.empty();
+      if (is_known) continue;
+      more += ". " + row.peer + " has other data, or another initial cluster or token";
+      is_expected = is_expected || (!own_.has_data && own_member(row) != nullptr);
+    }
+    // Several nodes with the same new settings probably mean a fresh start. A single node has more likely lost its
+    // data.
+    if (is_expected && own_.members.size() == 1)
+      step = Wait{For::choice, "another cluster has a member at this address"};
+    if (is_expected) more += ". To join that cluster, start with --initial-cluster-state existing";
+    auto* const wait = std::get_if<Wait>(&step);
+    if (wait != nullptr && wait->what == For::nodes && own_.has_data) {
+      wait->why = "a majority of the members must run zraft on their data of etcd" +
+                  wait->why.substr(wait->why.find('.')) +
+                  ". If their data is lost, start this node with --force-new-cluster";
+    }
+    if (wait != nullptr) wait->why += more;
+    return step;
+  }
+
+  const Candidacy own_;
+};
+
+}  // namespace
+
+Result<Candidacy> candidacy_of(const ClusterSettings& settings, const std::string& node) {
+  auto members = parse_initial_cluster(settings.initial_cluster, settings.initial_token);
+  if (!members) return fail(members);
+  const std::string name = settings.member_name.empty() ? node : settings.member_name;
+  const auto self = std::ranges::find(*members, name, &Member::name);
+  if (self == members->end()) {
+    return fail(Code::bad_request, "initial_cluster does not name this member, \"" + name + "\": add " + name + "=URL");
+  }
+  for (const std::string& url : settings.peer_urls) {
+    if (std::ranges::any_of(self->peer_urls, [&url](const auto& other) { return may_be_same(url, other); })) continue;
+    return fail(Code::bad_request, "this member advertises the peer URL " + url + ", but initial_cluster has " + name +
+                                       "=" + self->peer_urls.front() + ": make them the same");
+  }
+  return Candidacy{.node = node,
+                   .cluster_id = cluster_id_of(*members),
+                   .self = *self,
+                   .members = *members,
+                   .joins_only = settings.initial_state == ClusterSettings::State::existing};
+}
+
+Error removal_of(const std::string& places) {
+  return {Code::not_found,
+          "the member has been permanently removed from the cluster, by etcdctl member remove or by "
+          "--force-new-cluster at another member. Its data is kept. To join again, move away " +
+              places + ", run etcdctl member add, and start this node with the flags that it prints"};
+}
+
+Result<host::Wish> wish_of(const Candidacy& own, const std::string& group) {
+  host::Wish wish{.group = group,
+                  .backend = "memory-counted",
+                  .node = own.node,
+                  .address = address_of_urls(own.self.peer_urls).value_or(""),
+                  .self = {own.self.id},
+                  .cluster_id = own.joins_only ? 0 : own.cluster_id,
+                  .keeps_ids = true,
+                  .last = own.last,
+                  .customs = std::make_shared<EtcdCustoms>(own)};
+  for (const Member& member : own.members) {
+    const bool is_self = member.id == own.self.id;
+    if (!is_self) wish.addresses.push_back(address_of_urls(member.peer_urls).value_or(""));
+    if (own.joins_only || (own.is_forced && !is_self)) continue;
+    if (const Result<> put = put_member(wish.first, member, is_self ? own.node : ""); !put) return fail(put);
+    if (!member.is_learner || own.is_forced) wish.first.voters.push_back({member.id});
+  }
+  std::ranges::sort(wish.first.voters);
+  const raft::Position first = own.has_data ? own.last : first_entries;
+  wish.first.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
+                                            .initial_id = own.initial_id,
+                                            .first_term = first.term,
+                                            .first_index = first.index,
+                                            .is_imported = own.has_data,
+                                            .imported_bytes = own.store_bytes});
+  if (const Result<> good = wish.first.valid(); !good && !own.joins_only) return fail(good);
+  return wish;
+}
+
+}  // namespace zraft::etcd

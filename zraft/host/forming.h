@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// How a node comes to have its member of a group. One pure function gives the next step from what the node wants, what
+// its disk remembers, and what the other nodes answer. formations.h performs the steps.
+//
+//   1. A node that finds the group joins it, and gets all data from its leader. If the group has had an election, the
+//      node may have voted there before it lost its disk. So it does not vote until it has caught up.
+//   2. Otherwise the nodes tell each other where the data ends that they bring. As in an election, the newest data
+//      among a majority has every acknowledged write. Its node founds the group; without data, a fixed one does.
+//   3. Only a founder has a log, so only it can become the first leader, and it needs the votes of a majority. A node
+//      has one member. So if two nodes found a group at the same time, at most one of the groups gets a leader.
+//   4. A member of a group that can never get its first leader gives way, and its node begins again with 1.
+//   5. A node neither founds a group nor brings back a member that an operator has destroyed there.
+//
+// The founder draws a random group id. If so many nodes lose their disks that they may found the group, while all
+// others are down, they found a second group, as at a first start. Its id keeps the others from mixing the data.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "zraft/directories/catalogue.h"
+#include "zraft/net/wire.h"
+
+namespace zraft::host {
+
+using Statuses = std::vector<net::PeerStatus>;
+
+// How long a node waits before a step that slow nodes could make wrong. The wait also reveals members of an earlier
+// group that the wish does not name, because they connect to this node at least once a second.
+constexpr Duration forming_patience = Duration::milliseconds(1'100);
+
+// What a node knows when it decides.
+struct Survey {
+  Statuses others = {};                                // members and candidates
+  std::vector<std::string> without = {};               // the addresses of those that answered, but have no member
+  std::optional<net::PeerStatus> member = {};          // of this node
+  std::optional<directories::PeerKey> destroyed = {};  // the last member that an operator has destroyed here
+  bool may_begin_again = false;                        // somebody has asked for a new group since
+  std::string silent_caller = {};                      // takes this node for a member of something, and does not answer
+  std::string calling_etcd = {};                       // see Host::Callers
+  Duration uptime = forming_patience;                  // of this node
+  raft::GroupId new_id = {1};                          // random
+};
+
+struct Found {
+  net::StartPeer start = {};
+  bool is_hasty = false;  // a slow node may still answer, so the step must be the same for forming_patience
+};
+struct Join {
+  net::StartPeer start = {};
+  net::PeerStatus through = {};  // a member of the group
+  bool is_hasty = false;         // the creator of the group may be about to start this member
+};
+struct GiveWay {
+  net::PeerStatus member = {};
+  std::string address = {};  // of a member of the other group; empty: there is none
+};
+struct Wait {
+  enum class For : std::uint8_t {
+    moment,           // not worth telling
+    answer,           // of a node that is not ready
+    nodes,            // more of the first members
+    founder,          // another node
+    group,            // that this node does not found
+    addition,         // the group has no member for this node
+    second_addition,  // the same, because it has removed one
+    leader,           // this member does not vote until the others have one
+    choice,           // between this member's data and another group
+    removed,          // this member was removed
+    destroyed,
+  };
+  For what = For::moment;
+  std::string why = {};
+  std::string advice = {};     // waiting alone may not help
+  net::PeerStatus about = {};  // the answer that is the reason, if there is one
+};
+struct Formed {};  // the member of this node knows a leader
+// An Error means that the node cannot have its member.
+using Step = std::variant<Found, Join, GiveWay, Wait, Formed, Error>;
+
+// What a front end that stores facts about the group and its members adds to the rules. These are the library's own.
+class Customs {
+ public:
+  virtual ~Customs() = default;
+  // False if the member belongs to a group that only has the same name.
+  [[nodiscard]] virtual bool is_own_group(const net::PeerStatus& /*member*/) const { return true; }
+  [[nodiscard]] virtual bool is_own_member(const raft::Membership& membership, const raft::Member& member,
+                                           const std::string& node) const;
+  // The term in which the founder began the group of this member. Nothing: the member does not show it.
+  [[nodiscard]] virtual std::optional<raft::Term> first_term(const net::PeerStatus& member) const;
+  // True if the group of `rival` has all that `member` was founded with.
+  [[nodiscard]] virtual bool may_yield(const net::PeerStatus& member, const net::PeerStatus& rival) const;
+  // Has the last word.
+  [[nodiscard]] virtual Step amend(Step step, const Survey& /*survey*/) const { return step; }
+};
+
+// The group that a node wants.
+struct Wish {
+  std::string group = {};
+  std::string backend = {};
+  std::string node = {};                     // the name of this node
+  std::string address = {};                  // at which the others reach it
+  raft::Membership first = {};               // as this node would found it
+  raft::NodeId self = {};                    // in `first`
+  std::vector<std::string> addresses = {};   // of the other nodes
+  std::uint64_t cluster_id = 0;              // only candidates with the same one count; 0: this node never founds
+  bool needs_all = false;                    // false: a majority of the voters founds the group
+  bool keeps_ids = false;                    // false: the ids in `first` only tell the candidates apart
+  raft::Position last = {};                  // of the data that this node brings; 0: none
+  raft::Version version = versions::newest;  // the latest that this node supports
+  std::shared_ptr<const Customs> customs = std::make_shared<Customs>();
+};
+
+[[nodiscard]] Step next_step(const Wish& wish, const Survey& survey);
+
+// Starts a member that the group of `through` lists, and that may have run before and lost its data.
+[[nodiscard]] net::StartPeer start_of_joiner(const net::PeerStatus& through, raft::NodeId id, std::string peer);
+// The status that a node without a member reports. `is_founding`: it has decided to found the group.
+[[nodiscard]] net::PeerStatus candidate_of(const Wish& wish, bool is_founding = false);
+[[nodiscard]] bool is_candidate(const net::PeerStatus& row);
+// Whether the group of this member has had an election, as far as the member knows.
+[[nodiscard]] bool has_seen_election(const Customs& customs, const net::PeerStatus& member);
+// True if the log of the member has nothing but what each new group begins with.
+[[nodiscard]] bool is_blank(const net::PeerStatus& member);
+
+}  // namespace zraft::host
