@@ -178,7 +178,7 @@ void Cluster::create(Group& group) {
   std::optional<Result<>> created;
   const auto done = [&created](const Result<>& result) { created = result; };
   if (scenario_.version == versions::newest || scenario_.host.host.version != 0) {
-    operator_->create(group.name, first_peers(), Duration::seconds(10), done);
+    operator_->ensure({.name = group.name, .peers = first_peers()}, Duration::seconds(10), done);
   } else {
     operator_->create_with_version(group.name, first_peers(), scenario_.version, done);
   }
@@ -266,7 +266,8 @@ void Cluster::try_creation() {
                     [this](const Result<>& result) { created_under_faults_ = result; });
 }
 
-// A creation succeeds completely or leaves nothing behind, except on the hosts that the error names.
+// A creation succeeds completely or leaves nothing behind, except on the hosts that the error names. A group that was
+// kept, because it has had a leader, may lack the hosts that the error names.
 void Cluster::check_creation() {
   const Duration transfer = restorer_ ? Duration::seconds(60) : Duration{};  // how long a silent host has
   const bool is_over = run_until(scenario_.creation_patience + Duration::seconds(3) + transfer,
@@ -274,12 +275,13 @@ void Cluster::check_creation() {
   if (!broken_.empty()) return;
   if (!is_over) return expect(false, "creation", "it does not complete under faults");
   const std::string why = *created_under_faults_ ? "" : created_under_faults_->error().text;
-  const std::size_t left_at = why.find("data may remain at ");
+  const std::size_t left_at = std::min(why.find("data may remain at "), why.find("may lack its member at "));
+  const bool exists = created_under_faults_->has_value() || why.contains("was kept");
   for (const auto& host : hosts_) {
     const bool is_there = has_peer_of(*host->host(), extra_group);
     if (left_at != std::string::npos && why.find("@" + host->address(), left_at) != std::string::npos) continue;
     const std::string what = is_there ? " has a peer, although: " + why : " has no peer of what was created";
-    expect(is_there == created_under_faults_->has_value(), "creation", world_.name_of(host->id()) + what);
+    expect(is_there == exists, "creation", world_.name_of(host->id()) + what);
   }
 }
 

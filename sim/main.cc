@@ -20,6 +20,7 @@
 
 #include "sim/cluster.h"
 #include "sim/connectivity.h"
+#include "sim/forming_run.h"
 #include "sim/service_steps.h"
 
 namespace {
@@ -31,7 +32,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr const char* usage =
     "usage: zraft-sim [--seed N | --seeds A..B] [--minutes M] [--jobs N] [--verbose]\n"
-    "                 [--membership | --sessions | --service]\n"
+    "                 [--membership | --sessions | --service | --forming]\n"
     "       zraft-sim --connectivity [--cut N] [--verbose]\n"
     "  --seed N        Run this seed. With --minutes, start with it\n"
     "  --seeds A..B    Run all seeds from A to B\n"
@@ -40,6 +41,7 @@ constexpr const char* usage =
     "  --membership    Change the members during the run\n"
     "  --sessions      Run clients with sessions and watches\n"
     "  --service       Demand service while faults last. Each seed of the other modes ends with such a run\n"
+    "  --forming       Begin the faults and the writes before the group has formed\n"
     "  --connectivity  Cut small groups along every possible graph, and print a table (takes about a minute)\n"
     "  --cut N         Run only the cut with this number\n"
     "  --verbose       Print one line for each event\n";
@@ -52,6 +54,7 @@ struct Arguments {
   bool has_membership = false;
   bool has_sessions = false;
   bool is_service = false;
+  bool is_forming = false;
   bool is_verbose = false;
   bool is_connectivity = false;
   std::optional<std::uint64_t> cut;  // none: all cuts
@@ -121,6 +124,10 @@ std::optional<Arguments> parse(int argc, char** argv) {
       out.is_service = true;
       continue;
     }
+    if (name == "--forming") {
+      out.is_forming = true;
+      continue;
+    }
     if (name == "--connectivity") {
       out.is_connectivity = true;
       continue;
@@ -141,7 +148,7 @@ std::optional<Arguments> parse(int argc, char** argv) {
     }
   }
   if (has_one_seed && out.last) return std::nullopt;
-  if (out.has_membership + out.has_sessions + out.is_service > 1) return std::nullopt;
+  if (out.has_membership + out.has_sessions + out.is_service + out.is_forming > 1) return std::nullopt;
   if (out.cut && !out.is_connectivity) return std::nullopt;
   if (!out.minutes && !out.last) out.last = out.first;
   return out;
@@ -214,6 +221,11 @@ Totals run_service_seed(std::uint64_t seed, const Arguments& arguments, bool is_
 // A seed that passes goes on with a service run, which is another one in each mode.
 Totals run_seed(std::uint64_t seed, const Arguments& arguments, bool is_alone) {
   if (arguments.is_service) return run_service_seed(seed, arguments, is_alone);
+  if (arguments.is_forming) {
+    const zraft::sim::FormingPlan plan = zraft::sim::draw_forming_plan(seed);
+    return run_and_report("--forming ", seed, describe(plan), is_alone,
+                          [&] { return run_forming(plan, narrator_for(arguments)); });
+  }
   constexpr const char* flags[] = {"", "--membership ", "--sessions "};
   constexpr Scenario (*draws[])(std::uint64_t) = {zraft::sim::draw_scenario, zraft::sim::draw_membership_scenario,
                                                   zraft::sim::draw_session_scenario};

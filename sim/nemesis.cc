@@ -179,12 +179,15 @@ void Nemesis::hand_over() {
 void Nemesis::kill_for_good() {
   while (!is_resting_ && dead_.size() < plan_.deaths) {
     SimHost& host = leader_or_any();
-    if (std::ranges::find(dead_, &host) != dead_.end()) continue;
-    dead_.push_back(&host);
-    ++counts_["hosts that stay dead"];
-    world_.narrate(host.id(), "stays dead");
-    end(host, draw_ending());
+    if (std::ranges::find(dead_, &host) == dead_.end()) kill_for_good(host);
   }
+}
+
+void Nemesis::kill_for_good(SimHost& host) {
+  dead_.push_back(&host);
+  ++counts_["hosts that stay dead"];
+  world_.narrate(host.id(), "stays dead");
+  end(host, draw_ending());
 }
 
 void Nemesis::end(SimHost& host, Ending ending) {

@@ -89,6 +89,7 @@ class Nemesis {
   // Stops injecting faults, and repairs all connections, disks and hosts.
   void rest();
   [[nodiscard]] bool has_dead_hosts() const { return !dead_.empty(); }
+  void kill_for_good(SimHost& host);
   // Starts the dead hosts. Requires: rest() was called.
   void revive();
 

@@ -27,6 +27,10 @@ void Operator::create(const std::string& group, std::vector<std::string> peers, 
                        loop_.now() + patience, random_.fork(), std::move(done));
 }
 
+void Operator::ensure(client::NewGroup group, Duration patience, std::function<void(Result<>)> done) {
+  client::ensure_group(loop_, session_, std::move(group), loop_.now() + patience, random_.fork(), std::move(done));
+}
+
 // As an earlier release would have done it, but without faults.
 void Operator::create_with_version(const std::string& group, const std::vector<std::string>& peers,
                                    raft::Version version, std::function<void(Result<>)> done) {

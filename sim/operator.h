@@ -25,6 +25,7 @@ class Operator {
   // Calls `done` within `patience` plus two seconds, which a rollback may take. Peers have the form "name@host:port".
   void create(const std::string& group, std::vector<std::string> peers, Duration patience,
               std::function<void(Result<>)> done, const std::string& backend = "memory");
+  void ensure(client::NewGroup group, Duration patience, std::function<void(Result<>)> done);
   // Calls `done` at latest shortly after `patience`.
   void create_with_version(const std::string& group, const std::vector<std::string>& peers, raft::Version version,
                            std::function<void(Result<>)> done);

@@ -58,7 +58,7 @@ void RaftChecker::on_start(NodeId id, const raft::Core& core) {
   if (!is_new) check_recovery(id, member, core);
   const Term said = member.said;
   std::optional<ByIndex<Entry>> lost = std::move(member.lost);
-  member = {};
+  member = {.forgot = member.forgot};
   member.said = said;
   member.lost = std::move(lost);
   member.durable = core.durable();
@@ -84,13 +84,27 @@ void RaftChecker::on_lost_entries(NodeId id) {
   member.lost->cut_after(durable);
 }
 
+void RaftChecker::on_lost_disk(NodeId id) {
+  on_lost_entries(id);
+  Member& member = members_.at(id);
+  member.forgot = std::max(member.forgot.value_or(Term{}), std::exchange(member.said, {}));
+  member.is_wiped = true;
+}
+
 void RaftChecker::check_recovery(NodeId id, const Member& before, const raft::Core& core) {
+  if (before.is_wiped) {
+    const bool has_voted = std::ranges::any_of(votes_, [id](const auto& vote) { return vote.first.first == id; });
+    if ((has_voted || before.lost) && !leaders_.empty() && !core.hard_state().is_incomplete) {
+      broken("I43: " + text(id) + " may vote again at once after it has lost its disk");
+    }
+    return;
+  }
   if (core.term() < before.said) {
     broken("I4: " + text(id) + " starts in term " + text(core.term()) + " after it sent messages in term " +
            text(before.said));
   }
   const auto voted = votes_.find({id, core.term()});
-  if (voted != votes_.end() && core.hard_state().vote != voted->second) {
+  if (voted != votes_.end() && before.forgot < core.term() && core.hard_state().vote != voted->second) {
     broken("I2: " + text(id) + " forgot its vote of term " + text(core.term()));
   }
   if (!is_durable_) return;

@@ -58,6 +58,9 @@ class RaftChecker {
   void on_lost_entries(raft::NodeId member);
   // To be called after each event of the member.
   void on_step(raft::NodeId member, const raft::Core& core, const Moment& moment);
+  // The member has lost all that it had, and may start again with the same id. Its votes still count.
+  void on_lost_disk(raft::NodeId id);
+  [[nodiscard]] bool has_had_vote() const { return !given_.empty(); }
   // A member votes for another one or for itself. The vote is sent later, when it is durable.
   void on_vote(raft::NodeId voter, raft::Term term, raft::NodeId candidate) { given_[{voter, term}] = candidate; }
   // A member sends a message, whether or not it arrives.
@@ -105,6 +108,8 @@ class RaftChecker {
     raft::Index applied;
     raft::Term term;
     raft::Term said;  // the newest term in any message that it sent
+    std::optional<raft::Term> forgot;  // it has lost its disk, with what it said up to this term
+    bool is_wiped = false;             // and has not started since
     bool is_leader = false;
     std::vector<raft::Index> memberships;  // their indexes in `log`
     raft::Membership in_force;             // at the last check

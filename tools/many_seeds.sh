@@ -16,7 +16,7 @@ fi
 first=$1
 last=$(($1 + $2 - 1))
 portion=100
-modes=("" " --membership" " --sessions")
+modes=("" " --membership" " --sessions" " --forming")
 sim=build/seeds/bin/zraft-sim
 
 build() {
@@ -33,5 +33,6 @@ build -fprofile-use
 for ((from = first; from <= last; from += portion)); do
   printf -- "--seeds $from..$((from + portion > last ? last : from + portion - 1))%s\n" "${modes[@]}"
 done | xargs -L 1 -P "$(nproc)" sh -c '"$0" "$@" || exit 1' "$sim" | tee build/seeds/output || status=1
-awk '/^[0-9]+ passed/ { sum += $1 } END { print "in all: " sum + 0 " of '$(($2 * 3))' passed" }' build/seeds/output
+awk '/^[0-9]+ passed/ { sum += $1 } END { print "in all: " sum + 0 " of '$(($2 * ${#modes[@]}))' passed" }' \
+  build/seeds/output
 exit "${status:-0}"

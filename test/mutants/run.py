@@ -158,8 +158,8 @@ def try_one(patch, source, options):
                 finders.append(f"`{found}`")
                 break
         if options.simulator and build(["zraft-sim"]).returncode == 0:
-            for mode in [[], ["--membership"], ["--sessions"]]:
-                if found := simulator(mode, options.simulator / 3):
+            for mode in [[], ["--membership"], ["--sessions"], ["--forming"]]:
+                if found := simulator(mode, options.simulator / 4):
                     finders.append(found)
                     break
         return ", ".join(finders), time.monotonic() - began
