@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `make demo` runs a replicated key-value store on three nodes on this machine. It kills the leader, and the others
-# continue. The members write snapshots and truncate their logs. A fourth node joins from a snapshot, and another one
-# leaves. The nodes run until Ctrl-C. Each step is checked, with a deadline.
+# continue. The members write snapshots and truncate their logs. A node loses its disk, and returns by itself. A fourth
+# node joins from a snapshot, and another one leaves. The nodes run until Ctrl-C. Each step is checked, with a deadline.
 #
 #   ONCE=1    end after the last step, with status 0, or 1 and a message if a step failed
 #   PORTS=N   the nodes listen on N to N+3 of 127.0.0.1, and their dashboards on N+1000 to N+1003. Default: 7101, or
@@ -29,6 +29,10 @@ address_of() { echo "127.0.0.1:$(port_of "$1")"; }
 peer_of() { echo "$1@$(address_of "$1")"; }
 etcd_of() { echo "127.0.0.1:$((2379 + (${1#n} - 1) * 100))"; } # 2379 is where clients look first
 dashboard_of() { echo "http://127.0.0.1:$(($(port_of "$1") + 1000))"; }
+settings_of() {
+  local first=n1=http://$(address_of n1),n2=http://$(address_of n2),n3=http://$(address_of n3)
+  echo "${settings[*]}" "$([[ $1 == "$newcomer" ]] || echo "--initial_cluster $first")"
+}
 say() { printf '\n== %s\n' "$*"; }
 milliseconds() { echo $(($(date +%s%N) / 1000000)); }
 
@@ -82,7 +86,7 @@ stop_all() {
 start() {
   local node=$1
   "$bin/zraftd" --name "$node" --listen "$(address_of "$node")" --data "$data/$node" \
-    --etcd_listen "$(etcd_of "$node")" "${settings[@]}" \
+    --etcd_listen "$(etcd_of "$node")" $(settings_of "$node") \
     >>"$data/$node.log" 2>&1 &
   pid[$node]=$!
   until_true "$node did not begin to listen on $(address_of "$node")" listens_or_died "$node"
@@ -116,6 +120,7 @@ member_count() { "$bin/zraft" members kv 2>/dev/null | awk 'NR > 1' | wc -l; }
 has_members() { [[ $(member_count) == "$1" ]]; }
 # has_leader: sets `leading`, because the next question may meet an election.
 has_leader() { leading=$(leader); }
+has_vote() { [[ $(status role "$1") =~ ^(leader|follower)$ ]]; }
 has_caught_up() {
   local chief behind
   chief=$(status applied "$(leader)") behind=$(status applied "$1")
@@ -162,10 +167,10 @@ for node in "${nodes[@]}"; do
   echo "$node listens on $(address_of "$node"), process ${pid[$node]}"
 done
 
-say "Create the group kv with a member on each node; it counts revisions as etcd does"
-run create kv "$(peer_of n1)" "$(peer_of n2)" "$(peer_of n3)" --revisions counted ||
-  fail "the group was not created"
+say "They form the group kv by themselves, because their setting initial_cluster names all three"
+for node in "${nodes[@]}"; do until_true "$node has no vote" has_vote "$node"; done
 until_true "no leader was elected" has_leader
+run members kv || fail "no members"
 
 say "Write and read"
 run put greeting hello || fail "the first write did not succeed" # not used again: README.md writes it meanwhile
@@ -199,6 +204,16 @@ fi
 for node in "${nodes[@]}"; do until_true "$node has no snapshot" has_snapshot "$node"; done
 run snapshot take kv || fail "no snapshot was taken"
 run status || fail "no status"
+
+say "Kill n3, and delete its data: it joins again by itself, and votes when it has caught up"
+kill -KILL "${pid[n3]}"
+wait "${pid[n3]}" 2>/dev/null
+rm -r "${data:?}/n3" || fail "cannot delete the data of n3"
+start n3
+until_true "n3 did not get its vote back" has_vote n3
+until_true "n3 did not catch up" has_caught_up n3
+grep -o 'this node joins .*' "$data/n3.log" | tail -n 1
+expect_value colour blue
 
 say "Add a fourth node, $newcomer: it fetches a snapshot, because the log no longer has all entries"
 start "$newcomer"
@@ -289,7 +304,7 @@ while have_nodes; do
     is_running "$node" && continue
     unset "pid[$node]"
     printf '%s has stopped; restart it with: %s\n' "$node" \
-      "$bin/zraftd --name $node --listen $(address_of "$node") --data $data/$node ${settings[*]}"
+      "$bin/zraftd --name $node --listen $(address_of "$node") --data $data/$node $(settings_of "$node")"
   done
 done
 echo "All nodes have stopped."
