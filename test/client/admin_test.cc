@@ -216,6 +216,23 @@ TEST_F(AdminTest, LeavesALatePeerAloneIfTheOthersHaveHadALeader) {
   EXPECT_NE(results_[0].error().text.find("was kept, but may lack its member at z@c:1"), std::string::npos);
 }
 
+TEST_F(AdminTest, NamesAnUndoneMemberOfAGroupThatIsKept) {
+  auto five = three_;
+  five.peers = {"a@a:1", "b@b:1", "c@c:1", "d@d:1", "e@e:1"};
+  create(five);
+  for (const char* host : {"a:1", "b:1", "c:1", "d:1", "e:1"}) answer(host, {});
+  for (const char* host : {"a:1", "b:1", "c:1", "d:1"}) answer(host, {});
+  answer("e:1", {Code::timeout, "no answer"});
+  for (const char* host : {"a:1", "b:1", "c:1"}) answer(host, {Code::conflict, "in use"});
+  answer("d:1", {});
+  ASSERT_EQ(results_.size(), 1U);
+  const std::string& text = results_[0].error().text;
+  const std::size_t list = text.find("may lack its member at ");
+  EXPECT_NE(text.find("d@d:1", list), std::string::npos) << text;
+  EXPECT_NE(text.find("e@e:1", list), std::string::npos) << text;
+  EXPECT_EQ(text.find("a@a:1", list), std::string::npos) << text;
+}
+
 TEST_F(AdminTest, NamesTheHostsWhereDataMayRemain) {
   create(three_);
   for (const char* host : {"a:1", "b:1", "c:1"}) answer(host, {});

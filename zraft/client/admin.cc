@@ -70,7 +70,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   void note(const raft::Member& member, const Error& error) {
     if (error.code == Code::ok) return;
     failed_.push_back(member);
-    in_use_ += error.code == Code::conflict ? 1 : 0;
+    if (error.code == Code::conflict) in_use_.push_back(member);
     // A permanent error is more useful to the caller than a temporary one.
     if (first_error_ && (!may_pass(*first_error_) || may_pass(error))) return;
     first_error_ = Error{error.code, member.peer + ": " + error.text};
@@ -162,11 +162,11 @@ class Creation : public std::enable_shared_from_this<Creation> {
     std::vector<raft::Member> others = membership_.members;
     std::erase_if(others, [&late](const raft::Member& member) { return std::ranges::count(late, member) != 0; });
     const auto undo_of = [this](const raft::Member& one) { return net::UndoPeer{group_.name, group_id_, one.id}; };
-    in_use_ = 0;
+    in_use_.clear();
     ask_all(others, undo_of, deadline_ + Duration::seconds(1), [this, why, late, undo_of] {
-      if (is_in_use()) return keep(why, late);
+      if (is_in_use()) return keep(why);
       ask_all(late, undo_of, deadline_ + Duration::seconds(2), [this, why] {
-        if (is_in_use()) return keep(why, membership_.members);
+        if (is_in_use()) return keep(why);
         const std::string left =
             failed_.empty() ? "and no data remains" : "but data may remain at " + peers_in(failed_);
         finish(fail(why.code, why.text + "; the group was not created, " + left));
@@ -174,8 +174,12 @@ class Creation : public std::enable_shared_from_this<Creation> {
     });
   }
 
-  [[nodiscard]] bool is_in_use() const { return in_use_ > membership_.members.size() / 2; }
-  void keep(const Error& why, const std::vector<raft::Member>& doubtful) {
+  [[nodiscard]] bool is_in_use() const { return in_use_.size() > membership_.members.size() / 2; }
+
+  // A member that had started but not yet followed the leader was undone, so it is missing too.
+  void keep(const Error& why) {
+    std::vector<raft::Member> doubtful = membership_.members;
+    std::erase_if(doubtful, [this](const raft::Member& member) { return std::ranges::count(in_use_, member) != 0; });
     finish(fail(why.code, why.text + "; the group has a leader and was kept, but may lack its member at " +
                               peers_in(doubtful) + ": replace each that `zraft status` shows as missing with itself"));
   }
@@ -202,7 +206,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
   raft::Version version_ = versions::newest;  // that all hosts support
   std::vector<raft::Member> unchecked_;
   std::vector<raft::Member> failed_;
-  std::size_t in_use_ = 0;  // members that have refused to be undone
+  std::vector<raft::Member> in_use_;  // members that have refused to be undone
   std::optional<Error> first_error_;
 };
 
