@@ -95,6 +95,12 @@ TEST_F(MemberFiles, AFirstStartRefusesAFileThatItWouldOverwrite) {
   EXPECT_TRUE(claim());
 }
 
+TEST_F(MemberFiles, ARehearsalAcceptsADirectoryThatDoesNotExistYet) {
+  const auto missing = storage::RealFiles::look_at(loop_, data_ / "missing").value();
+  const Result<> good = directories::check_claim({*missing, *missing, *missing}, "n1");
+  EXPECT_TRUE(good) << good.error().text;
+}
+
 TEST(MemberFolders, OfAMemberThatWasDestroyedBeforeAPowerFailureAreRemoved) {
   HostWorld world;
   world.must_start();

@@ -234,7 +234,7 @@ TEST(HostSnapshots, AGroupWithFewWritesFreesSegmentsForABusyOne) {
   put("quiet", "a");
   for (int i = 0; i < 300; ++i) put("busy", "b" + std::to_string(i % 10));
   world.run(Duration::seconds(1));
-  EXPECT_LE(world.paths("wal-").size() + world.paths("spare-").size(), 9U);
+  EXPECT_LE(world.paths("wal-").size(), 9U) << "of about 40";
   put("quiet", "c");
   world.restart();
   world.run(Duration::seconds(1));

@@ -47,13 +47,6 @@ std::array<MemberFolders, 3> member_folders(storage::Files& data, storage::Files
            {.files = data, .path = snapshots::journals_directory, .is_own = snapshots::is_name_of_journal}}};
 }
 
-Result<std::vector<std::string>> names_if_there(storage::Files& files, const std::string& directory) {
-  const auto type = files.type_of(directory);
-  if (!type) return fail(type);
-  if (type->kind != storage::FileType::Kind::directory) return std::vector<std::string>();
-  return files.list(directory);
-}
-
 void note_failure(const Result<>& done, std::vector<std::string>& lines) {
   if (done) return;
   lines.push_back("cannot remove the files of former members: " + done.error().text + "; the next start tries again");
@@ -98,6 +91,13 @@ void remove_unlisted(const MemberFolders& folders, const KnownLogs& known, std::
 }
 
 }  // namespace
+
+Result<std::vector<std::string>> names_if_there(storage::Files& files, const std::string& directory) {
+  const auto type = files.type_of(directory);
+  if (!type) return fail(type);
+  if (type->kind != storage::FileType::Kind::directory) return std::vector<std::string>();
+  return files.list(directory);
+}
 
 raft::GroupId draw_log(Random& random, std::uint64_t directory_id, const Catalogue& catalogue) {
   for (;;) {

@@ -43,4 +43,7 @@ struct KnownLogs {
 [[nodiscard]] std::vector<std::string> remove_left_over(storage::Files& data, storage::Files& snapshot_files,
                                                         const KnownLogs& known);
 
+// The names in a directory; none if it does not exist.
+[[nodiscard]] Result<std::vector<std::string>> names_if_there(storage::Files& files, const std::string& directory);
+
 }  // namespace zraft::directories

@@ -9,6 +9,7 @@
 
 #include "zraft/directories/lease_file.h"
 #include "zraft/directories/log_check.h"
+#include "zraft/directories/member_files.h"
 #include "zraft/snapshots/machine_files.h"
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
@@ -129,7 +130,7 @@ bool is_replaced_later(std::string_view name) {
 
 // For a first start: zraft will not overwrite a file of somebody else.
 Result<> check_file_names(const Places& places) {
-  const auto names = places.data.list(root);
+  const auto names = names_if_there(places.data, root);
   if (!names) return fail(names);
   for (const std::string& name : *names) {
     if (name == "lease" && read_lease_file(places.data)) continue;
@@ -139,10 +140,7 @@ Result<> check_file_names(const Places& places) {
     const auto left = storage::read_file(places.data, name, encode(Catalogue()).size());
     if (!left) return left.error().code == Code::too_large ? in_the_way("data", name) : fail(left);
   }
-  const auto has_folder = places.log.exists(storage::log_directory);
-  if (!has_folder) return fail(has_folder);
-  if (!*has_folder) return {};
-  const auto of_log = places.log.list(storage::log_directory);
+  const auto of_log = names_if_there(places.log, storage::log_directory);
   if (!of_log) return fail(of_log);
   for (const std::string& name : *of_log) {
     if (name == storage::synced_mark_name || storage::parse_spare_name(name)) {
