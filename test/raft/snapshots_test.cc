@@ -354,6 +354,17 @@ TEST(Pitfall, P69_InconsistentFilesAreRefused) {
   EXPECT_NE(refused(ahead).find("ends at 5"), Bytes::npos);
 }
 
+TEST(Pitfall, P69_AStateMachineMayHaveAppliedEntriesAfterACoveredGap) {
+  Recovered recovered = stored({2, 2, 2}, meta(at(1, 4)), meta(at(2, 5)));
+  recovered.later.assign(recovered.entries.begin() + 1, recovered.entries.end());
+  recovered.entries.clear();
+  recovered.applied = {7};
+  ASSERT_TRUE(check(recovered).has_value());
+  EXPECT_EQ(started(recovered).applied(), Index{7});
+  recovered.applied = {8};
+  EXPECT_FALSE(check(recovered).has_value());
+}
+
 TEST(Pitfall, P66_AStateMachineOnDiskDoesNotGetItsEntriesAgain) {
   Recovered recovered = stored({2, 2, 2}, meta(at(1, 4)), meta(at(1, 4)));
   recovered.applied = {6};

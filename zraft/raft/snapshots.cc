@@ -27,7 +27,9 @@ constexpr const char* what_to_do =
 Result<> check(const Recovered& recovered) {
   const Index base = recovered.base.last.index;
   const Position snapshot = recovered.snapshot.last;
-  const Index last = recovered.entries.empty() ? base : recovered.entries.back().index();
+  const std::vector<Record> later = entries_after(recovered.snapshot, recovered.later);
+  const std::vector<Record>& entries = later.empty() ? recovered.entries : later;
+  const Index last = entries.empty() ? base : entries.back().index();
   // Entries are missing between the snapshot and the log.
   if (snapshot.index < base) {
     return fail(Code::corrupt, "the log begins after index " + std::to_string(base.value) +
