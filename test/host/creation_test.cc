@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "test/host/host_world.h"
+#include "test/host/snapshot_world.h"
 
 namespace zraft::host::test {
 namespace {
@@ -143,6 +144,19 @@ TEST_F(Creation, CannotBeUndoneOnceThereWasALeader) {
   EXPECT_EQ(code_of(undo_of(lone_peer("kv"))), Code::conflict);
   world_.restart();
   EXPECT_EQ(code_of(undo_of(lone_peer("kv"))), Code::conflict);
+}
+
+TEST(CreationOfSeveral, CannotBeUndoneAtAMemberThatHasOnlyVoted) {
+  SnapshotWorld world(3);
+  world.start();
+  world.create({1, 2, 3});
+  const auto core = [&world]() -> const raft::Core& { return world.peer(2)->node().core(); };
+  while (core().term() == raft::Term{1}) world.run(Duration::microseconds(1));
+  world.host(1).end();
+  world.host(3).end();
+  ASSERT_EQ(core().log().last().term, raft::Term{1});
+  const net::UndoPeer undo{"kv", world.peer(2)->entry().group_id, world.member(2).id};
+  EXPECT_EQ(world.host(2).told(undo).error.code, Code::conflict);
 }
 
 TEST_F(Creation, CanBeUndoneWhichFreesTheName) {

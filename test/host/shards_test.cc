@@ -141,8 +141,10 @@ TEST_F(Shards, RefuseACreationThatWasUndoneFirst) {
   world_.must_start();
   EXPECT_EQ(world_.told(undo_of(lone_peer("a", 31))).error.code, Code::ok);
   EXPECT_EQ(world_.told(lone_peer("a", 31)).error.code, Code::conflict);
-  create("a", 32);
-  EXPECT_EQ(world_.told(undo_of(lone_peer("a", 32))).error.code, Code::ok);
+  net::StartPeer unelected = lone_peer("a", 32);
+  unelected.membership = raft::membership_of({unelected.membership.members.front(), {{102}, "p2@n2:1"}});
+  EXPECT_EQ(world_.told(unelected).error.code, Code::ok);
+  EXPECT_EQ(world_.told(undo_of(unelected)).error.code, Code::ok);
   EXPECT_TRUE(world_.host().peers().empty());
 }
 

@@ -154,8 +154,8 @@ class Creation : public std::enable_shared_from_this<Creation> {
 
   void end_start() { first_error_ ? undo() : finish({}); }
 
-  // A member refuses if it has followed a leader. If a majority does, the group works. The peers that have failed are
-  // then left alone, because they may still start. Otherwise they are undone too, as they may have started.
+  // A member refuses if it has taken part in an election. If a majority does, the group works. The peers that have
+  // failed are then left alone, because they may still start. Otherwise they are undone too, as they may have started.
   void undo() {
     const Error why = *std::exchange(first_error_, std::nullopt);
     const std::vector<raft::Member> late = std::exchange(failed_, {});
@@ -176,7 +176,7 @@ class Creation : public std::enable_shared_from_this<Creation> {
 
   [[nodiscard]] bool is_in_use() const { return in_use_.size() > membership_.members.size() / 2; }
 
-  // A member that had started but not yet followed the leader was undone, so it is missing too.
+  // A member that had started but not yet heard of the election was undone, so it is missing too.
   void keep(const Error& why) {
     std::vector<raft::Member> doubtful = membership_.members;
     std::erase_if(doubtful, [this](const raft::Member& member) { return std::ranges::count(in_use_, member) != 0; });

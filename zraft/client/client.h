@@ -85,7 +85,7 @@ class Client : public ClientInside {
   // --- administration; these functions block ---
 
   // Creates a group at all its peers. Retries hosts that are busy or unreachable for half of the timeout. If a peer
-  // fails, the others are deleted again, unless they have elected a leader meanwhile; the error says which it is.
+  // fails, the others are deleted again, except those that took part in an election; the error says what remains.
   // Errors, each naming the peer: bad_request (a peer is not "name@host:port" or is listed twice, or the backend is
   // unknown), already_present, wrong_owner (the hosts belong to different clusters), all_failed (a host is
   // unreachable).

@@ -7,13 +7,14 @@
 #include <string_view>
 
 #include "zraft/base/digest.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/raft/numbers.h"
 
 namespace zraft::client {
 
 // If the group lists this id as removed, the node knows that it was removed, and is not new.
 [[nodiscard]] inline raft::NodeId first_id_of(raft::GroupId group, std::string_view peer) {
-  return {mix(group.value, peer.substr(0, peer.find('@'))) | 1};
+  return {mix(group.value, net::name_in(peer)) | 1};
 }
 
 // Of a member that begins the group alone in this term, while the others are empty. Only it can begin the first

@@ -9,12 +9,15 @@
 
 #include "zraft/base/codec.h"
 #include "zraft/directories/member_files.h"
+#include "zraft/host/forming.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/snapshots/staged_snapshot.h"
 
 namespace zraft::host {
 namespace {
 
 constexpr std::size_t group_name_bytes_max = 128;
+constexpr Duration doubt_pause = Duration::milliseconds(200);
 constexpr std::size_t undone_max = 1'000;
 // The highest index at which a restored log may start, so that an index never overflows.
 constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
@@ -22,8 +25,6 @@ constexpr raft::Index first_index_max{std::uint64_t{1} << 62};
 // Returns the key of the member that a StartPeer, UndoPeer or DestroyPeer names.
 directories::PeerKey key_of(const auto& body) { return {body.group_id, body.self}; }
 directories::PeerKey key_of_entry(const directories::CatalogueEntry& entry) { return {entry.group_id, entry.self}; }
-
-std::string_view node_of(std::string_view peer) { return peer.substr(0, peer.find('@')); }
 
 raft::Recovered first_state(const net::StartPeer& wanted) {
   if (wanted.membership.find(wanted.self) == nullptr) {
@@ -58,10 +59,11 @@ std::vector<raft::Record> end_of_sessions(raft::GroupId group, const raft::Snaps
   return entries;
 }
 
-// True if the log has an entry of a leader, so that the member may have acknowledged a write. `began`: the end of the
-// first log of a member that was restored.
-bool has_followed_leader(const raft::LogWindow& log, std::optional<raft::Index> began) {
-  return began ? *began < log.last().index : log.last().term > raft::Term{1} || log.last().index > raft::Index{2};
+// True if the member may have helped to elect a leader. `began`: the end of the first log of a member that was
+// restored. Only that member can become the first leader, and its log then grows.
+bool may_have_had_leader(const raft::Core& core, std::optional<raft::Index> began) {
+  const raft::Index last = core.log().last().index;
+  return began ? *began < last : first_entries.term < core.term() || first_entries.index < last;
 }
 
 Result<> check_name(const std::string& group) {
@@ -99,7 +101,7 @@ Result<> Shard::Creations::check_new(const directories::CatalogueEntry& entry) c
   const auto is_in_the_way = [&entry](const directories::CatalogueEntry& other) {
     if (key_of_entry(other) == key_of_entry(entry)) return true;
     if (other.group != entry.group) return false;
-    const bool is_second = !other.is_removed && node_of(other.peer) == node_of(entry.peer);
+    const bool is_second = !other.is_removed && net::name_in(other.peer) == net::name_in(entry.peer);
     return other.group_id != entry.group_id || other.peer == entry.peer || other.self == entry.self || is_second;
   };
   if (std::ranges::any_of(starting_, is_in_the_way)) {
@@ -317,10 +319,9 @@ void Shard::Creations::enter_in_catalogue(const directories::CatalogueEntry& ent
           shard_.say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " was created");
           shard_.run_peer(entry, std::move(prepared));
         } else {
-          // The catalogue on disk may be the old or the new one. Keep the group in the log: the next start decides,
-          // unless an UndoPeer comes first.
           std::erase(shard_.catalogue_, entry);
           doubtful_.push_back(entry);
+          settle_later(entry, {});
         }
         answer(reply_of(saved));
         end_start(entry);
@@ -350,7 +351,7 @@ void Shard::Creations::on(net::UndoPeer&& body, Answer answer) {
   const Group* const member = shard_.find(key);
   // A member that does not run cannot show what it has.
   const bool is_listed = std::ranges::find(shard_.catalogue_, key, key_of_entry) != shard_.catalogue_.end();
-  if (member == nullptr ? is_listed : has_followed_leader(member->node().core().log(), began)) {
+  if (member == nullptr ? is_listed : may_have_had_leader(member->node().core(), began)) {
     return answer(reply_of({Code::conflict, "the group " + body.group + " may be in use and was not undone"}));
   }
   if (undone_.size() == undone_max) undone_.erase(undone_.begin());
@@ -386,16 +387,33 @@ void Shard::Creations::destroy(directories::PeerKey key, Answer answer) {
       entry.file, [this, entry, ended = std::move(ended), answer = std::move(answer)](Result<> saved) mutable {
         if (saved) {
           shard_.say(LogLevel::info, "group " + entry.group + ": " + entry.peer + " and its data were destroyed");
-          std::erase(doubtful_, entry);
-          // Clears the roles only with the last member of their group here: a removed member may have a successor.
-          if (entry.group == roles::roles_group && !shard_.has(entry.group)) shard_.around_.roles_read({});
-          shard_.wal_->end_group(entry.log, [](const Result<>&) {});
-          shard_.remove_files(entry, std::move(ended));
+          remove_unlisted(entry, std::move(ended));
         } else if (std::ranges::find(doubtful_, entry) == doubtful_.end()) {
           doubtful_.push_back(entry);
+          settle_later(entry, std::move(ended));
         }
         answer(reply_of(saved));
       });
+}
+
+// After a failed save, the catalogue on disk may be the old or the new one. So the log keeps the member until a save
+// without it succeeds, or the next start decides.
+void Shard::Creations::settle_later(const directories::CatalogueEntry& entry, EndedPeer ended) {
+  const auto saved = [this, entry, ended = std::move(ended)](const Result<>& how) {
+    how ? remove_unlisted(entry, ended) : settle_later(entry, ended);
+  };
+  node::Loop& loop = shard_.seams_.loop;
+  loop.wake_at(loop.now() + doubt_pause, [this, life = lifetime_.watch(), entry, saved] {
+    if (!life.is_over() && std::ranges::count(doubtful_, entry) != 0) shard_.save_catalogue(entry.file, saved);
+  });
+}
+
+void Shard::Creations::remove_unlisted(const directories::CatalogueEntry& entry, EndedPeer ended) {
+  std::erase(doubtful_, entry);
+  // Clears the roles only with the last member of their group here: a removed member may have a successor.
+  if (entry.group == roles::roles_group && !shard_.has(entry.group)) shard_.around_.roles_read({});
+  shard_.wal_->end_group(entry.log, [](const Result<>&) {});
+  shard_.remove_files(entry, std::move(ended));
 }
 
 }  // namespace zraft::host

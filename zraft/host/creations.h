@@ -60,6 +60,8 @@ class Shard::Creations {
   void give_up_start(const directories::CatalogueEntry& entry, Error why, Answer answer);
   void end_start(const directories::CatalogueEntry& entry);
   void destroy(directories::PeerKey key, Answer answer);
+  void settle_later(const directories::CatalogueEntry& entry, EndedPeer ended);
+  void remove_unlisted(const directories::CatalogueEntry& entry, EndedPeer ended);
 
   Shard& shard_;
   directories::Catalogue starting_;

@@ -9,6 +9,7 @@
 
 #include "zraft/client/async_admin.h"
 #include "zraft/host/creations.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::host {
 namespace {
@@ -73,7 +74,7 @@ void survey_nodes(node::Loop& loop, client::AsyncClient& client, const std::stri
         round->survey.without.push_back(address);
       }
       for (net::PeerStatus& row : rows) {
-        if (!row.leader.empty()) row.peer = row.peer.substr(0, row.peer.find('@') + 1) + address;
+        if (!row.leader.empty()) row.peer = net::name_in(row.peer) + "@" + address;
         if (row.version_newest == 0) row.version_newest = reply.newest;
         round->survey.others.push_back(std::move(row));
       }
@@ -216,7 +217,7 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     announced_.erase(wish.group);
     for (const raft::Member& other :
          member->leader.empty() ? member->membership.members : std::vector<raft::Member>()) {
-      if (other.id != member->self) addresses.insert(other.peer.substr(other.peer.find('@') + 1));
+      if (other.id != member->self) addresses.insert(net::address_in(other.peer));
     }
   } else {
     announced_.try_emplace(wish.group, candidate_of(wish));

@@ -8,27 +8,19 @@
 #include <utility>
 
 #include "zraft/client/first_ids.h"
+#include "zraft/net/peer_name.h"
 #include "zraft/raft/lineage.h"
 
 namespace zraft::host {
 namespace {
 
 using For = Wait::For;
+using net::address_in;
 using net::MemberRole;
+using net::name_in;
 
 constexpr const char* forming_role = "forming";
 constexpr const char* founding_role = "founding";
-constexpr raft::Position first_entries{{1}, {2}};  // a group without data starts with its members and its version
-
-std::string name_in(const std::string& peer) { return peer.substr(0, peer.find('@')); }
-std::string address_in(const std::string& peer) { return peer.substr(peer.find('@') + 1); }
-
-const raft::Member* own_member(const Wish& wish, const raft::Membership& membership) {
-  const auto found = std::ranges::find_if(membership.members, [&](const raft::Member& member) {
-    return wish.customs->is_own_member(membership, member, wish.node);
-  });
-  return found == membership.members.end() ? nullptr : &*found;
-}
 
 bool is_unready(const net::PeerStatus& row) { return row.is(MemberRole::loading, MemberRole::damaged); }
 
@@ -52,7 +44,7 @@ bool do_all_show(const Survey& survey, const net::PeerStatus& member, raft::Node
 // --- without a member ---
 
 Step step_into(const Wish& wish, const Survey& survey, const net::PeerStatus& row) {
-  const raft::Member* self = own_member(wish, row.membership);
+  const raft::Member* self = wish.customs->own_member(row, wish.node);
   if (self == nullptr) {
     const bool was_member =
         raft::was_removed(row.membership, client::first_id_of(row.group_id, wish.node)) ||
@@ -102,7 +94,7 @@ Step join_one_of(const Wish& wish, const Survey& survey, const Statuses& members
       return any.group_id == row.group_id && any.is(MemberRole::leader) && row.term <= any.term;
     };
     const bool is_outdated = !row.is(MemberRole::leader) && std::ranges::any_of(members, is_its_leader);
-    return std::tuple(!is_outdated, own_member(wish, row.membership) != nullptr, !row.leader.empty(),
+    return std::tuple(!is_outdated, wish.customs->own_member(row, wish.node) != nullptr, !row.leader.empty(),
                       has_seen_election(*wish.customs, row), row.is(MemberRole::leader) ? row.term : raft::Term{},
                       row.last, ~row.group_id.value);
   });
@@ -249,6 +241,12 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
 bool Customs::is_own_member(const raft::Membership& /*membership*/, const raft::Member& member,
                             const std::string& node) const {
   return name_in(member.peer) == node;
+}
+
+const raft::Member* Customs::own_member(const net::PeerStatus& row, const std::string& node) const {
+  const auto found = std::ranges::find_if(
+      row.membership.members, [&](const raft::Member& member) { return is_own_member(row.membership, member, node); });
+  return found == row.membership.members.end() ? nullptr : &*found;
 }
 
 std::optional<raft::Term> Customs::first_term(const net::PeerStatus& member) const {

@@ -30,6 +30,9 @@ namespace zraft::host {
 
 using Statuses = std::vector<net::PeerStatus>;
 
+// The end of the log of a new group without data, which starts with its members and its version.
+constexpr raft::Position first_entries{{1}, {2}};
+
 // How long a node waits before a step that slow nodes could make wrong. The wait also reveals members of an earlier
 // group that the wish does not name, because they connect to this node at least once a second.
 constexpr Duration forming_patience = Duration::milliseconds(1'100);
@@ -91,6 +94,8 @@ class Customs {
   [[nodiscard]] virtual bool is_own_group(const net::PeerStatus& /*member*/) const { return true; }
   [[nodiscard]] virtual bool is_own_member(const raft::Membership& membership, const raft::Member& member,
                                            const std::string& node) const;
+  // The member of `node` in the membership of `row`. Null: there is none.
+  [[nodiscard]] const raft::Member* own_member(const net::PeerStatus& row, const std::string& node) const;
   // The term in which the founder began the group of this member. Nothing: the member does not show it.
   [[nodiscard]] virtual std::optional<raft::Term> first_term(const net::PeerStatus& member) const;
   // True if the group of `rival` has all that `member` was founded with.

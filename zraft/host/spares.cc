@@ -7,14 +7,13 @@
 #include <utility>
 
 #include "zraft/host/forming.h"
+#include "zraft/net/peer_name.h"
 
 namespace zraft::host {
 namespace {
 
 constexpr Duration spare_round_max = Duration::seconds(5);
 constexpr std::size_t changing_max = 16;  // groups at a time
-
-std::string spare_name(const std::string& peer) { return peer.substr(0, peer.find('@')); }
 
 }  // namespace
 
@@ -38,7 +37,7 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
   std::vector<std::string> unlisted;
   for (const std::string& spare : spares) {
     const auto member =
-        std::ranges::find(now.members, spare_name(spare), [](auto& one) { return spare_name(one.peer); });
+        std::ranges::find(now.members, net::name_in(spare), [](auto& one) { return net::name_in(one.peer); });
     if (member != now.members.end() && now.is_voter(member->id)) continue;
     if (member == now.members.end()) {
       unlisted.push_back(spare);
@@ -154,8 +153,7 @@ void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) 
     change(leader, std::move(wanted), "the spare " + spare + " becomes a learner, because a voter is silent");
   };
   changing_.insert(leader.group_id);
-  client_->ask(spare.substr(spare.find('@') + 1), std::move(request), loop_.now() + client_->attempt_timeout() * 5,
-               then);
+  client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5, then);
 }
 
 // The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer.

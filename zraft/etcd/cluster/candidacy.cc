@@ -18,8 +18,7 @@ using host::Step;
 using host::Wait;
 using For = Wait::For;
 
-constexpr raft::Position first_entries{{1}, {2}};  // a group without data starts with its members and its version
-constexpr raft::Term restored_term{1};             // the term of a directory that etcdutl has made
+constexpr raft::Term restored_term{1};  // the term of a directory that etcdutl has made
 
 // True if the URLs may name the same socket. A host name may resolve to any address.
 bool may_be_same(const std::string& url, const std::string& other) {
@@ -48,7 +47,7 @@ class EtcdCustoms final : public host::Customs {
     const ClusterNote note = cluster_note_of(row);
     if (own_.has_data) return note.id == own_.cluster_id && has_same_origin(own_, note) && !is_restored_again(row);
     return own_.joins_only || note.id == own_.cluster_id || note.initial_id == own_.cluster_id ||
-           (!row.membership.notes.contains({}) && own_member(row) != nullptr);
+           (!row.membership.notes.contains({}) && own_member(row, own_.node) != nullptr);
   }
 
   [[nodiscard]] bool is_own_member(const raft::Membership& membership, const raft::Member& member,
@@ -90,17 +89,10 @@ class EtcdCustoms final : public host::Customs {
   }
 
  private:
-  [[nodiscard]] const raft::Member* own_member(const net::PeerStatus& row) const {
-    const auto found = std::ranges::find_if(row.membership.members, [&](const raft::Member& member) {
-      return is_own_member(row.membership, member, own_.node);
-    });
-    return found == row.membership.members.end() ? nullptr : &*found;
-  }
-
   // True if the same snapshot was restored here again, after this member had run in that group and told its client
   // URLs.
   [[nodiscard]] bool is_restored_again(const net::PeerStatus& row) const {
-    const raft::Member* self = own_member(row);
+    const raft::Member* self = own_member(row, own_.node);
     return own_.last.term == restored_term && self != nullptr && !member_of(row.membership, *self).client_urls.empty();
   }
 
@@ -187,7 +179,7 @@ class EtcdCustoms final : public host::Customs {
                                                     : row.membership.members.empty();
       if (is_known) continue;
       more += ". " + row.peer + " has other data, or another initial cluster or token";
-      is_expected = is_expected || (!own_.has_data && own_member(row) != nullptr);
+      is_expected = is_expected || (!own_.has_data && own_member(row, own_.node) != nullptr);
     }
     // Several nodes with the same new settings probably mean a fresh start. A single node has more likely lost its
     // data.
@@ -254,7 +246,7 @@ Result<host::Wish> wish_of(const Candidacy& own, const std::string& group) {
     if (!member.is_learner || own.is_forced) wish.first.voters.push_back({member.id});
   }
   std::ranges::sort(wish.first.voters);
-  const raft::Position first = own.has_data ? own.last : first_entries;
+  const raft::Position first = own.has_data ? own.last : host::first_entries;
   wish.first.notes[{}] = encode(ClusterNote{.id = own.cluster_id,
                                             .initial_id = own.initial_id,
                                             .first_term = first.term,
