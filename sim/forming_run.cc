@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -133,6 +134,7 @@ class FormingRun {
     if (id.value > hosts_.size()) return;
     SimHost& host = *hosts_[id.value - 1];
     host.look();
+    if (host.is_loaded() && !host.has_died()) note_deleted(host);
     nemesis_->tend(host);
     for (auto& [group, checker] : checkers_) {
       for (const std::string& law : checker.take_broken()) expect(false, law);
@@ -151,6 +153,17 @@ class FormingRun {
     program =
         std::make_unique<ClientProcess>(world_, fabric_, host.process(), std::vector{host.address()}, host.host());
     ensure(*program);
+  }
+
+  // A member that was undone or has given way. If the operator dies during an undo, nobody learns what remains.
+  void note_deleted(SimHost& host) {
+    std::set<directories::PeerKey> now;
+    for (const host::Group* member : members_at(host)) now.emplace(member->entry().group_id, member->entry().self);
+    for (const directories::PeerKey& key : std::exchange(held_[host.id().value], now)) {
+      if (now.contains(key) || used_.contains(key.first)) continue;
+      host.on_deleted(key);
+      may_need_operator_ |= plan_.rival != FormingPlan::Rival::none && checkers_.at(key.first).has_had_vote();
+    }
   }
 
   // One call is enough, because the node goes on after a timeout.
@@ -205,7 +218,7 @@ class FormingRun {
     nemesis_->begin();
     const auto note = [this](const auto& made) {
       world_.narrate({}, "the operator: " + (made ? "done" : made.error().text));
-      may_need_operator_ = !made && made.error().text.contains("may remain");
+      may_need_operator_ |= !made && made.error().text.contains("may remain");
     };
     have_programs_ = plan_.rival != FormingPlan::Rival::import;  // or they would begin an empty group
     if (restorer_) restorer_->restore(formed_group, wanted_.peers, plan_.rival_patience, 0, note);
@@ -392,8 +405,9 @@ class FormingRun {
   std::optional<client::ExactlyOnce> session_writes_;
   std::optional<Operator> operator_;
   std::optional<Restorer> restorer_;
-  std::set<Process> unsure_;      // programs whose call has failed
-  std::set<raft::GroupId> used_;  // the groups that have committed a command
+  std::set<Process> unsure_;                                    // programs whose call has failed
+  std::set<raft::GroupId> used_;                                // the groups that have committed a command
+  std::map<std::size_t, std::set<directories::PeerKey>> held_;  // the members of each host, at its last event
   std::vector<std::string> acknowledged_;
   std::uint64_t last_key_ = 0;
   SimHost* dead_ = nullptr;

@@ -55,6 +55,7 @@ void RaftChecker::on_start(NodeId id, const raft::Core& core) {
   if (members_.empty()) begin(core.log().base());
   const auto [at, is_new] = members_.try_emplace(id);
   Member& member = at->second;
+  if (member.has_gap && core.hard_state().is_incomplete) on_lost_entries(id);
   if (!is_new) check_recovery(id, member, core);
   const Term said = member.said;
   std::optional<ByIndex<Entry>> lost = std::move(member.lost);
@@ -82,6 +83,10 @@ void RaftChecker::on_lost_entries(NodeId id) {
   if (durable <= (member.lost ? member.lost->last() : member.log.base())) return;
   member.lost = member.log;
   member.lost->cut_after(durable);
+}
+
+void RaftChecker::on_gap(NodeId id) {
+  if (const auto found = members_.find(id); found != members_.end()) found->second.has_gap = true;
 }
 
 void RaftChecker::on_lost_disk(NodeId id) {

@@ -56,6 +56,8 @@ class RaftChecker {
   // The disk of a stopped member lost entries that were durable. Until the member has them again, it still counts for
   // the commits that it acknowledged, and it may neither vote nor lead (I43).
   void on_lost_entries(raft::NodeId member);
+  // The member does not run, because its log has a gap. It may start again as if it had lost entries.
+  void on_gap(raft::NodeId id);
   // To be called after each event of the member.
   void on_step(raft::NodeId member, const raft::Core& core, const Moment& moment);
   // The member has lost all that it had, and may start again with the same id. Its votes still count.
@@ -110,6 +112,7 @@ class RaftChecker {
     raft::Term said;  // the newest term in any message that it sent
     std::optional<raft::Term> forgot;  // it has lost its disk, with what it said up to this term
     bool is_wiped = false;             // and has not started since
+    bool has_gap = false;
     bool is_leader = false;
     std::vector<raft::Index> memberships;  // their indexes in `log`
     raft::Membership in_force;             // at the last check

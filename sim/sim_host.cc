@@ -193,6 +193,9 @@ void SimHost::end(Ending ending) {
 void SimHost::look() {
   if (!is_up() || !world_.is_alive(process_)) return;
   for (const auto& shard : host_->shards()) {
+    for (const auto& [group, member] : shard->quarantine().with_gaps()) {
+      if (const auto found = checkers_.find(group); found != checkers_.end()) found->second.on_gap(member);
+    }
     for (const auto& [key, group] : shard->peers()) {
       const auto [found, is_new] = checkers_.try_emplace(key.first, true);
       if (is_new) machines_.on_group(key.first, group->node().core().log().base().last.index);
@@ -231,6 +234,11 @@ void SimHost::lose_disk() {
   world_.narrate(id_, "loses its disk");
   end(Ending::power_lost);
   disk_.wipe();
+}
+
+void SimHost::on_deleted(directories::PeerKey key) {
+  std::erase(seen_, key);
+  checkers_.at(key.first).on_lost_disk(key.second);
 }
 
 const host::Group* SimHost::peer(raft::GroupId group, raft::NodeId member) const {

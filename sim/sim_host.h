@@ -108,6 +108,8 @@ class SimHost : private host::Watcher {
   bool lose_newest_batches(std::size_t count);
   // Ends the process and erases its disk. Requires: the host is up.
   void lose_disk();
+  // The host has deleted this member, which may start again with the same id.
+  void on_deleted(directories::PeerKey key);
   // The number of times that a member became quiescent.
   [[nodiscard]] std::uint64_t quiesced() const { return quiesced_; }
   // The same for a member that began to catch up from the log on this disk.

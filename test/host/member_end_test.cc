@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "test/host/recover_world.h"
 #include "test/host/snapshot_world.h"
 
 namespace zraft::host::test {
@@ -226,6 +227,21 @@ TEST_F(PinnedLog, NotByALackOfFileDescriptorsThatHasPassed) {
   expect_bounded();
 }
 
+TEST_F(PinnedLog, NotByACreationOrDestructionThatCouldNotSaveTheCatalogue) {
+  host().disk.set_out_of_descriptors(true);
+  net::StartPeer start = lone_peer("new", 81);
+  start.backend = "shelf";
+  ASSERT_EQ(host().told(start).error.code, Code::busy);
+  const directories::CatalogueEntry member = world_.peer(1)->entry();
+  ASSERT_EQ(host().told(net::DestroyPeer{"kv", member.group_id, member.self, false}).error.code, Code::busy);
+  world_.run(Duration::seconds(1));
+  host().disk.set_out_of_descriptors(false);
+  world_.run(Duration::seconds(2));
+  expect_bounded();
+  host().restart();
+  EXPECT_EQ(host().host().peers().size(), 1U);
+}
+
 TEST_F(PinnedLog, DamageInTheEntriesOfARemovedMemberStopsNobody) {
   remove_member();
   damage_first_segment();
@@ -257,6 +273,51 @@ TEST_F(PinnedLog, AMemberWithDamagedEntriesIsRepairedByTheOthers) {
   expect_bounded();
   host().restart();
   EXPECT_TRUE(world_.agree({1, 2, 3}));
+}
+
+// No snapshot of the others ever reaches the end of the gap.
+TEST_F(PinnedLog, AMemberWhoseDamagedEntriesWereNeverCommittedIsRepaired) {
+  world_.host(2).end();
+  world_.host(3).end();
+  const raft::Index committed = world_.status(1).last;
+  for (int write = 0; write < 8; ++write) host().told(net::Propose{"kv", "in doubt"}, Duration::milliseconds(5));
+  ASSERT_EQ(world_.status(1).last, committed + 8);
+  damage_first_segment();
+  world_.host(2).must_start();
+  world_.host(3).must_start();
+  ASSERT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
+  host().must_start();
+  EXPECT_TRUE(world_.has_said(1, "a damaged or missing file of the log had its entries"));
+  EXPECT_TRUE(world_.agree({1, 2, 3}));
+  EXPECT_TRUE(world_.wait([this] { return role_at(host()) == "follower"; }));
+  expect_bounded();
+  host().restart();
+  EXPECT_TRUE(world_.agree({1, 2, 3}));
+}
+
+TEST_F(PinnedLog, NotByAMemberWithDamagedEntriesThatLearnsOfItsRemoval) {
+  ASSERT_EQ(host().told(net::SaveSnapshot{"kv"}).error.code, Code::ok);
+  world_.write(5, 1'000);
+  damage_first_segment();
+  ASSERT_TRUE(world_.wait([this] { return world_.leader() != 0; }));
+  keep_only(world_, {2, 3});
+  world_.shelves(2).snapshot = world_.shelves(3).snapshot = Error{Code::no_space, "the disk is full"};
+  host().must_start();
+  ASSERT_TRUE(world_.wait([this] { return role_at(host()) == "removed"; }));
+  expect_bounded();
+}
+
+TEST_F(PinnedLog, DamageInTheEntriesOfOneGroupLetsAnotherBeRecovered) {
+  damage_first_segment();
+  Offline offline(host().world, {{"data1", &host().disk}});
+  const auto intact = offline.look("busy");
+  ASSERT_TRUE(intact.has_value()) << intact.error().text;
+  const auto made = offline.recover("", "busy");
+  ASSERT_TRUE(made.has_value()) << made.error().text;
+  EXPECT_EQ(offline.recover().error().code, Code::corrupt);
+  offline.end();
+  host().must_start();
+  EXPECT_TRUE(world_.wait([this] { return host().propose("busy", "x").error.code == Code::ok; }));
 }
 
 // Each rewrite fills a segment, which makes the entries of the other groups old.

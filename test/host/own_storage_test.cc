@@ -349,6 +349,22 @@ TEST_F(MachineOnDisk, WhoseSessionsAreDamagedIsRepairedByTheOthers) {
   EXPECT_EQ(drawer(3).calls["restore"], 1U);
 }
 
+TEST_F(MachineOnDisk, ThatHasAppliedWhatItsLogHasLostIsRepairedByTheOthers) {
+  world_.each([](HostWorld& one) { one.options.snapshots.entries = 0; });
+  begin();
+  const std::uint64_t n = follower();
+  for (int write = 0; write < 40; ++write) world_.write(1);
+  world_.run(Duration::seconds(5));
+  world_.host(n).end();
+  const std::vector<std::string> segments = world_.host(n).paths("log/wal-");
+  for (const std::string& path : segments) {
+    if (path != segments.front()) world_.host(n).disk.forget_from(path, 4096);
+  }
+  world_.host(n).must_start();
+  EXPECT_TRUE(world_.has_said(n, "the state machine has applied index"));
+  EXPECT_TRUE(world_.agree({1, 2, 3}));
+}
+
 TEST_F(MachineOnDisk, RefusesACommandInAdmit) {
   begin({1});
   EXPECT_EQ(world_.host(1).propose("kv", "refused").error.code, Code::bad_request);

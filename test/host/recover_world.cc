@@ -238,8 +238,8 @@ Offline::Offline(sim::World& world, std::vector<Place> places, std::uint64_t see
 
 Result<directories::Survey> Offline::look(const std::string& group) { return survey(hosts_, group); }
 
-Result<directories::NewGroup> Offline::recover(const std::string& peer) {
-  auto found = look();
+Result<directories::NewGroup> Offline::recover(const std::string& peer, const std::string& group) {
+  auto found = look(group);
   if (!found) return fail(found);
   const auto chosen = choose(*found, peer);
   if (!chosen) return fail(chosen);

@@ -85,7 +85,7 @@ class Offline {
 
   [[nodiscard]] Result<directories::Survey> look(const std::string& group = "kv");
   // Runs the whole recovery. Error `stopped`: the process was killed.
-  Result<directories::NewGroup> recover(const std::string& peer = "");
+  Result<directories::NewGroup> recover(const std::string& peer = "", const std::string& group = "kv");
   void kill() { world_.kill(process_); }
   [[nodiscard]] bool is_alive() const { return world_.is_alive(process_); }
   void end(sim::Ending ending = sim::Ending::killed);

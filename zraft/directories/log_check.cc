@@ -3,6 +3,7 @@
 // See log_check.h.
 #include "zraft/directories/log_check.h"
 
+#include <set>
 #include <utility>
 
 #include "zraft/storage/wal.h"
@@ -22,6 +23,14 @@ Result<storage::Identity> identity_of_log(storage::Files& data, storage::Files& 
                                "--log-dir");
   }
   return std::move(**identity);
+}
+
+storage::WillRun will_run_by(const Catalogue& catalogue) {
+  std::set<raft::GroupId> running;
+  for (const CatalogueEntry& entry : catalogue) {
+    if (!entry.is_removed) running.insert(entry.log);
+  }
+  return [running = std::move(running)](raft::GroupId log) { return running.contains(log); };
 }
 
 Result<> check_presence(const CatalogueEntry& entry, const std::map<raft::GroupId, raft::Recovered>& groups) {

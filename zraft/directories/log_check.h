@@ -10,6 +10,7 @@
 #include "zraft/directories/catalogue.h"
 #include "zraft/raft/core.h"
 #include "zraft/storage/directory.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::directories {
 
@@ -20,6 +21,9 @@ struct NewestMembership {
 
 // The identity of the log of a stopped host. Errors: not_found (no log there), corrupt (it belongs to other data), io.
 [[nodiscard]] Result<storage::Identity> identity_of_log(storage::Files& data, storage::Files& log);
+
+// The logs of the members that the catalogue lists, and that were not removed.
+[[nodiscard]] storage::WillRun will_run_by(const Catalogue& catalogue);
 
 // Errors: corrupt (the log does not contain this group).
 [[nodiscard]] Result<> check_presence(const CatalogueEntry& entry,

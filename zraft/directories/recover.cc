@@ -132,7 +132,7 @@ Result<> look_at(std::size_t number, const StoppedHost& host, const std::string&
   const auto identity = identity_of_log(host.files, host.log_files);
   if (!identity) return fail(identity);
   auto log = storage::inspect(host.log_files, storage::log_directory, *identity,
-                              snapshots::covered_by(host.snapshot_files));
+                              snapshots::covered_by(host.snapshot_files), will_run_by(*catalogue));
   if (!log) return fail(log);
   for (const std::string& line : log->story) survey.story.push_back(host.name + ": " + line);
   for (const CatalogueEntry& entry : *catalogue) {
@@ -191,6 +191,8 @@ class Recovering {
     if (!identity) return end(fail(identity));
     storage::Wal::Options options;
     options.owner = identity->owner;
+    options.covered = snapshots::covered_by(host().snapshot_files);
+    options.will_run = will_run_by(survey_.catalogues.at(chosen_.host));
     auto log = storage::Wal::open(loop_, worker, host().log_files, std::move(options));
     if (!log) return end(fail(log));
     wal_ = std::move(log->wal);

@@ -17,6 +17,7 @@
 #include "zraft/snapshots/machine_mark.h"
 #include "zraft/snapshots/peer_snapshots.h"
 #include "zraft/storage/directory.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::host {
 namespace {
@@ -133,6 +134,11 @@ class MachineStart {
       if (is_own(manifest) && newest.last.index < last && last <= held_) newest = manifest.meta;
     }
     if (doubt_ || held_ < newest.last.index || newest.last.index < log.snapshot_min()) return false;
+    // The log has lost entries that the machine has applied, and a snapshot of another member has arrived.
+    const std::vector<raft::Record>& entries = storage::last_entries(log);
+    const bool is_ahead = log.hard_state.is_incomplete && newest.last.index < held_ &&
+                          (entries.empty() || entries.back().index() < held_);
+    if (is_ahead && !peer_.snapshots.empty() && held_ < peer_.snapshots.back().meta.last.index) return false;
     log.snapshot = std::move(newest);
     log.applied = held_;
     return true;
@@ -142,7 +148,7 @@ class MachineStart {
   bool is_trusted(const storage::SnapshotManifest* manifest) {
     if (doubt_ || held_ == raft::Index{} || peer_.machine->can_sync()) return !doubt_;
     const raft::Recovered& log = peer_.recovered;
-    const std::span<const raft::Record> all = log.later.empty() ? log.entries : log.later;
+    const std::span<const raft::Record> all = storage::last_entries(log);
     const raft::Index after = manifest == nullptr ? raft::Index{} : manifest->meta.last.index;
     const std::span entries(std::ranges::upper_bound(all, after, {}, &raft::Record::index),
                             std::ranges::upper_bound(all, held_, {}, &raft::Record::index));
@@ -220,6 +226,11 @@ class MachineStart {
              " and restart the node";
     }
     if (doubt_) return *doubt_ + waits;
+    if (storage::has_gap(peer_.recovered)) {
+      return "a damaged or missing file of the log had its entries up to index " + std::to_string(base.value) + waits +
+             ", and the log keeps all its files meanwhile. If no other member has the data, restore that file, or " +
+             "destroy this member";
+    }
     if (peer_.machine->can_sync()) {
       return begins + ", but its state machine has only the entries up to " + std::to_string(held_.value) +
              ": the files in " + own + " were lost, or sync() has not made them durable" + waits;
@@ -259,6 +270,8 @@ Result<> make_ready(PeerFiles files, const directories::CatalogueEntry& entry, c
   Result<> started = MachineStart(files, entry, factory, options, is_cancelled, peer).run(doubts_values);
   if (!started) return started;
   if (Result<> good = raft::check(peer.recovered); !good) {
+    peer.lacks_snapshot = peer.recovered.hard_state.is_incomplete && peer.recovered.applied != raft::Index{};
+    peer.snapshot_min = peer.recovered.applied;
     return fail(good.error().code, "the group " + entry.group + ": " + good.error().text);
   }
   return {};

@@ -29,6 +29,7 @@ struct PreparedPeer {
   // Why the member cannot run. Then `recovered` is unchanged, and so is the disk.
   std::optional<Error> problem;
   bool lacks_snapshot = false;  // a snapshot of another member would repair it
+  raft::Index snapshot_min;     // that snapshot must also reach this index, which the state machine has applied
 };
 
 struct PeerFiles {

@@ -7,17 +7,19 @@
 #include <utility>
 
 #include "zraft/host/account_door.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::host {
 namespace {
 
 constexpr Duration pause_min = Duration::seconds(1);
 constexpr Duration pause_max = Duration::seconds(10);
+constexpr Duration patience_with_gap = Duration::seconds(10);
 constexpr std::uint64_t term_step_max = std::uint64_t{1} << 32;  // the same as in raft::Core
 
 // The newest membership in the log.
 raft::LogWindow::Placed newest_membership(const raft::Recovered& recovered) {
-  const std::vector<raft::Record>& entries = recovered.later.empty() ? recovered.entries : recovered.later;
+  const std::vector<raft::Record>& entries = storage::last_entries(recovered);
   for (auto record = entries.rbegin(); record != entries.rend(); ++record) {
     if (record->type() != raft::EntryType::membership) continue;
     if (auto membership = raft::decode_membership(record->payload())) return {record->index(), std::move(*membership)};
@@ -43,6 +45,7 @@ void Quarantine::add(const directories::CatalogueEntry& entry, PreparedPeer prep
   peer.recovered = std::move(prepared.recovered);
   peer.damaged = std::move(prepared.damaged);
   peer.lacks_snapshot = prepared.lacks_snapshot;
+  peer.snapshot_min = std::max(prepared.snapshot_min, peer.recovered.snapshot_min());
   // The first attempt starts at once.
   peer.next = pause == pause_min ? loop_.now() : loop_.now() + pause;
   if (peer.transport == nullptr) {
@@ -104,6 +107,14 @@ std::vector<Error> Quarantine::problems() const {
   return all;
 }
 
+std::vector<directories::PeerKey> Quarantine::with_gaps() const {
+  std::vector<directories::PeerKey> keys;
+  for (const auto& [key, peer] : peers_) {
+    if (storage::has_gap(peer.recovered)) keys.push_back(key);
+  }
+  return keys;
+}
+
 // The store cannot tell who else may read it.
 std::optional<raft::GroupId> Quarantine::log_to_offer(directories::PeerKey key, raft::NodeId to,
                                                       const node::Principal* outsider) const {
@@ -130,7 +141,11 @@ void Quarantine::receive(directories::PeerKey key, const raft::Message& message,
   // A snapshot from a later term than that of the log would be refused, so the new term is written first.
   if (peer.snapshots == nullptr || term < message.term) return fetch(peer, message, address);
   // Another member may have another snapshot, so that the transfer would begin again.
-  if (peer.snapshots->is_served()) return;
+  if (peer.snapshots->is_served()) return peer.led_since.reset();
+  if (raft::is_of_leader(message) && storage::has_gap(peer.recovered)) {
+    if (!peer.led_since) peer.led_since = loop_.now();
+    if (patience_with_gap <= loop_.now() - *peer.led_since) return give_up_gap(peer);
+  }
   // What has arrived may have repaired this member's own snapshot.
   if (peer.snapshots->is_stuck()) return restart_soon(key);
   // The member that was asked before may be gone, or have no snapshot that reaches the log.
@@ -161,7 +176,7 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
     if (term != ready.recovered.hard_state.term || !std::exchange(ready.is_writing, false)) return;
     if (ready.snapshots == nullptr) {
       ready.snapshots = owner_.snapshots_of(
-          ready.entry, {.complete = {}, .damaged = ready.damaged, .index_min = ready.recovered.snapshot_min()});
+          ready.entry, {.complete = {}, .damaged = ready.damaged, .index_min = ready.snapshot_min});
     }
     ready.snapshots->learn(from, address);
     ready.snapshots->fetch({.from = from, .last = {}, .term = ready.recovered.hard_state.term}, fetched);
@@ -169,6 +184,20 @@ void Quarantine::fetch(Peer& peer, const raft::Message& message, const std::stri
   peer.log->write(std::move(write), node::Durability::durable, [life = lifetime_.watch(), written](Result<> how) {
     if (!life.is_over()) written(how);
   });
+}
+
+// The leader has all committed entries. The write also lets the log remove the damaged files.
+void Quarantine::give_up_gap(Peer& peer) {
+  const directories::PeerKey key{peer.entry.group_id, peer.entry.self};
+  raft::Recovered& log = peer.recovered;
+  log.hard_state.is_incomplete = true;
+  log.later.clear();
+  log.lost_up_to = {};
+  peer.is_writing = true;
+  peer.log->write({.hard_state = log.hard_state, .truncate_from = next(log.base.last.index)}, node::Durability::durable,
+                  [this, key, life = lifetime_.watch()](const Result<>& how) {
+                    if (how && !life.is_over()) restart_soon(key);
+                  });
 }
 
 // Posted, because the caller may be the member's transport or its snapshots.

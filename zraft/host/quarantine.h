@@ -9,6 +9,9 @@
 //                              |     '-- the disk was full or failed: after a pause -----------------------------|
 //                              '------------------------- fails again ---------------------------- start again <-'
 //
+// A member with a gap in its log may wait for a snapshot that never comes, because the lost entries were not committed.
+// So if a leader is there and sends none, the member gives up its entries, and is incomplete (raft/lost_entries.cc).
+//
 // It still sends its snapshot to the other members, so that those that are damaged in different places repair each
 // other. It leaves the quarantine only when it runs again, or is removed from its group or destroyed. All methods run
 // on the loop of the shard.
@@ -67,6 +70,7 @@ class Quarantine {
   [[nodiscard]] const Error* find(directories::PeerKey key) const;
   [[nodiscard]] std::optional<snapshots::SnapshotFetcher::Progress> fetching(directories::PeerKey key) const;
   [[nodiscard]] std::vector<Error> problems() const;  // of all members in quarantine
+  [[nodiscard]] std::vector<directories::PeerKey> with_gaps() const;
   // The log whose snapshots may be sent to `to`, although they are damaged. Empty: none may. `outsider`: see Shard.
   [[nodiscard]] std::optional<raft::GroupId> log_to_offer(directories::PeerKey key, raft::NodeId to,
                                                           const node::Principal* outsider) const;
@@ -84,6 +88,8 @@ class Quarantine {
     raft::Recovered recovered;
     std::vector<raft::Position> damaged;  // snapshots
     bool lacks_snapshot = false;
+    raft::Index snapshot_min;
+    std::optional<Instant> led_since;  // when it first heard a leader while no member sent it a snapshot
     bool is_starting = false;
     Duration pause;                            // before the next attempt
     Instant next;                              // the earliest time of the next attempt
@@ -97,6 +103,7 @@ class Quarantine {
 
   void ask(directories::PeerKey key);
   void fetch(Peer& peer, const raft::Message& message, const std::string& address);
+  void give_up_gap(Peer& peer);
   void restart_soon(directories::PeerKey key);
   void restart(directories::PeerKey key);
 

@@ -14,6 +14,7 @@
 #include "zraft/host/creations.h"
 #include "zraft/net/peer_mesh.h"
 #include "zraft/node/guarded.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::host {
 namespace {
@@ -121,11 +122,7 @@ storage::Wal::Options Shard::log_options() {
   options.append_times = &measurements_.of(monitoring::Measurements::Span::log_append);
   options.sync_times = &measurements_.of(monitoring::Measurements::Span::log_sync);
   options.covered = snapshots::covered_by(seams_.snapshot_files);
-  std::set<raft::GroupId> running;
-  for (const directories::CatalogueEntry& entry : catalogue_) {
-    if (!entry.is_removed) running.insert(entry.log);
-  }
-  options.will_run = [running = std::move(running)](raft::GroupId log) { return running.contains(log); };
+  options.will_run = directories::will_run_by(catalogue_);
   options.tell = [this](const std::string& line) { say(LogLevel::warning, line); };
   return options;
 }
@@ -197,8 +194,7 @@ Result<> Shard::run_catalogue(std::map<raft::GroupId, raft::Recovered> logs) {
     raft::Recovered recovered = std::move(logs.extract(entry.log).mapped());
     if (entry.is_removed) {
       if (const auto newest = directories::check_entries(entry, recovered)) remember_left(entry, newest->membership);
-      retired_[{entry.group_id, entry.self}].entries =
-          std::move(recovered.later.empty() ? recovered.entries : recovered.later);
+      retired_[{entry.group_id, entry.self}].entries = std::move(storage::last_entries(recovered));
       continue;
     }
     if (Result<> good = check(entry, recovered); !good) {

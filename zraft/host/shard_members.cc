@@ -12,6 +12,7 @@
 #include "zraft/host/shard.h"
 #include "zraft/net/frame.h"
 #include "zraft/net/peer_mesh.h"
+#include "zraft/storage/recovery.h"
 
 namespace zraft::host {
 namespace {
@@ -293,8 +294,7 @@ bool Shard::should_rewrite(directories::PeerKey key, std::size_t bytes) {
 const std::vector<raft::Record>* Shard::entries_at_rest(directories::PeerKey key) const {
   if (const auto retired = retired_.find(key); retired != retired_.end()) return &retired->second.entries;
   const raft::Recovered* const log = quarantine_.log_of(key);
-  if (log == nullptr) return nullptr;
-  return log->later.empty() ? &log->entries : &log->later;
+  return log == nullptr ? nullptr : &storage::last_entries(*log);
 }
 
 std::size_t Shard::entry_bytes() const {
@@ -363,7 +363,13 @@ void Shard::retire(directories::PeerKey key) {
       retired.entries = entries_in(peer->node().core().log());
       retired.ended = end_peer(key);
     } else {
-      view.term = quarantine_.log_of(key)->hard_state.term;
+      raft::HardState state = quarantine_.log_of(key)->hard_state;
+      view.term = state.term;
+      // As at a start, nothing needs the lost entries of a removed member, so the log may remove the damaged files.
+      state.is_incomplete = true;
+      if (storage::has_gap(*quarantine_.log_of(key))) {
+        wal_->log_of(removed.log)->write({.hard_state = state}, node::Durability::durable, [](const Result<>&) {});
+      }
       retired.entries = *entries_at_rest(key);
       retired.ended.tasks = quarantine_.remove(key);
     }

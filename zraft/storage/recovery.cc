@@ -274,11 +274,11 @@ Result<std::map<raft::GroupId, raft::Recovered>> Recovery::take_groups(bool has_
   if (!groups) return fail(groups.error().code, directory_ + ": " + groups.error().text + what_to_do);
   if (auto tolerated = check_gaps(); !tolerated) return fail(tolerated);
   // A member that lost entries can start with a gap. But an I/O error may pass, so it is no reason to give up more.
-  const auto has_gap = [this](const auto& one) {
+  const auto has_lost_more = [this](const auto& one) {
     if (will_run_ && !will_run_(one.first)) return false;
     return one.second.hard_state.is_incomplete && (!one.second.later.empty() || one.second.lost_up_to.value != 0);
   };
-  if (skips_unread_ && std::ranges::any_of(*groups, has_gap)) {
+  if (skips_unread_ && std::ranges::any_of(*groups, has_lost_more)) {
     return fail(Code::io, directory_ + ": a group needs a segment that cannot be read");
   }
   return groups;
@@ -305,7 +305,7 @@ void Recovery::note_gaps(RecoveredLog& log) {
     if (will_run_(id)) {
       before_a_gap_.clear();
       story_.push_back(text + ". Its member waits for a snapshot of another one, and the other groups run. The log " +
-                       "keeps all its files until this member is repaired or destroyed");
+                       "keeps all its files until this member is repaired, removed or destroyed");
     } else {
       group.hard_state.is_incomplete = true;
       log.given_up.push_back(id);
@@ -432,8 +432,8 @@ Result<RecoveredLog> recover(Files& files, const std::string& directory, const I
 }
 
 Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity,
-                             const Covered& covered) {
-  return read_log(files, directory, identity, true, covered, nullptr, &Recovery::look);
+                             const Covered& covered, const WillRun& will_run) {
+  return read_log(files, directory, identity, true, covered, will_run, &Recovery::look);
 }
 
 Result<InspectedLog> inspect_up_to_damage(Files& files, const std::string& directory, const Identity& identity) {

@@ -11,8 +11,8 @@
 // not need the entries that its snapshot covers, although it keeps the newest of them for members that lag.
 //
 // Damage in what only some groups need does not stop the others. A group that will never run again loses these entries.
-// Any other one is returned with its gap, and no segment is removed until it is repaired or ended. If no group could
-// run, the log is refused.
+// Any other one is returned with its gap, and no segment is removed until it is repaired, incomplete or ended. If no
+// group could run, the log is refused.
 #pragma once
 
 #include <deque>
@@ -34,6 +34,11 @@ namespace zraft::storage {
 using Covered = std::function<raft::Index(raft::GroupId)>;
 // Returns false for a group that will never run again. Null: a gap in any group is a reason to refuse the log.
 using WillRun = std::function<bool(raft::GroupId)>;
+
+// True if entries are missing after the base of the log.
+[[nodiscard]] inline bool has_gap(const raft::Recovered& log) { return log.base.last.index < log.snapshot_min(); }
+// The last entries of the log: those after the gap, if it has one.
+[[nodiscard]] auto& last_entries(auto& log) { return log.later.empty() ? log.entries : log.later; }
 
 // The end of the log.
 struct Tail {
@@ -82,7 +87,7 @@ struct InspectedLog {
   std::optional<Error> damage;  // only from inspect_up_to_damage(): the error with which recover() would refuse the log
 };
 Result<InspectedLog> inspect(Files& files, const std::string& directory, const Identity& identity,
-                             const Covered& covered = nullptr);
+                             const Covered& covered = nullptr, const WillRun& will_run = nullptr);
 // Like inspect(), but for a damaged log returns the part before the damage, and the damage itself. Errors: those that
 // prevent reading any batch.
 Result<InspectedLog> inspect_up_to_damage(Files& files, const std::string& directory, const Identity& identity);
