@@ -61,6 +61,14 @@ TEST_F(ForeignFiles, OfASnapshotThatIsALinkOnlyTheLinkIsRemoved) {
   EXPECT_EQ(leaves_of(outside_), (Paths{"only-copy", "zraft.part-a"}));
 }
 
+TEST_F(ForeignFiles, StayWhenARemovalFinishesThatOfAnEarlierSnapshot) {
+  for (const char* path : {"peer/tmp-5-3/meta", "peer/tmp-5-3.copy/meta", "peer/snap-7-3/meta", "peer/tmp-9-3/meta"}) {
+    put(path);
+  }
+  ASSERT_TRUE(storage::remove_snapshot(*files_, "peer", {{3}, {7}}));
+  EXPECT_EQ(leaves_of(data_), (Paths{"peer/tmp-5-3.copy/meta", "peer/tmp-9-3/meta"}));
+}
+
 TEST_F(ForeignFiles, ASnapshotCopiesAFileThatALibraryHasLinkedTo) {
   const Bytes large = some_bytes(storage::snapshot_chunk_size, 1);
   const auto written = adopt([&](const std::filesystem::path& directory) {

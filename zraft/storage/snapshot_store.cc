@@ -194,9 +194,16 @@ Result<> remove_snapshot(Files& files, const std::string& directory, raft::Posit
   if (!*present) return {};
   if (auto taken = take_name(files, directory, position); !taken) return taken;
   if (auto synced = files.sync_directory(directory); !synced) return synced;
-  const std::string folder = snapshot_name(temporary_prefix, position);
-  if (auto removed = remove_parts(files, directory, folder); !removed) return removed;
-  return remove_tree(files, join(directory, folder));
+  const auto names = files.list(directory);
+  if (!names) return fail(names);
+  // An error may have left those of earlier snapshots.
+  for (const std::string& folder : *names) {
+    const auto its = parse_snapshot_name(temporary_prefix, folder);
+    if (!its || position.index < its->index) continue;
+    if (auto removed = remove_parts(files, directory, folder); !removed) return removed;
+    if (auto removed = remove_tree(files, join(directory, folder)); !removed) return removed;
+  }
+  return {};
 }
 
 Result<> remove_all_snapshots(Files& files, const std::string& directory) {
