@@ -277,6 +277,7 @@ TEST_F(PinnedLog, AMemberWithDamagedEntriesIsRepairedByTheOthers) {
 
 // No snapshot of the others ever reaches the end of the gap.
 TEST_F(PinnedLog, AMemberWhoseDamagedEntriesWereNeverCommittedIsRepaired) {
+  world_.each([](HostWorld& one) { one.options.quiesce_after = Duration::seconds(1); });
   world_.host(2).end();
   world_.host(3).end();
   const raft::Index committed = world_.status(1).last;

@@ -4,6 +4,7 @@
 #include "zraft/host/quarantine.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "zraft/host/account_door.h"
@@ -50,6 +51,10 @@ void Quarantine::add(const directories::CatalogueEntry& entry, PreparedPeer prep
   peer.next = pause == pause_min ? loop_.now() : loop_.now() + pause;
   if (peer.transport == nullptr) {
     raft::LogWindow::Placed newest = newest_membership(peer.recovered);
+    for (const storage::SnapshotManifest& one : prepared.snapshots) {
+      const bool is_newer = one.group == entry.group_id && newest.index < one.meta.membership_index;
+      if (is_newer) newest = {one.meta.membership_index, one.meta.membership};
+    }
     peer.transport = owner_.transport_of(entry);
     peer.transport->connect(newest.membership.members);
     peer.bystander = std::make_unique<Bystander>(loop_, *peer.transport, entry.self, std::move(newest),
@@ -69,10 +74,12 @@ void Quarantine::ask(directories::PeerKey key) {
   peer.timer = loop_.wake_at(loop_.now() + pause_min, [this, key] { ask(key); });
   if (peer.snapshots != nullptr && peer.snapshots->is_served()) return;
   const raft::Term term = peer.recovered.hard_state.term;
-  for (const raft::Member& member : peer.bystander->membership().members) {
-    if (member.id == key.second) continue;
+  std::set<raft::NodeId> others{peer.last_heard.value_or(key.second)};
+  for (const raft::Member& member : peer.bystander->membership().members) others.insert(member.id);
+  others.erase(key.second);
+  for (const raft::NodeId other : others) {
     peer.transport->send({.from = key.second,
-                          .to = member.id,
+                          .to = other,
                           .term = term,
                           .body = raft::RequestPreVote{.proposed = next(term), .last = {}, .membership = {}}});
   }
@@ -132,6 +139,7 @@ void Quarantine::receive(directories::PeerKey key, const raft::Message& message,
                          const std::string& bulk_address) {
   Peer& peer = peers_.at(key);
   peer.transport->hear(message.from, host);
+  peer.last_heard = message.from;
   peer.bystander->receive(message);
   const std::string& address = bulk_address.empty() ? host : bulk_address;
   if (!peer.lacks_snapshot || address.empty()) return;

@@ -90,6 +90,7 @@ class Quarantine {
     bool lacks_snapshot = false;
     raft::Index snapshot_min;
     std::optional<Instant> led_since;  // when it first heard a leader while no member sent it a snapshot
+    std::optional<raft::NodeId> last_heard;  // the gap may hide every membership
     bool is_starting = false;
     Duration pause;                            // before the next attempt
     Instant next;                              // the earliest time of the next attempt
