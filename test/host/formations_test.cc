@@ -20,7 +20,7 @@ namespace {
 class Formation : public ::testing::Test {
  protected:
   Formation() {
-    for (std::size_t n = 0; n < 4; ++n) {
+    for (std::size_t n = 0; n < 5; ++n) {
       HostWorld& host = n == 0 ? hosts_.emplace_back() : hosts_.emplace_back(hosts_[0], "n" + std::to_string(n + 1));
       host.backends["memory"] = [] { return std::make_unique<machines::MemoryKv>(); };
       host.must_start();
@@ -70,6 +70,15 @@ class Formation : public ::testing::Test {
   net::PeerStatus status(std::size_t n) {
     const net::Reply reply = hosts_[n].told(net::GetStatus{"kv"});
     return reply.error.code == Code::ok ? std::get<net::Status>(reply.body).peers.at(0) : net::PeerStatus();
+  }
+  void name_spares() {
+    for (HostWorld& host : hosts_) {
+      host.options.spares = {peer(3), peer(4)};
+      host.options.spare_after = Duration::seconds(4);
+      host.options.snapshots.entries = 2;
+      host.options.log_bytes_retained = 0;
+      host.restart();
+    }
   }
   bool votes(std::size_t n) { return status(n).is(net::MemberRole::leader, net::MemberRole::follower); }
 
@@ -278,6 +287,54 @@ TEST_F(Formation, GroupsWithoutAUsableSpareHoldUpNoOthers) {
   hosts_[2].end();
   run_seconds(10);
   EXPECT_EQ(hosts_[3].host().peers().size(), 4U);
+}
+
+TEST_F(Formation, ASpareThatCannotCatchUpHoldsUpNoOther) {
+  name_spares();
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[2].end();
+  while (status(3).backend.empty()) hosts_[0].run(Duration::microseconds(50));
+  hosts_[3].disk.gate().close();
+  run_seconds(20);
+  EXPECT_TRUE(votes(4));
+  hosts_[3].disk.gate().open();
+}
+
+TEST_F(Formation, ASpareThatVotesReturnsAfterALostDiskButNotAfterItWasDestroyed) {
+  name_spares();
+  hosts_[4].end();
+  ASSERT_EQ(ensure(0).text, "");
+  hosts_[2].end();
+  run_seconds(15);
+  wipe(3);
+  run_seconds(15);
+  ASSERT_TRUE(votes(3));
+  ASSERT_TRUE(destroy(peer(3)));
+  run_seconds(15);
+  EXPECT_EQ(status(3).role, "");
+}
+
+TEST_F(Formation, ReplacedFirstMembersFindTheirGroupAtTheSpares) {
+  wanted_.founds_with_majority = true;
+  name_spares();
+  ASSERT_EQ(ensure(0).text, "");
+  for (const std::size_t n : {0U, 1U}) {
+    hosts_[n].end();
+    run_seconds(15);
+  }
+  hosts_[2].end();
+  for (const std::size_t n : {0U, 1U}) wipe(n);
+  static_cast<void>(ensure(0));
+  EXPECT_EQ(status(0).backend + status(1).backend, "");
+}
+
+TEST(NextStep, AMemberThatKnowsOfAnElectionKeepsItsGroupAlthoughNoVoterHasData) {
+  net::PeerStatus member{.group_id = {7}, .peer = "a@a:1", .self = {1}, .role = "incomplete"};
+  member.membership = raft::membership_of({{{2}, "b@b:1"}, {{3}, "c@c:1"}});
+  const Wish wish{.node = "a"};
+  EXPECT_EQ(std::get<Wait>(next_step(wish, {.without = {"b:1", "c:1"}, .member = member})).what, Wait::For::leader);
+  member.role = "learner";
+  EXPECT_TRUE(std::holds_alternative<GiveWay>(next_step(wish, {.without = {"b:1", "c:1"}, .member = member})));
 }
 
 TEST_F(Formation, AnotherNodeDoesNotStartTheMemberOfASpare) {

@@ -224,6 +224,9 @@ void Host::Formations::ask_others(const Shared& formation, std::optional<net::Pe
     if (destroyed_.find(wish.group) && !formation->may_begin_again) announced_.erase(wish.group);
     addresses.insert(wish.addresses.begin(), wish.addresses.end());
     addresses.insert(callers.hosts.begin(), callers.hosts.end());
+    for (const std::string& spare : host_.options_.spares) {
+      if (net::name_in(spare) != wish.node) addresses.insert(net::address_in(spare));
+    }
   }
   const auto then = [this, member, callers](const Shared& it, Survey survey, const std::set<std::string>& silent) {
     const auto caller = std::ranges::find_first_of(callers.hosts, silent);
@@ -249,10 +252,12 @@ void Host::Formations::decide(const Shared& formation, const Survey& survey) {
         formation->learnt.insert(peer->address);
     }
   }
-  const Step step = next_step(wish, survey);
+  Step step = next_step(wish, survey);
+  auto* const wait = std::get_if<Wait>(&step);
+  // Such a node refuses the commands of zraft, and its owner gives other advice.
+  if (wait != nullptr && wait->what == Wait::For::removed && host_.options_.serves_only_peers) wait->advice.clear();
   const auto* const found = std::get_if<Found>(&step);
   const auto* const join = std::get_if<Join>(&step);
-  const auto* const wait = std::get_if<Wait>(&step);
   const std::string words = wait != nullptr    ? wait->why + (wait->advice.empty() ? "" : ". " + wait->advice)
                             : found != nullptr ? "it founds the group"
                             : join != nullptr  ? "it joins the group"

@@ -50,6 +50,9 @@ class Host::Formations {
   void after_release(const std::string& group, node::Task request) { held_.at(group).push_back(std::move(request)); }
   void release(const std::string& group);
 
+  [[nodiscard]] bool has_destroyed(const net::StartPeer& member) const {
+    return destroyed_.find(member.group) == directories::PeerKey{member.group_id, member.self};
+  }
   // What this node reports of each group while it has no member of it.
   [[nodiscard]] const std::map<std::string, net::PeerStatus>& announced() const { return announced_; }
 

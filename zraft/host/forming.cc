@@ -224,14 +224,16 @@ Step step_of_member(const Wish& wish, const Survey& survey, const net::PeerStatu
     return Wait{For::choice, rival.peer + " has begun the cluster again, without the data of this node",
                 "Destroy the members of the group whose data you give up", rival};
   }
-  // The founder has lost its disk, or has given way.
+  // The founder has lost its disk, or has given way. After an election, a learner may still have the data.
   const auto is_empty = [](const net::PeerStatus& row) { return row.last == raft::Index{}; };
   const auto is_gone = [&survey](const raft::Member& voter) {
     return std::ranges::count(survey.without, address_in(voter.peer)) != 0 ||
            std::ranges::any_of(survey.others, [&voter](const auto& row) { return row.peer == voter.peer; });
   };
-  if (is_empty(member) && do_all_show(survey, member, member.self, is_empty, is_gone)) return GiveWay{member};
-  if (!member.is(MemberRole::incomplete)) return Wait{};
+  if (!member.is(MemberRole::incomplete)) {
+    const bool is_orphaned = is_empty(member) && do_all_show(survey, member, member.self, is_empty, is_gone);
+    return is_orphaned ? Step(GiveWay{member}) : Wait{};
+  }
   return Wait{For::leader, "it may have lost data, so it does not vote until the other members have elected a leader",
               "If too few of them have their data, run `zraft recover` on one that has it"};
 }

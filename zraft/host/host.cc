@@ -436,6 +436,9 @@ void Host::serve(net::Request&& request, Answer answer) {
     return answer(reply_of({Code::loading, "node " + options_.name + " waits to join its cluster; its log says why"}));
   }
   if (const auto* body = std::get_if<net::StartPeer>(&request.body)) {
+    if (body->is_incomplete && formations_->has_destroyed(*body)) {
+      return answer(reply_of({Code::conflict, "the member " + body->peer + " was destroyed on purpose"}));
+    }
     const std::size_t shard = claim(body->group, body->group_id);
     return serve_change(shard, group, std::move(request), std::move(answer));
   }

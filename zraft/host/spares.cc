@@ -13,6 +13,7 @@ namespace zraft::host {
 namespace {
 
 constexpr Duration spare_round_max = Duration::seconds(5);
+constexpr std::size_t told_max = 64;
 constexpr std::size_t changing_max = 16;  // groups at a time
 
 }  // namespace
@@ -38,7 +39,7 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
   for (const std::string& spare : spares) {
     const auto member =
         std::ranges::find(now.members, net::name_in(spare), [](auto& one) { return net::name_in(one.peer); });
-    if (member != now.members.end() && now.is_voter(member->id)) continue;
+    if (member != now.members.end() && now.is_voter(member->id) && member->id != dead) continue;
     if (member == now.members.end()) {
       unlisted.push_back(spare);
       continue;
@@ -53,7 +54,7 @@ Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead, c
     std::erase(wanted.promoting, member->id);
     std::ranges::find(wanted.members, member->id, &raft::Member::id)->priority = now.find(dead)->priority;
     std::erase_if(wanted.members, [dead](const raft::Member& one) { return one.id == dead; });
-    return {.wanted = std::move(wanted)};
+    next.wanted.push_back(std::move(wanted));
   }
   next.to_add.insert(next.to_add.end(), unlisted.begin(), unlisted.end());
   return next;
@@ -123,10 +124,16 @@ void Host::Spares::replace(const net::PeerStatus& leader, raft::NodeId dead) {
   const std::set<raft::NodeId> silent = silent_members(leader, options.election_timeout);
   Led& led = led_[leader.group_id];
   const std::string peer = leader.membership.find(dead)->peer;
-  const Replacement next = next_replacement(leader, dead, silent, options.spares);
-  if (!next.to_add.empty()) return add(leader, next.to_add[led.attempts++ % next.to_add.size()]);
-  if (!next.wanted) return tell(leader, LogLevel::warning, peer + " is silent, and no spare can replace it now");
-  change(leader, *next.wanted, "a spare has replaced " + peer + ", which was silent for too long");
+  Replacement next = next_replacement(leader, dead, silent, options.spares);
+  const auto since = led.silent_since.find(dead);
+  const Duration silence = since == led.silent_since.end() ? Duration{} : loop_.now() - since->second;
+  if (silence < options.spare_after * (std::ssize(next.wanted) + 1)) next.to_add.clear();
+  const std::size_t steps = next.to_add.size() + next.wanted.size();
+  if (steps == 0) return tell(leader, peer + " is silent, and no spare can replace it now");
+  const std::size_t step = led.attempts++ % steps;
+  if (step < next.to_add.size()) return add(leader, next.to_add[step]);
+  change(leader, next.wanted[step - next.to_add.size()],
+         "a spare has replaced " + peer + ", which was silent for too long");
 }
 
 // The group lists the spare before its member starts. So a leader that takes over, or finds that the spare has lost its
@@ -143,33 +150,41 @@ void Host::Spares::add(const net::PeerStatus& leader, const std::string& spare) 
   }
   const auto then = [this, leader, spare, is_listed](const net::Reply& reply) {
     end_change(leader.group_id);
-    if (reply.error.code != Code::ok)
-      return tell(leader, LogLevel::warning, "the spare " + spare + ": " + reply.error.text);
+    if (reply.error.code != Code::ok) return tell(leader, "the spare " + spare + ": " + reply.error.text);
     if (is_listed) return;
     raft::Membership wanted = leader.membership;
     const raft::Member learner{.id = {host_.random_.next() | 1}, .peer = spare};
     wanted.members.insert(std::ranges::lower_bound(wanted.members, learner.id, {}, &raft::Member::id), learner);
-    led_[leader.group_id].attempts = 0;  // so it is started next
-    change(leader, std::move(wanted), "the spare " + spare + " becomes a learner, because a voter is silent");
+    led_[leader.group_id].attempts = 0;  // so it is started soon
+    change(leader, wanted, "the spare " + spare + " becomes a learner, because a voter is silent");
   };
   changing_.insert(leader.group_id);
   client_->ask(net::address_in(spare), std::move(request), loop_.now() + client_->attempt_timeout() * 5, then);
 }
 
-// The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer.
-void Host::Spares::change(const net::PeerStatus& leader, raft::Membership wanted, const std::string& news) {
+// The leader refuses if the members have changed, if a new voter has not caught up, or if too few voters answer. In an
+// idle group nobody has answered lately. The request wakes it, so it is repeated before the group is idle again.
+void Host::Spares::change(const net::PeerStatus& leader, const raft::Membership& wanted, const std::string& news,
+                          bool may_repeat) {
   changing_.insert(leader.group_id);
-  host_.serve({.body = net::ChangeMembers{leader.group, leader.membership_index, std::move(wanted)}},
-              [this, life = lifetime_.watch(), leader, news](const net::Reply& reply) {
-                if (life.is_over()) return;
-                end_change(leader.group_id);
-                if (reply.error.code == Code::ok) return tell(leader, LogLevel::warning, news);
-                tell(leader, LogLevel::info, "a spare cannot take over yet: " + reply.error.text);
-              });
+  const auto then = [this, life = lifetime_.watch(), leader, wanted, news, may_repeat](const net::Reply& reply) {
+    if (life.is_over()) return;
+    if (reply.error.code == Code::not_stable && may_repeat) {
+      loop_.wake_at(loop_.now() + (host_.options_.election_timeout / 2), [this, life, leader, wanted, news] {
+        if (!life.is_over()) change(leader, wanted, news, /*may_repeat=*/false);
+      });
+      return;
+    }
+    end_change(leader.group_id);
+    tell(leader, reply.error.code == Code::ok ? news : "a spare cannot take over yet: " + reply.error.text);
+  };
+  host_.serve({.body = net::ChangeMembers{leader.group, leader.membership_index, wanted}}, then);
 }
 
-void Host::Spares::tell(const net::PeerStatus& leader, LogLevel level, const std::string& text) {
-  if (std::exchange(led_[leader.group_id].told, text) != text) host_.say(level, "group " + leader.group + ": " + text);
+void Host::Spares::tell(const net::PeerStatus& leader, const std::string& text) {
+  std::set<std::string>& told = led_[leader.group_id].told;
+  if (told.size() == told_max) told.clear();
+  if (told.insert(text).second) host_.say(LogLevel::warning, "group " + leader.group + ": " + text);
 }
 
 }  // namespace zraft::host

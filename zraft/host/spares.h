@@ -5,6 +5,8 @@
 //   1. A spare is added as a learner.
 //   2. When it has caught up, one change gives it the vote and removes the silent voter.
 // So the number of voters never changes. If the voter returns between the steps, the learner stays for the next time.
+// Each time that spare_after passes again without step 2, another spare is added. A silent voter that is a spare itself
+// may have lost its disk, so its member is started again.
 // Each leader measures the silence by itself. All methods run on the loop of the host.
 #pragma once
 
@@ -25,10 +27,10 @@ namespace zraft::host {
 [[nodiscard]] std::set<raft::NodeId> silent_members(const net::PeerStatus& leader, Duration election_timeout);
 
 struct Replacement {
-  std::vector<std::string> to_add = {};         // step 1: the spares to try, in order
-  std::optional<raft::Membership> wanted = {};  // step 2
+  std::vector<std::string> to_add = {};       // step 1: the spares to try, in order
+  std::vector<raft::Membership> wanted = {};  // step 2, for each spare that is a learner and answers
 };
-// The next step to replace `dead`. Empty if there is no spare, or the other voters are no working majority.
+// The possible steps to replace `dead`. Empty if there is no spare, or the other voters are no working majority.
 [[nodiscard]] Replacement next_replacement(const net::PeerStatus& leader, raft::NodeId dead,
                                            const std::set<raft::NodeId>& silent,
                                            const std::vector<std::string>& spares);
@@ -46,7 +48,7 @@ class Host::Spares {
     std::map<raft::NodeId, Instant> silent_since = {};
     std::uint64_t round = 0;  // in which it was last seen
     std::size_t attempts = 0;
-    std::string told = {};
+    std::set<std::string> told = {};
     std::optional<std::pair<net::PeerStatus, raft::NodeId>> due = {};  // a voter to replace, while it waits in queue_
   };
 
@@ -56,8 +58,9 @@ class Host::Spares {
   void replace(const net::PeerStatus& leader, raft::NodeId dead);
   void end_change(raft::GroupId group);
   void add(const net::PeerStatus& leader, const std::string& spare);
-  void change(const net::PeerStatus& leader, raft::Membership wanted, const std::string& news);
-  void tell(const net::PeerStatus& leader, LogLevel level, const std::string& text);
+  void change(const net::PeerStatus& leader, const raft::Membership& wanted, const std::string& news,
+              bool may_repeat = true);
+  void tell(const net::PeerStatus& leader, const std::string& text);
 
   Host& host_;
   node::Loop& loop_ = host_.loop();
