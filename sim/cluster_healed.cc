@@ -391,6 +391,7 @@ void Cluster::end_churn() {
 
 // Without faults, a membership change must succeed. This one moves as many members as possible to hosts without one.
 void Cluster::check_last_change() {
+  constexpr Duration change_limit = Duration::seconds(35);
   for (const auto& group : groups_) {
     // A disk that has stalled may have ended the leadership of the only voter.
     const bool is_led = run_until(scenario_.host.longest_timeout() * 10 + links_mend,
@@ -415,12 +416,17 @@ void Cluster::check_last_change() {
     }
     for (const raft::Member& member : now.members) {
       const bool stays = std::ranges::find(wanted.voters, member.peer) != wanted.voters.end();
-      if (!stays) wanted.gone.push_back(member.peer);
+      if (stays) continue;
+      wanted.gone.push_back(member.peer);
+      // A member that misses its removal serves nobody for ten election timeouts, and names no other node.
+      for (const auto& front_end : group->front_ends) {
+        if (is_at(member.peer, front_end->node_address())) front_end->expect_fault_until(world_.now() + change_limit);
+      }
     }
     world_.narrate({}, "the last change of the members of " + group->name);
     std::optional<Result<>> changed;
     operator_->change(std::move(wanted), Duration::seconds(30), [&changed](const Result<>& done) { changed = done; });
-    const bool is_over = run_until(Duration::seconds(35), [&] { return changed.has_value(); });
+    const bool is_over = run_until(change_limit, [&] { return changed.has_value(); });
     if (!broken_.empty()) return;
     if (is_over && changed->has_value()) continue;
     const std::string why = is_over ? changed->error().text : "it does not end";

@@ -68,6 +68,7 @@ class FrontEnd {
   void calm();
   // See LeaseHolder.
   void expect_fault_until(Instant end);
+  [[nodiscard]] const std::string& node_address() const { return options_.addresses[node_]; }
   // Ends the process.
   void leave();
   // After calm(): every follower has seen all changes up to this revision, and every holder has a lease.
