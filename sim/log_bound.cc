@@ -26,7 +26,7 @@ std::vector<std::string> LogBound::look(const World& world, const std::vector<st
   if (bytes_max_ == 0 || world.now() < next_) return broken;
   next_ = world.now() + log_look_interval;
   for (const auto& host : hosts) {
-    if (!host->is_loaded() || host->has_died()) continue;
+    if (!host->is_loaded() || host->has_died() || host->keeps_segments()) continue;
     for (std::size_t shard = 0; shard < host->host()->shards().size(); ++shard) {
       const std::string what = look(world.now(), *host, shard);
       if (!what.empty()) broken.push_back("bounded log: " + world.name_of(host->id()) + " " + what);

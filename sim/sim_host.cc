@@ -96,8 +96,10 @@ Result<> SimHost::start(Disk& data) {
   const auto say = [this](LogLevel, std::string_view text) {
     world_.narrate(id_, text);
     old_log_uses_ += text.contains("sends entries from its disk") ? 1U : 0U;
+    keeps_segments_ = keeps_segments_ || text.contains("cannot remove an old segment");
     machines_.on_log_line(*this, text);
   };
+  keeps_segments_ = false;
   seen_.clear();
   stopped_.clear();
   snapshots_.clear();

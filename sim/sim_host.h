@@ -114,6 +114,8 @@ class SimHost : private host::Watcher {
   [[nodiscard]] std::uint64_t quiesced() const { return quiesced_; }
   // The same for a member that began to catch up from the log on this disk.
   [[nodiscard]] std::uint64_t old_log_uses() const { return old_log_uses_; }
+  // A removal has failed with an I/O error, so a log of this process removes no more segments (segment_pool.cc).
+  [[nodiscard]] bool keeps_segments() const { return keeps_segments_; }
   void set_program_version(std::uint32_t version) { options_.host.program_version = version; }  // from the next start
   // The reason why the host last stopped by itself.
   [[nodiscard]] const std::string& last_words() const { return last_words_; }
@@ -161,6 +163,7 @@ class SimHost : private host::Watcher {
   std::uint64_t refused_opens_at_start_ = 0;
   std::uint64_t quiesced_ = 0;
   std::uint64_t old_log_uses_ = 0;
+  bool keeps_segments_ = false;
   Duration command_time_;
 };
 
