@@ -120,7 +120,8 @@ bool Cluster::serves_everybody(Duration limit) {
   }
   // The users of etcd wait without a deadline at some node, whose front end is frozen when the node is.
   const bool is_frozen = std::ranges::any_of(hosts_, [this](const auto& host) { return world_.is_paused(host->id()); });
-  // A removed member cannot learn of that if all members that it knows are removed too, or are down.
+  // A removed member cannot learn of that if all members that it knows are removed too, or are down. One whose addition
+  // has failed just after the users chose its node serves nobody either.
   const auto is_left_behind = [this](const Group& group) {
     const host::Group* leader = leader_of(hosts_, group.id);
     const host::Group* own = find_peer(hosts_, group.id, group.users->member());
@@ -129,8 +130,9 @@ bool Cluster::serves_everybody(Duration limit) {
     const auto could_tell = [&](const raft::Member& known) {
       return present.find(known.id) != nullptr && find_peer(hosts_, group.id, known.id) != nullptr;
     };
+    const raft::Core& core = own->node().core();
     return present.find(group.users->member()) == nullptr &&
-           std::ranges::none_of(own->node().core().membership().members, could_tell);
+           (core.log().last() == raft::Position{} || std::ranges::none_of(core.membership().members, could_tell));
   };
   return run_until(limit, [&] {
     return all_groups([&](const Group& group) {
