@@ -67,5 +67,7 @@ for system in "$@"; do
   cmake --build "$here/user"
   "${run[@]}" "$here/user/user$suffix"
   "${run[@]}" "$here/user/tests$suffix" --gtest_brief=1
+  # Its server writes files for some seconds after the last program.
+  [[ $system != mingw ]] || WINEPREFIX=$place/wine wineserver --wait
   echo "core.sh: $system passes; the library was built in $seconds s"
 done
