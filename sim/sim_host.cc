@@ -93,12 +93,7 @@ Result<> SimHost::start(Disk& data) {
     world_.narrate(id_, "stops: " + why.text);
     last_words_ = why.text;
   };
-  const auto say = [this](LogLevel, std::string_view text) {
-    world_.narrate(id_, text);
-    old_log_uses_ += text.contains("sends entries from its disk") ? 1U : 0U;
-    keeps_segments_ = keeps_segments_ || text.contains("cannot remove an old segment");
-    machines_.on_log_line(*this, text);
-  };
+  const auto say = [this](LogLevel, std::string_view text) { on_log_line(text); };
   keeps_segments_ = false;
   seen_.clear();
   stopped_.clear();
@@ -180,6 +175,13 @@ bool SimHost::is_complete() const {
   return is_loaded() && std::ranges::none_of(host_->peers(), [](const auto& peer) {
            return peer.second->node().core().hard_state().is_incomplete;
          });
+}
+
+void SimHost::on_log_line(std::string_view text) {
+  world_.narrate(id_, text);
+  old_log_uses_ += text.contains("sends entries from its disk") ? 1U : 0U;
+  keeps_segments_ = keeps_segments_ || text.contains("cannot remove an old segment");
+  machines_.on_log_line(*this, text);
 }
 
 void SimHost::end(Ending ending) {

@@ -137,6 +137,7 @@ class SimHost : private host::Watcher {
 
   Result<> start(Disk& data);
   void add_foreign_files();
+  void on_log_line(std::string_view text);
   [[nodiscard]] host::Options with_drawn_timers();
   void on_event(const directories::CatalogueEntry& peer, const raft::Event& event) override;
   void on_applied(const directories::CatalogueEntry& peer, const raft::Record& record,
