@@ -6,7 +6,8 @@
 //
 //   I85  No acknowledged write is missing at the end, and only one group ever commits a command.
 //   I86  Without faults and without an operator, the group gets a leader and all its members. A spare has replaced a
-//        dead voter, and the number of voters is as it was.
+//        dead voter, and the number of voters is as it was. The exception is an unused group in which a failed
+//        creation has left members behind, or has undone one after a vote.
 //   I87  Then no host has a member of another group, or still forms one.
 #pragma once
 

@@ -2,7 +2,8 @@
 //
 // Checks that no member keeps the log of its host from shrinking, during the faults too: not one that was removed, has
 // failed, or has no majority. A log may have a few segments, and a few more for each segment of entries that its
-// members hold. Beyond that, its oldest segment must go before many others are written.
+// members hold. Beyond that, its oldest segment must go before many others are written. A host that could
+// not remove a segment is exempt until its next start (storage/segment_pool.cc).
 #pragma once
 
 #include <cstdint>

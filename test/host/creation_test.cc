@@ -151,7 +151,8 @@ TEST(CreationOfSeveral, CannotBeUndoneAtAMemberThatHasOnlyVoted) {
   world.start();
   world.create({1, 2, 3});
   const auto core = [&world]() -> const raft::Core& { return world.peer(2)->node().core(); };
-  while (core().term() == raft::Term{1}) world.run(Duration::microseconds(1));
+  for (int step = 0; step < 10'000'000 && core().term() == raft::Term{1}; ++step) world.run(Duration::microseconds(1));
+  ASSERT_NE(core().term(), raft::Term{1});
   world.host(1).end();
   world.host(3).end();
   ASSERT_EQ(core().log().last().term, raft::Term{1});

@@ -293,7 +293,9 @@ TEST_F(Formation, ASpareThatCannotCatchUpHoldsUpNoOther) {
   name_spares();
   ASSERT_EQ(ensure(0).text, "");
   hosts_[2].end();
-  while (status(3).backend.empty()) hosts_[0].run(Duration::microseconds(50));
+  const Instant deadline = hosts_[0].loop().now() + Duration::seconds(60);
+  while (status(3).backend.empty() && hosts_[0].loop().now() < deadline) hosts_[0].run(Duration::microseconds(50));
+  ASSERT_NE(status(3).backend, "");
   hosts_[3].disk.gate().close();
   run_seconds(20);
   EXPECT_TRUE(votes(4));
