@@ -48,6 +48,9 @@ class Kill(WriterTest):
         bench = self.begin_zraft("--timeout", "60", "bench", "--op", "get", "--keys", "100000", "--seconds", "0.1")
         wait.until("it writes", lambda: self.zraft("get", "key00000300").returncode == 0)
         leader.kill()
+        # With a sanitizer on a busy machine, all the writes take longer than one wait may.
+        for key in range(10_000, 100_000, 10_000):
+            wait.until("it goes on", lambda key=key: self.zraft("get", f"key{key:08}").returncode == 0)
         said, _ = bench.communicate(timeout=wait.PATIENCE)
         self.assertEqual(bench.returncode, 0, said)
         self.expect("100000\n", 0, "count", "key")
