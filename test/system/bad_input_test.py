@@ -265,7 +265,9 @@ class FullDisk(SystemTest):
         self.expect(None, 0, "put", "first", "value")
         for disk in disks:
             subprocess.run([*disk.wrapper, "cp", "/dev/zero", disk.directory / "other"], stderr=subprocess.DEVNULL)
-        wait.until("writes are refused", lambda: "log is full" in self.zraft("put", "key", "x" * 60_000).stderr)
+        # A nearly full disk already refuses writes that add data, but deletions still fill the log.
+        deletions = [word for number in range(60) for word in ("del", f"{number:01000}")]
+        wait.until("writes are refused", lambda: "log is full" in self.zraft("txn", *deletions).stderr)
         for node in nodes:
             self.zraft("transfer", GROUP, node.peer)
             self.expect("value\n", 0, "get", "first")
