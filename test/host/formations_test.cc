@@ -174,6 +174,21 @@ TEST_F(Formation, ANewPeerNeedsNoMemberYetEvenBesideASilentNode) {
   EXPECT_EQ(status(3).role, "");
 }
 
+TEST_F(Formation, ANewPeerThatDoesNotListTheLeaderTellsASlowCallerThatItNeedsNoMember) {
+  ASSERT_EQ(ensure(0).text, "");
+  ASSERT_TRUE(change({.priorities = {{peer(2), 5}}}));
+  run_seconds(5);
+  ASSERT_TRUE(status(2).is(net::MemberRole::leader));
+  const net::EnsureGroup wish{.group = "kv",
+                              .backend = "memory",
+                              .peer = peer(3),
+                              .first = raft::membership_of({{{1}, peer(0)}, {{2}, peer(1)}, {{3}, peer(3)}}),
+                              .is_lasting = true};
+  EXPECT_EQ(hosts_[3].told(wish).error.code, Code::timeout) << "only the leader is sure to know the members";
+  run_seconds(1);
+  EXPECT_EQ(hosts_[3].told(wish).error.text, "");
+}
+
 TEST_F(Formation, NodesOfDifferentClustersFoundNothing) {
   for (const std::size_t n : {0U, 1U, 2U}) {
     hosts_[n].options.cluster = n == 2 ? "b" : "a";

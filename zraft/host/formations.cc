@@ -304,8 +304,12 @@ void Host::Formations::take(const Shared& formation, const Wait& step) {
   const bool is_sure = step.about.is(net::MemberRole::leader);
   const bool is_on_purpose =
       step.what == For::removed || step.what == For::destroyed || (step.what == For::second_addition && is_sure);
-  if (!formation->prepare && step.what == For::addition && is_sure) return end(formation, {});  // it needs no member
-  if (!formation->prepare && is_on_purpose && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
+  // The caller asks in rounds. A new formation would have to find the leader again, so this one lasts until it is
+  // heard.
+  const bool needs_no_member = !formation->prepare && step.what == For::addition && is_sure;
+  if (needs_no_member && !formation->answers.empty()) return end(formation, {});
+  const bool is_settled = needs_no_member || (!formation->prepare && is_on_purpose);
+  if (is_settled && !formation->until) formation->until = loop_.now() + life_of_foreign_wish;
   const auto announced = announced_.find(formation->wish.group);
   if (announced != announced_.end()) {
     announced->second = candidate_of(formation->wish);
